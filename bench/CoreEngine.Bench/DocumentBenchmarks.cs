@@ -53,7 +53,7 @@ public class DocumentBenchmarks
                 byte[] element = [(byte)actor];
                 int row = _counts[i].Objects.Open(Counter);
                 _ = _counts[i].Add(new Dot(actor, (ulong)i + 1).Value, row, element, [(byte)(i + 5), 0, 0, 0]);
-                _counts[i].Keep();
+                _counts[i].Commit();
             }
 
             _all.Vector[actor] = 2;
@@ -73,7 +73,7 @@ public class DocumentBenchmarks
             _ = _one.Store.Remove(dot);
         }
 
-        _one.Store.Keep();
+        _one.Store.Commit();
         return _one.Store.Count;
     }
 

@@ -70,8 +70,8 @@ public sealed class DocumentClockTests
         Assert.True(AllRead(world, "later"));
 
         DocumentReplication document = script[1].Document!.Replication!;
-        _ = document.Machine.State.WorkOut(
-            Assign("ordered").Operations, 0, new ByteBuffer(), out OrderedChange? change, null, document.WallStamp());
+        _ = document.Machine.State.PrepareOrdered(
+            Assign("ordered").Operations, 0, new ByteBuffer(), out OrderedChange? change, null, document.WallTimestamp());
         Assert.InRange((long)HybridClock.MillisecondsOf(change!.Stamp), 1, (world.Wall / Script.Millisecond) + 500);
     }
 
@@ -80,7 +80,7 @@ public sealed class DocumentClockTests
         script.World.StartAll();
         script.Until(
             () => script.World.Replicas.ToArray().All(
-                static replica => replica.Document?.Replication?.Keeper?.MayWrite == true),
+                static replica => replica.Document?.Replication?.ControlClient?.MayWrite == true),
             "all may write");
     }
 

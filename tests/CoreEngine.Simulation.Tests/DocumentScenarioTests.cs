@@ -149,7 +149,7 @@ public sealed class DocumentScenarioTests
         script.Until(() => Has(script, 1, "alone") && Has(script, 2, "alone"), "it brings back what it wrote");
         script.Until(() => Has(script, 3, "without"), "it has what was written without it");
         DocumentState returned = script[3].Document!.State;
-        Assert.Equal((1, 0), (returned.Returned, returned.Lost));
+        Assert.Equal((1, 0), (returned.Reapplied, returned.Lost));
         Assert.NotEqual(actor, returned.Actor);
     }
 
@@ -223,7 +223,7 @@ public sealed class DocumentScenarioTests
         var grant = new ByteBuffer();
         Operation.Write(
             grant, OperationCode.Grant, DocumentObjects.Stock, [(byte)here.Machine.State.Actor], [amount]);
-        OperationRefusal refusal = here.Machine.State.WorkOut(
+        OperationRefusal refusal = here.Machine.State.PrepareOrdered(
             grant.Written, 0, new ByteBuffer(), out _, here.Rights.Locked);
         return refusal == OperationRefusal.None;
     }

@@ -175,7 +175,7 @@ public sealed class NamedDocumentWorldTests
 
     /// <summary>Events that are stable everywhere include all that was proposed before.</summary>
     private static bool AreSettled(World world) => world.Replicas.ToArray().All(replica =>
-        PartitionOf(replica) is { State: { Returning.Count: 0, Actor: not 0 } state } part
+        PartitionOf(replica) is { State: { ToReapply.Count: 0, Actor: not 0 } state } part
         && part.Log.Frontiers.Applied == part.Log.Frontiers.Appended && part.Log.Queue.Bytes == 0
         && state.Stable[state.Actor] == state.Vector[state.Actor]
         && PartitionOf(world[1])?.State.Vector.Equals(state.Vector) == true);

@@ -78,14 +78,14 @@ public sealed class ControlGroupTests
         Assert.Equal(Outcome.Committed, (await controls[0].Group.RemoveAsync(3, patience.Token)).Outcome);
         foreach (ControlGroup control in controls[..2])
         {
-            List<(NewsKind Kind, ulong Sequence)> news = await NewsAsync(control, 2);
-            Assert.Equal([(NewsKind.Strict, 2UL), (NewsKind.Fence, 0UL)], news);
+            List<(UpdateKind Kind, ulong Sequence)> news = await NewsAsync(control, 2);
+            Assert.Equal([(UpdateKind.Strict, 2UL), (UpdateKind.Fence, 0UL)], news);
         }
 
         // Worked out on an empty document each time.
         async Task<ControlReply> OrderAsync(ControlGroup control)
         {
-            _ = new DocumentState().WorkOut(default, 0, new ByteBuffer(), out OrderedChange? change);
+            _ = new DocumentState().PrepareOrdered(default, 0, new ByteBuffer(), out OrderedChange? change);
             byte[] reply = new byte[ControlReply.Bytes];
             Receipt receipt = await ControlGroup.OrderAsync(
                 control.Group, Carts, change!, reply, patience.Token);
@@ -101,12 +101,12 @@ public sealed class ControlGroupTests
         }
 
         // Waits until there are so many items.
-        async Task<List<(NewsKind Kind, ulong Sequence)>> NewsAsync(ControlGroup control, int count)
+        async Task<List<(UpdateKind Kind, ulong Sequence)>> NewsAsync(ControlGroup control, int count)
         {
             while (true)
             {
                 ulong applied = control.Group.Frontiers.Applied;
-                byte[]? news = await control.NewsAsync(Carts, 0, 0, patience.Token);
+                byte[]? news = await control.UpdatesAsync(Carts, 0, 0, patience.Token);
                 if (news is not null && Items(news) is { } items && items.Count >= count)
                 {
                     return items;
@@ -117,13 +117,13 @@ public sealed class ControlGroupTests
         }
     }
 
-    private static List<(NewsKind Kind, ulong Sequence)> Items(byte[] news)
+    private static List<(UpdateKind Kind, ulong Sequence)> Items(byte[] news)
     {
-        var items = new List<(NewsKind, ulong)>();
-        var reader = new ControlNewsReader(news);
+        var items = new List<(UpdateKind, ulong)>();
+        var reader = new ControlUpdateReader(news);
         while (reader.MoveNext())
         {
-            items.Add((reader.Kind, reader.Kind == NewsKind.Fence ? 0 : reader.Sequence));
+            items.Add((reader.Kind, reader.Kind == UpdateKind.Fence ? 0 : reader.Sequence));
         }
 
         return items;

@@ -18,7 +18,7 @@ internal enum DocumentCommand : byte
     /// <summary>Uses the complete staged state as <see cref="StateUse"/> says: <c>u64 transfer | u8 use</c>.</summary>
     Join = 5,
 
-    /// <summary>Updates from the control group: see <see cref="DocumentState.TakeNews"/>.</summary>
+    /// <summary>Updates from the control group: see <see cref="DocumentState.ApplyUpdates"/>.</summary>
     News = 6,
 
     /// <summary>A peer has confirmed this replica's boot: <c>u64 boot ID</c>.</summary>

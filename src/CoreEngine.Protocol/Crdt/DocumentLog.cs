@@ -14,7 +14,7 @@ internal static class DocumentLog
     private const int BeginBytes = sizeof(ushort) + sizeof(ulong);
 
     /// <summary>Transactions that one command reapplies.</summary>
-    private const int ReturnedPerCommand = 64;
+    private const int ReappliedPerCommand = 64;
 
     internal static void WriteBegin(ByteBuffer target, int actor, ulong bootId)
     {
@@ -69,18 +69,18 @@ internal static class DocumentLog
                 break;
             case DocumentCommand.Interval:
                 ApplyResult result = state.Apply(body);
-                state.TakeOrders();
+                state.ApplyControlEvents();
                 reply.Byte((byte)result.Outcome);
                 reply.Byte((byte)result.Reason);
                 break;
             default:
-                reply.Byte(TryCarryOut(state, command, stamp) ? (byte)1 : (byte)0);
+                reply.Byte(TryApplyOther(state, command, stamp) ? (byte)1 : (byte)0);
                 break;
         }
     }
 
     /// <summary>Applies a command that is neither a transaction nor an interval.</summary>
-    private static bool TryCarryOut(DocumentState state, ReadOnlySpan<byte> command, ulong stamp)
+    private static bool TryApplyOther(DocumentState state, ReadOnlySpan<byte> command, ulong stamp)
     {
         ReadOnlySpan<byte> body = command.IsEmpty ? default : command[1..];
         switch (command.IsEmpty ? default : (DocumentCommand)command[0])
@@ -92,12 +92,12 @@ internal static class DocumentLog
             case DocumentCommand.Join:
                 return TryJoin(state, body);
             case DocumentCommand.News:
-                return state.TakeNews(body);
+                return state.ApplyUpdates(body);
             case DocumentCommand.Confirm:
                 return body.Length == sizeof(ulong)
                     && state.TryConfirm(BinaryPrimitives.ReadUInt64LittleEndian(body));
             case DocumentCommand.Return:
-                state.ReturnEdits(ReturnedPerCommand, stamp);
+                state.ReapplyEdits(ReappliedPerCommand, stamp);
                 return true;
             default:
                 return false;
@@ -149,7 +149,7 @@ internal static class DocumentLog
                 return false;
         }
 
-        state.TakeOrders();
+        state.ApplyControlEvents();
         return true;
     }
 

@@ -42,7 +42,7 @@ internal sealed class DocumentSnapshot
     private readonly List<ReadOnlyMemory<byte>> _edits = [];
     private readonly Part _entries;
     private readonly Part _staged;
-    private readonly int _editsOfNumber;
+    private readonly int _editChunks;
     private (EventLog Events, EditLog Edits, EditLog Returning)? _captured;
     private int _nextEvents;
     private int _nextEdits;
@@ -52,9 +52,9 @@ internal sealed class DocumentSnapshot
     {
         state.Events.Capture(_events);
         state.Edits.Capture(_edits);
-        _editsOfNumber = _edits.Count;
-        state.Returning.Capture(_edits);
-        _captured = (state.Events, state.Edits, state.Returning);
+        _editChunks = _edits.Count;
+        state.ToReapply.Capture(_edits);
+        _captured = (state.Events, state.Edits, state.ToReapply);
         var reached = new VersionVector(state.Staged.View);
         reached.Join(state.Staged.Covered);
         _entries = new Part(state.Store, state.Vector, DocumentChunkKind.Entries);
@@ -92,7 +92,7 @@ internal sealed class DocumentSnapshot
 
         if (_nextEdits < _edits.Count)
         {
-            target.Byte((byte)(_nextEdits < _editsOfNumber ? DocumentChunkKind.Edits : DocumentChunkKind.Returning));
+            target.Byte((byte)(_nextEdits < _editChunks ? DocumentChunkKind.Edits : DocumentChunkKind.Returning));
             target.Raw(_edits[_nextEdits++].Span);
             return true;
         }
@@ -166,7 +166,7 @@ internal sealed class DocumentRestore(DocumentState state)
             case DocumentChunkKind.Edits:
                 return state.Edits.TryRestore(reader.Rest, state.Actor);
             case DocumentChunkKind.Returning:
-                return state.Returning.TryRestore(reader.Rest, state.Actor);
+                return state.ToReapply.TryRestore(reader.Rest, state.Actor);
             case DocumentChunkKind.Entries:
                 return TryEntries(_entries, ref reader, ref _entriesMissing);
             case DocumentChunkKind.Staged:

@@ -95,7 +95,7 @@ internal sealed partial class DocumentState
     }
 
     /// <param name="sequence">The sequence of the control event (actor 0).</param>
-    private void CarryOut(ulong sequence, ReadOnlySpan<byte> order)
+    private void ApplyCut(ulong sequence, ReadOnlySpan<byte> order)
     {
         var reader = new ByteReader(order);
         var stable = new VersionVector();
@@ -107,12 +107,12 @@ internal sealed partial class DocumentState
             Events.DropThrough(Stable);
             DropStableEdits();
             Close(sequence, closed);
-            GiveBack();
+            ReleaseMemory();
         }
     }
 
     /// <summary>Frees unused memory. Call it between commands, and after closing a view.</summary>
-    internal void GiveBack()
+    internal void ReleaseMemory()
     {
         Store.FreeRetired();
         Store = Store.IsSparse ? Store.ToDense() : Store;
@@ -148,7 +148,7 @@ internal sealed partial class DocumentState
 
     private void Fold(VersionVector closed)
     {
-        Store.Keep();
+        Store.Commit();
         _folding.Clear();
         _folding.AddRange(Store.Marked);
         _folding.Sort();

@@ -26,21 +26,21 @@ internal sealed partial class DocumentState
     /// Added to <see cref="Version"/> so that it also rises when a boot is confirmed, and when the state is replaced by
     /// one with fewer events. Never decreases.
     /// </summary>
-    private ulong _ahead;
+    private ulong _versionOffset;
 
     /// <summary>
     /// True if this state has events of another retired actor that do not count towards its final end.
     /// </summary>
-    private bool _hasStrayed;
+    private bool _hasOrphans;
 
     /// <summary>Client transactions whose events some member may still lack, oldest first.</summary>
     internal EditLog Edits { get; }
 
     /// <summary>Transactions waiting to be reapplied under the next actor ID.</summary>
-    internal EditLog Returning { get; } = new(long.MaxValue);
+    internal EditLog ToReapply { get; } = new(long.MaxValue);
 
     /// <summary>The number of transactions that were reapplied.</summary>
-    internal long Returned { get; private set; }
+    internal long Reapplied { get; private set; }
 
     /// <summary>
     /// The number of transactions that were refused on being reapplied, for example withdrawals from a bounded counter
@@ -61,7 +61,7 @@ internal sealed partial class DocumentState
     internal ulong BootIdOf(int actor) => actor == 0 ? 0 : Boots.At(actor, Vector[actor]);
 
     /// <summary>Whether this state has events that no peer will accept. Its actor must then be retired.</summary>
-    internal bool HasStrayed => _hasStrayed || (IsRetired && (Vector[Actor] > CountedOf(Actor) || IsUnknown));
+    internal bool HasOrphans => _hasOrphans || (IsRetired && (Vector[Actor] > CountedOf(Actor) || IsUnknown));
 
     /// <summary>
     /// Whether the retired actor's last boot is unconfirmed and its end does not say which boots count.
@@ -69,7 +69,7 @@ internal sealed partial class DocumentState
     private bool IsUnknown => IsUnconfirmed && _ends[Actor].Boots is null;
 
     /// <summary>Whether a peer's state may now replace this one.</summary>
-    internal bool IsReplaceable => (Actor == 0 || IsRetired) && HasStrayed;
+    internal bool IsReplaceable => (Actor == 0 || IsRetired) && HasOrphans;
 
     /// <summary>Whether a transaction that must be reapplied was already evicted from <see cref="Edits"/>.</summary>
     internal bool HasLostEdits => IsReplaceable && Actor != 0 && Edits.LostThrough != 0
@@ -106,7 +106,7 @@ internal sealed partial class DocumentState
         }
 
         _unconfirmedFrom = 0;
-        _ahead++;
+        _versionOffset++;
         return true;
     }
 
@@ -125,7 +125,7 @@ internal sealed partial class DocumentState
             {
                 if (!IsKept(new Dot(last), staged.Boots))
                 {
-                    Returning.Append(last, operations);
+                    ToReapply.Append(last, operations);
                 }
 
                 Edits.Drop();
@@ -141,17 +141,17 @@ internal sealed partial class DocumentState
     /// <remarks>Only this replica records that, so restoring an earlier copy of it reapplies them twice.</remarks>
     /// <param name="countMax">The limit for this command.</param>
     /// <param name="stamp">The HLC timestamp of the command in the local log.</param>
-    internal void ReturnEdits(int countMax, ulong stamp)
+    internal void ReapplyEdits(int countMax, ulong stamp)
     {
-        for (int i = 0; i < countMax && Actor != 0 && Returning.TryPeek(out _, out ReadOnlySpan<byte> operations); i++)
+        for (int i = 0; i < countMax && Actor != 0 && ToReapply.TryPeek(out _, out ReadOnlySpan<byte> operations); i++)
         {
             _results.Clear();
             OperationRefusal refusal = Execute(operations, stamp, _results);
             Invariant.Holds(refusal != OperationRefusal.TypeMissing);
             bool isDone = refusal == OperationRefusal.None;
-            Returned += isDone ? 1 : 0;
+            Reapplied += isDone ? 1 : 0;
             Lost += isDone ? 0 : 1;
-            Returning.Drop();
+            ToReapply.Drop();
         }
     }
 
@@ -175,12 +175,12 @@ internal sealed partial class DocumentState
         }
     }
 
-    private void FindStrayed()
+    private void FindOrphans()
     {
-        _hasStrayed = false;
+        _hasOrphans = false;
         foreach ((int actor, ActorEnd end) in _ends)
         {
-            _hasStrayed |= end.IsFinal && actor != Actor && Vector[actor] > CountedOf(actor);
+            _hasOrphans |= end.IsFinal && actor != Actor && Vector[actor] > CountedOf(actor);
         }
     }
 
@@ -188,7 +188,7 @@ internal sealed partial class DocumentState
     /// The sequence to report for an actor: only events that peers have or can get from here, because reports decide
     /// where a retired actor ends. No peer fetches a state that is about to be replaced.
     /// </summary>
-    internal ulong GivableOf(int actor)
+    internal ulong ReportableOf(int actor)
     {
         bool isOwn = actor == Actor && actor != 0;
         if (!_ends.TryGetValue(actor, out ActorEnd end))
@@ -197,7 +197,7 @@ internal sealed partial class DocumentState
         }
 
         // Once the end is final, report even excess or different events: no other copy may remain.
-        bool isHidden = !end.IsFinal && (HasStrayed || (isOwn && IsUnconfirmed));
+        bool isHidden = !end.IsFinal && (HasOrphans || (isOwn && IsUnconfirmed));
         return isHidden ? ulong.Min(Vector[actor], Stable[actor]) : Vector[actor];
     }
 
@@ -223,7 +223,7 @@ internal sealed partial class DocumentState
     /// <summary>Finds an actor whose events differ on a peer, because two writers used its ID; 0 if none.</summary>
     /// <param name="view">The peer's version vector.</param>
     /// <param name="boots">The peer's boots.</param>
-    internal int FindApart(VersionVector view, ActorBoots boots)
+    internal int FindForked(VersionVector view, ActorBoots boots)
     {
         for (int actor = 1; actor < int.Min(Vector.Length, view.Length); actor++)
         {
@@ -282,7 +282,7 @@ internal sealed partial class DocumentState
 
         Store = staged.Store;
         Vector.CopyFrom(staged.View);
-        _ahead += version < Version ? 0 : version - Version + 1;
+        _versionOffset += version < Version ? 0 : version - Version + 1;
         var cuts = new ByteReader(staged.Cuts);
         bool read = TryReadCuts(ref cuts);
         Invariant.Holds(read);
@@ -291,27 +291,27 @@ internal sealed partial class DocumentState
         _unconfirmedFrom = 0;
         _declared.Clear();
         _hasNewRemote = true;
-        FindStrayed();
+        FindOrphans();
         Replaced?.Invoke();
     }
 
     private void WriteEdits(ByteBuffer target)
     {
         target.Varint(_unconfirmedFrom);
-        target.Varint(_ahead);
-        target.Varint((ulong)Returned);
+        target.Varint(_versionOffset);
+        target.Varint((ulong)Reapplied);
         target.Varint((ulong)Lost);
         target.Varint(Edits.LostThrough);
     }
 
     private bool TryReadEdits(scoped ref ByteReader source)
     {
-        bool read = source.TryVarint(out _unconfirmedFrom) & source.TryVarint(out _ahead)
-            & source.TryVarint(out ulong returned) & source.TryVarint(out ulong lost)
+        bool read = source.TryVarint(out _unconfirmedFrom) & source.TryVarint(out _versionOffset)
+            & source.TryVarint(out ulong reapplied) & source.TryVarint(out ulong lost)
             & source.TryVarint(out ulong lostThrough);
-        (Returned, Lost) = ((long)returned, (long)lost);
+        (Reapplied, Lost) = ((long)reapplied, (long)lost);
         Edits.RestoreLost(lostThrough, Actor);
-        FindStrayed();
+        FindOrphans();
         return read;
     }
 }

@@ -139,8 +139,8 @@ internal sealed partial class DocumentState
         count = 0;
         gapActor = 0;
         gapLast = 0;
-        bool goesOn = true;
-        while (goesOn)
+        bool continues = true;
+        while (continues)
         {
             bool read = reader.TryBytes(CrdtLimits.EventBytesMax, out ReadOnlySpan<byte> bytes);
             read &= EventCodec.TryRead(bytes, out view);
@@ -150,7 +150,7 @@ internal sealed partial class DocumentState
                 return false;
             }
 
-            goesOn = (view.Flags & EventFlags.Continues) != 0;
+            continues = (view.Flags & EventFlags.Continues) != 0;
             count++;
         }
 
@@ -171,12 +171,12 @@ internal sealed partial class DocumentState
 
         Join(actor, sequence, last);
         Changing?.Invoke();
-        Store.Keep();
+        Store.Commit();
     }
 
     private void Join(int actor, ulong sequence, in EventView view)
     {
-        if (TrySucceed(new Dot(actor, sequence).Value, view))
+        if (TryUpdateInPlace(new Dot(actor, sequence).Value, view))
         {
             return;
         }
@@ -202,14 +202,14 @@ internal sealed partial class DocumentState
         }
         else if ((view.Flags & EventFlags.Orders) != 0)
         {
-            CarryOut(sequence, view.Value);
+            ApplyCut(sequence, view.Value);
         }
     }
 
     /// <summary>
     /// Fast path for counter and register events, which replace one entry with one of the same element.
     /// </summary>
-    private bool TrySucceed(ulong dot, in EventView view)
+    private bool TryUpdateInPlace(ulong dot, in EventView view)
     {
         if ((view.Flags & EventFlags.Adds) == 0 || view.Mark != 0 || view.Removed.Length == 0 || Changing is not null)
         {
@@ -219,7 +219,7 @@ internal sealed partial class DocumentState
         var runs = new ByteReader(view.Removed);
         ulong next = 0;
         return EventCodec.TryRun(ref runs, ref next, out ulong first, out int count) && count == 1 && runs.IsAtEnd
-            && Store.TrySucceed(first, dot, Store.Objects.Open(view.Path), view.Element, view.Value);
+            && Store.TryUpdateInPlace(first, dot, Store.Objects.Open(view.Path), view.Element, view.Value);
     }
 
     /// <summary>Joins a complete staged state, including its removals.</summary>

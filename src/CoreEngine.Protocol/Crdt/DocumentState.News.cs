@@ -37,7 +37,7 @@ internal sealed partial class DocumentState
     /// Control events (actor 0) waiting for their dependencies, as intervals in sequence order. Bounded by
     /// <see cref="StrictOperations"/>, which keeps each until every member has applied it.
     /// </summary>
-    private readonly Queue<byte[]> _orders = new();
+    private readonly Queue<byte[]> _controlEvents = new();
 
     /// <summary>The index in the control group's log up to which updates are applied.</summary>
     internal ulong Seen { get; private set; }
@@ -55,7 +55,7 @@ internal sealed partial class DocumentState
     {
         get
         {
-            ulong version = Seen + _ahead;
+            ulong version = Seen + _versionOffset;
             foreach (ulong sequence in Vector.Sequences)
             {
                 version += sequence;
@@ -67,7 +67,7 @@ internal sealed partial class DocumentState
 
     /// <summary>The retired actors whose events are all applied. Only the control group acts for them.</summary>
     /// <param name="locked">Actors to leave out, because they may not know yet that they are retired.</param>
-    internal IReadOnlyList<int> EndedBut(ICollection<int> locked)
+    internal IReadOnlyList<int> EndedExcept(ICollection<int> locked)
     {
         var ended = new List<int>();
         foreach ((int actor, ActorEnd end) in _ends)
@@ -81,12 +81,12 @@ internal sealed partial class DocumentState
         return ended;
     }
 
-    /// <summary>Applies a batch from <see cref="ControlNews"/>.</summary>
+    /// <summary>Applies a batch from <see cref="ControlUpdates"/>.</summary>
     /// <returns>False, with nothing changed, if it is malformed or does not start at <see cref="Seen"/>.</returns>
-    internal bool TakeNews(ReadOnlySpan<byte> news)
+    internal bool ApplyUpdates(ReadOnlySpan<byte> updates)
     {
-        var reader = new ControlNewsReader(news);
-        if (!reader.IsValid || reader.Since != Seen || !ControlNewsReader.IsWellFormed(news))
+        var reader = new ControlUpdateReader(updates);
+        if (!reader.IsValid || reader.Since != Seen || !ControlUpdateReader.IsWellFormed(updates))
         {
             return false;
         }
@@ -95,10 +95,10 @@ internal sealed partial class DocumentState
         {
             switch (reader.Kind)
             {
-                case NewsKind.Strict:
-                    _orders.Enqueue(OrderOf(reader));
+                case UpdateKind.Strict:
+                    _controlEvents.Enqueue(IntervalOf(reader));
                     break;
-                case NewsKind.Fence:
+                case UpdateKind.Fence:
                     _ends[reader.Actor] = new ActorEnd(Vector[reader.Actor], false);
                     break;
                 default:
@@ -108,22 +108,22 @@ internal sealed partial class DocumentState
         }
 
         Seen = reader.Through;
-        FindStrayed();
-        TakeOrders();
+        FindOrphans();
+        ApplyControlEvents();
         return true;
     }
 
     /// <summary>Applies the queued control events whose dependencies have arrived.</summary>
-    internal void TakeOrders()
+    internal void ApplyControlEvents()
     {
-        while (_orders.TryPeek(out byte[]? order) && Apply(order).Outcome != ApplyOutcome.Gap)
+        while (_controlEvents.TryPeek(out byte[]? order) && Apply(order).Outcome != ApplyOutcome.Gap)
         {
-            _ = _orders.Dequeue();
+            _ = _controlEvents.Dequeue();
         }
     }
 
     /// <summary>Encodes control events as an interval of actor 0, which a peer may also have sent already.</summary>
-    private static byte[] OrderOf(in ControlNewsReader reader)
+    private static byte[] IntervalOf(in ControlUpdateReader reader)
     {
         var order = new ByteBuffer(reader.Events.Length + 48);
         Interval.WriteHead(order, 0, reader.Sequence, reader.Count, 0, reader.Stamp);
@@ -131,7 +131,7 @@ internal sealed partial class DocumentState
         return order.Written.ToArray();
     }
 
-    private void WriteNews(ByteBuffer target)
+    private void WriteControl(ByteBuffer target)
     {
         target.Varint(Seen);
         target.Varint((ulong)_ends.Count);
@@ -143,8 +143,8 @@ internal sealed partial class DocumentState
             end.Boots?.Write(target);
         }
 
-        target.Varint((ulong)_orders.Count);
-        foreach (byte[] order in _orders)
+        target.Varint((ulong)_controlEvents.Count);
+        foreach (byte[] order in _controlEvents)
         {
             target.Bytes(order);
         }
@@ -156,7 +156,7 @@ internal sealed partial class DocumentState
         return boots is null || boots.TryRead(ref source);
     }
 
-    private bool TryReadNews(scoped ref ByteReader source)
+    private bool TryReadControl(scoped ref ByteReader source)
     {
         bool read = source.TryVarint(out ulong seen) & source.TryCount(CrdtLimits.ActorsMax, 3, out int count);
         Seen = seen;
@@ -172,7 +172,7 @@ internal sealed partial class DocumentState
         for (int i = 0; i < count && read; i++)
         {
             read = source.TryBytes(CrdtLimits.IntervalBytesMax, out ReadOnlySpan<byte> order);
-            _orders.Enqueue(order.ToArray());
+            _controlEvents.Enqueue(order.ToArray());
         }
 
         return read;

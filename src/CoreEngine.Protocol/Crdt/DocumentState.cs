@@ -137,7 +137,7 @@ internal sealed partial class DocumentState
             // Also roll back if a custom type threw.
             if (refusal != OperationRefusal.None)
             {
-                Store.TakeBack();
+                Store.RollBack();
             }
         }
 
@@ -156,7 +156,7 @@ internal sealed partial class DocumentState
     /// <param name="change">Has at least one event, so that a change without effect is ordered too.</param>
     /// <param name="locked">Retired actors whose rights may still be in use and must not be reassigned.</param>
     /// <param name="wallStamp">If not 0, the <see cref="Mutation.WriteStamp"/>.</param>
-    internal OperationRefusal WorkOut(
+    internal OperationRefusal PrepareOrdered(
         ReadOnlySpan<byte> operations,
         ulong stamp,
         ByteBuffer results,
@@ -166,7 +166,7 @@ internal sealed partial class DocumentState
     {
         ulong first = Vector[0] + 1;
         change = null;
-        _mutation.Ended = EndedBut(locked ?? []);
+        _mutation.Ended = EndedExcept(locked ?? []);
         _mutation.Begin(0, first, ulong.Max(LatestStamp + 1, stamp), wallStamp);
         try
         {
@@ -184,7 +184,7 @@ internal sealed partial class DocumentState
             byte[] events = _mutation.Events.ToArray();
             change = events.Length > OrderedChange.BytesMax ? null : new OrderedChange(
                 Vector.Sequences.TrimEnd(0UL).ToArray(),
-                EventCodec.Names(events, new Dot(0, first).Value, new Dot(0, Dot.SequenceMax).Value),
+                EventCodec.RemovesAny(events, new Dot(0, first).Value, new Dot(0, Dot.SequenceMax).Value),
                 _mutation.Count,
                 ulong.Min(_mutation.UsedStamp, _mutation.WriteStamp),
                 events);
@@ -192,7 +192,7 @@ internal sealed partial class DocumentState
         }
         finally
         {
-            Store.TakeBack();
+            Store.RollBack();
         }
     }
 
@@ -225,7 +225,7 @@ internal sealed partial class DocumentState
         _declared.Write(target);
         WriteCuts(target);
         Boots.Write(target);
-        WriteNews(target);
+        WriteControl(target);
         WriteEdits(target);
     }
 
@@ -238,7 +238,7 @@ internal sealed partial class DocumentState
         read &= source.TryByte(out byte hasNewRemote);
         read = read && Vector.TryRead(ref source) && _declared.TryRead(ref source) && TryReadCuts(ref source);
         (Actor, LatestStamp, _hasNewRemote) = (read ? (int)actor : 0, stamp, hasNewRemote != 0);
-        return read && Boots.TryRead(ref source) && TryReadNews(ref source) && TryReadEdits(ref source);
+        return read && Boots.TryRead(ref source) && TryReadControl(ref source) && TryReadEdits(ref source);
     }
 
     /// <summary>
@@ -341,7 +341,7 @@ internal sealed partial class DocumentState
     private void Commit()
     {
         Changing?.Invoke();
-        Store.Keep();
+        Store.Commit();
         if (_mutation.Count == 0)
         {
             return;

@@ -221,7 +221,7 @@ internal static class DocumentCalm
                     CultureInfo.InvariantCulture,
                     $"actor {part.State.Actor}, {part.State.Vector}, stable {part.State.Stable}, "
                     + $"news {part.State.Seen}, ends [{string.Join(' ', part.State.Ends)}]"
-                    + $"{(part.State.HasStrayed ? ", strayed" : "")}, sent {part.Replication!.Counters}, "
+                    + $"{(part.State.HasOrphans ? ", strayed" : "")}, sent {part.Replication!.Counters}, "
                     + $"{part.Replication.Counters.Refused} refused, "
                     + $"{part.Replication.Counters.Early} early; log {part.Log.Core.Status.Role} "
                     + $"{part.Log.Frontiers.Values}; last log line: {replica.LastWord}; control {Reports(part)}");

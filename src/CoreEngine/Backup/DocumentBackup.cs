@@ -66,7 +66,7 @@ internal sealed class DocumentBackup(BackupWriter writer)
         DocumentState state = document.Machine.State;
 
         // A copy that is still being downloaded or reapplied lacks acknowledged changes.
-        bool isComplete = state.Actor != 0 && state.Returning.Count == 0;
+        bool isComplete = state.Actor != 0 && state.ToReapply.Count == 0;
         RefusalCode code = document.Log.Fault is not null && !document.IsReadOnly ? RefusalCode.GroupFaulted
             : isComplete ? RefusalCode.None
             : RefusalCode.NoActorNumber;

@@ -33,7 +33,7 @@ internal static class EngineBackup
             CreatedAt = DateTimeOffset.FromUnixTimeMilliseconds(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()),
             Shards = host.Options.Shards,
         };
-        await catalog.SettleAsync(cancellationToken).ConfigureAwait(false);
+        await catalog.AwaitOpeningsAsync(cancellationToken).ConfigureAwait(false);
         List<string> omitted = [];
         (List<GroupBackup> groups, List<DocumentReplication> documents, IGroupOwner[] owners) =
             await SelectAsync(host, names, omitted, cancellationToken).ConfigureAwait(false);

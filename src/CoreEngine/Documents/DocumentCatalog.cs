@@ -103,7 +103,7 @@ public sealed class DocumentCatalog
     }
 
     /// <summary>Waits for partitions that are being opened, until they are open, fail or time out.</summary>
-    internal async Task SettleAsync(CancellationToken cancellationToken)
+    internal async Task AwaitOpeningsAsync(CancellationToken cancellationToken)
     {
         for (int shard = 0; shard < _host.Options.Shards && Volatile.Read(ref _partitions) is not null; shard++)
         {

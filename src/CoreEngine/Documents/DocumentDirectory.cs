@@ -69,7 +69,7 @@ internal sealed class DocumentDirectory
     }
 
     /// <summary>Call after each command.</summary>
-    internal void Settle()
+    internal void AfterCommand()
     {
         if (_isReplaced)
         {
@@ -198,17 +198,17 @@ internal sealed class DocumentDirectory
         }
 
         var dots = new List<ulong>();
-        Gather(store, row, dots);
+        CollectDots(store, row, dots);
         dots.Sort();
         foreach (ulong dot in dots)
         {
             _ = store.Remove(dot);
         }
 
-        store.Keep();
+        store.Commit();
     }
 
-    private static void Gather(DotStore store, int row, List<ulong> dots)
+    private static void CollectDots(DotStore store, int row, List<ulong> dots)
     {
         for (int slot = store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
         {
@@ -217,7 +217,7 @@ internal sealed class DocumentDirectory
 
         for (int child = store.Objects[row].FirstChild; child != 0; child = store.Objects[child].NextSibling)
         {
-            Gather(store, child, dots);
+            CollectDots(store, child, dots);
         }
     }
 

@@ -30,7 +30,7 @@ internal sealed class DocumentOpening(
     internal bool IsRecovering => _started is not null && _document is null && !Shard.Loop.Shard.IsLogFull;
 
     /// <summary>Advances while data arrives from other replicas, unless more data would not help.</summary>
-    internal ulong Progress => _document is { Keeper.AwaitsAllMembers: false } ? _log!.Frontiers.Applied : 0;
+    internal ulong Progress => _document is { ControlClient.AwaitsAllMembers: false } ? _log!.Frontiers.Applied : 0;
 
     private DocumentOptions Options => options;
 
@@ -93,7 +93,7 @@ internal sealed class DocumentOpening(
             Rights = new RightsLease(
                 loop.Shard, new Group(control), (DocumentMachine)log.Machine, options.RightsLease, clock),
         };
-        document.Keeper = new DocumentKeeper(new KeeperPort(loop, control, document), new KeeperOptions(
+        document.ControlClient = new ControlClient(new ControlClientPort(loop, control, document), new ControlClientOptions(
             document.Id,
             document.Name,
             loop.Shard.Replica,

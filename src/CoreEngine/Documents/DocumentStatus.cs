@@ -82,7 +82,7 @@ public sealed record DocumentStatus
             BytesSent = sync.Counters.Bytes,
             StatesFetched = sync.Counters.StatesFetched,
             StateQuestions = sync.Counters.MessagesOf(SyncMessage.Open) + sync.Counters.MessagesOf(SyncMessage.More),
-            ChangesReturned = state.Returned,
+            ChangesReturned = state.Reapplied,
             ChangesLost = state.Lost,
             TypeFault = state.Types.Thrown?.ToString(),
             Peers = peers,

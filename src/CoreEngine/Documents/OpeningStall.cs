@@ -29,7 +29,7 @@ internal static class OpeningStall
         uint[] down = [.. peers.Where(peer => !loop.Peers.IsLinked(peer))];
         string need = control.Runtime.Configuration.Epoch == 0
             ? "The cluster's first document needs every initial member to be running and to open a document."
-            : document is { Keeper.AwaitsAllMembers: true }
+            : document is { ControlClient.AwaitsAllMembers: true }
             ? "This replica needs a new actor ID, for which every member must have the document open."
             : "This opening needs a majority of the members, and one that has the document's data.";
         string stall = control.ExplainProgress().Statement;

@@ -103,7 +103,7 @@ public sealed class AllocationTests
                 Assert.True(one.State.Store.Remove(dot));
             }
 
-            one.State.Store.Keep();
+            one.State.Store.Commit();
         }));
         one.State.Store.Join(other.State.Store, ours, theirs);
         Assert.Equal(10_200, one.State.Store.Count);

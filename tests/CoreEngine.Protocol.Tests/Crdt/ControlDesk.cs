@@ -43,9 +43,9 @@ internal sealed class ControlDesk
     /// <summary>Its log is what it was then: more members have lost theirs than it can do without.</summary>
     internal void Forget(byte[] saved) => Xunit.Assert.True(ControlState.TryRead(saved, out _state));
 
-    internal DocumentKeeper KeeperOf(SyncNode node)
+    internal ControlClient KeeperOf(SyncNode node)
     {
-        var options = new KeeperOptions(
+        var options = new ControlClientOptions(
             Document,
             "document",
             node.Id,
@@ -54,7 +54,7 @@ internal sealed class ControlDesk
             ReportNs: 50 * SyncWorld.Ms,
             HeartbeatNs: 20 * SyncWorld.Ms,
             ElectionMaxNs: 100 * SyncWorld.Ms);
-        return new DocumentKeeper(new Port(this, node), options);
+        return new ControlClient(new Port(this, node), options);
     }
 
     public override string ToString() => string.Join(", ", _state.Find(Document)?.Fences.Select(
@@ -76,7 +76,7 @@ internal sealed class ControlDesk
     }
 
     /// <summary>A replica's part of it: it hears of the others' commands as long as it is reached.</summary>
-    private sealed class Port(ControlDesk desk, SyncNode node) : IKeeperPort
+    private sealed class Port(ControlDesk desk, SyncNode node) : IControlPort
     {
         private ControlState _heard = new();
         private byte[]? _asked;

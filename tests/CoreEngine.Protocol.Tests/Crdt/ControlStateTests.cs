@@ -206,9 +206,9 @@ public sealed class ControlStateTests
         _ = Report(3, 0, [2, 1], 0);
         Assert.Equal(3UL, _state.Find(Carts)!.Strict.Last);
         Assert.Equal(ControlVerdict.Stale, Order(2).Verdict);
-        OrderedChange own = ChangeOn([2, 1]) with { NamesItself = true };
+        OrderedChange own = ChangeOn([2, 1]) with { RemovesOwnDots = true };
         Assert.Equal(ControlVerdict.Stale, Apply(ControlCommand.Strict(Carts, own)).Verdict);
-        ControlReply done = Apply(ControlCommand.Strict(Carts, own with { NamesItself = false }));
+        ControlReply done = Apply(ControlCommand.Strict(Carts, own with { RemovesOwnDots = false }));
         Assert.Equal(new ControlReply(ControlVerdict.Done, 4), done);
     }
 
@@ -321,7 +321,7 @@ public sealed class ControlStateTests
         int row = objects.Open(CrdtReplica.Path((ObjectKind.MvRegister, "r")));
         var events = new EventWriter();
         events.Add(default, objects, row, 0, default, new byte[bytes]);
-        return new OrderedChange(known, NamesItself: false, events.Count, 0, events.Written.ToArray());
+        return new OrderedChange(known, RemovesOwnDots: false, events.Count, 0, events.Written.ToArray());
     }
 
     /// <summary>What a member has of the actors from 1 on.</summary>

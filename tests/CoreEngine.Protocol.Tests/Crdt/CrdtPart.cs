@@ -48,7 +48,7 @@ internal sealed class CrdtPart
                     Store.Objects.WritePath(Store[slot].Object, path);
                     int row = part.Store.Objects.Open(path.Written);
                     _ = part.Store.Add(dot, row, Store.ElementOf(slot), Store.ValueOf(slot), Store[slot].Mark);
-                    part.Store.Keep();
+                    part.Store.Commit();
                 }
 
                 parts.Add(part);

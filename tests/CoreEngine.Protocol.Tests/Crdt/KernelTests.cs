@@ -64,7 +64,7 @@ public sealed class KernelTests
             _ = store.Remove(new Dot(1, (ulong)i).Value);
         }
 
-        store.Keep();
+        store.Commit();
         Assert.True(store.IsSparse);
         Assert.False(store.ToDense().IsSparse);
     }

@@ -88,17 +88,17 @@ internal sealed class ModelReplica(uint number)
     internal List<(ModelEvent Event, ulong[] Depends)> Consume(ReadOnlySpan<byte> news)
     {
         var ordered = new List<(ModelEvent, ulong[])>();
-        var reader = new ControlNewsReader(news);
+        var reader = new ControlUpdateReader(news);
         Xunit.Assert.Equal(Seen, reader.Since);
         while (reader.MoveNext())
         {
             switch (reader.Kind)
             {
-                case NewsKind.Strict:
+                case UpdateKind.Strict:
                     _ = Ordered.Add(reader.Sequence);
                     ordered.Add((new ModelEvent(0, reader.Sequence), reader.Vector));
                     break;
-                case NewsKind.Fence:
+                case UpdateKind.Fence:
                     _fences[reader.Actor] = null;
                     Actor = reader.Actor == Actor ? (ushort)0 : Actor;
                     break;

@@ -57,8 +57,8 @@ internal sealed class OldCopyRun(ulong seed)
         }
 
         _world.Nodes.ForEach(node => _world.Join(node.Id));
-        _world.RunUntil(() => _world.Nodes.TrueForAll(static node => node.Keeper!.MayWrite && !node.State.HasStrayed
-            && node.State.Returning.Count == 0) && _world.AreEqual());
+        _world.RunUntil(() => _world.Nodes.TrueForAll(static node => node.Keeper!.MayWrite && !node.State.HasOrphans
+            && node.State.ToReapply.Count == 0) && _world.AreEqual());
         _world.Settle();
         Assert.DoesNotContain(
             _world.Desk!.Said, static text => text.Contains("which knows of", StringComparison.Ordinal));
@@ -120,7 +120,7 @@ internal sealed class OldCopyRun(ulong seed)
             _copied[node.Id] = [.. Shown(node)];
         }
         else if (what < 96 && _copied.ContainsKey(node.Id) && _world.Nodes.Exists(other => other != node
-            && !_replaced.Contains(other) && !other.State.HasStrayed && _world.Desk!.HasAll(other.State.Vector)))
+            && !_replaced.Contains(other) && !other.State.HasOrphans && _world.Desk!.HasAll(other.State.Vector)))
         {
             Replace(node);
         }

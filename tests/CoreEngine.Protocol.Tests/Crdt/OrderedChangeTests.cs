@@ -44,7 +44,7 @@ public sealed class OrderedChangeTests
             (CrdtReplica.Path((Counter, "visits")), OperationCode.Increment, "", CrdtReplica.Amount(2)),
             (CrdtReplica.Path((Counter, "visits")), OperationCode.Increment, "", CrdtReplica.Amount(2)));
         Assert.Equal(before, _a.Bytes());
-        Assert.Equal((true, 3), (change.NamesItself, change.Count));
+        Assert.Equal((true, 3), (change.RemovesOwnDots, change.Count));
         Assert.Equal(new ControlReply(ControlVerdict.Done, 3), Apply(ControlCommand.Strict(Shop, change)));
 
         // What it rests on comes first, also where the control group is heard before the other replica; after a restart
@@ -53,7 +53,7 @@ public sealed class OrderedChangeTests
         Assert.Equal(0UL, _b.State.Vector[0]);
         CrdtReplica restarted = _b.Restart();
         restarted.Pull(_a);
-        restarted.State.TakeOrders();
+        restarted.State.ApplyControlEvents();
         Assert.Equal(3UL, restarted.State.Vector[0]);
         Learn();
         Assert.Equal(("", 7), (_c.Elements(Set, "cart"), _c.Counter("visits")));
@@ -96,7 +96,7 @@ public sealed class OrderedChangeTests
         Operation.Write(grant, OperationCode.Grant, Stock, [3], [5]);
         Assert.Equal(
             OperationRefusal.TooFewRights,
-            _c.State.WorkOut(grant.Written, _c.Clock++, new ByteBuffer(), out _, locked: [2]));
+            _c.State.PrepareOrdered(grant.Written, _c.Clock++, new ByteBuffer(), out _, locked: [2]));
 
         OrderedChange claim = WorkOut(_c, (Stock, OperationCode.Grant, "\x3", [5]));
         OrderedChange rival = WorkOut(_a, (Stock, OperationCode.Grant, "\x1", [5]));
@@ -173,7 +173,7 @@ public sealed class OrderedChangeTests
             Operation.Write(command, code, path, Encoding.UTF8.GetBytes(element), value);
         }
 
-        return at.State.WorkOut(command.Written, at.Clock++, new ByteBuffer(), out change);
+        return at.State.PrepareOrdered(command.Written, at.Clock++, new ByteBuffer(), out change);
     }
 
     /// <summary>All hear of each other and of the control group, and are equal.</summary>
@@ -185,7 +185,7 @@ public sealed class OrderedChangeTests
             {
                 replica.Pull(_a);
                 replica.Pull(_b);
-                replica.State.TakeOrders();
+                replica.State.ApplyControlEvents();
                 Hear(replica);
             }
         }
@@ -197,9 +197,9 @@ public sealed class OrderedChangeTests
     {
         foreach (CrdtReplica replica in replicas)
         {
-            byte[]? news = ControlNews.Since(
+            byte[]? news = ControlUpdates.Since(
                 _control.Find(Shop)!, replica.State.Seen, _control.Index, 1 << 16);
-            Assert.True(news is null || replica.State.TakeNews(news));
+            Assert.True(news is null || replica.State.ApplyUpdates(news));
         }
     }
 

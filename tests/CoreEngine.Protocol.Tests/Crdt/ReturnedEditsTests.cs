@@ -34,12 +34,12 @@ public sealed class ReturnedEditsTests
         // It has fewer events than before, and what it reports now is newer all the same.
         Assert.True(world[3].State.Version > told);
         Assert.Equal(101, Sum(world[3]));
-        Assert.Equal(1, world[3].State.Returning.Count);
+        Assert.Equal(1, world[3].State.ToReapply.Count);
 
         world[3].BeginAs(++world.Actors);
         world.Settle();
         Assert.Equal((111, 111, 111), (Sum(world[1]), Sum(world[2]), Sum(world[3])));
-        Assert.Equal((1, 0), (world[3].State.Returned, world[3].State.Lost));
+        Assert.Equal((1, 0), (world[3].State.Reapplied, world[3].State.Lost));
     }
 
     [Theory]

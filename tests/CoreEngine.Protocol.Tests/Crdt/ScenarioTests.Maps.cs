@@ -65,7 +65,7 @@ public sealed partial class ScenarioTests
         byte[] set = CrdtReplica.Path((UpdateWinsMap, "m"), (Set, "k"));
         _ = _a.Do(set, Add, "old"u8.ToArray(), []);
         _ = _a.Do(UpdateWinsMap, "m", Remove, "k");
-        Assert.False(MapRule.Shows(_a.State.Store, _a.Row((UpdateWinsMap, "m"))));
+        Assert.False(MapRule.IsVisible(_a.State.Store, _a.Row((UpdateWinsMap, "m"))));
         Assert.Equal(0, _a.Do(set, Remove, "old"u8.ToArray(), []));
         _ = _a.Do(set, Add, "new"u8.ToArray(), []);
         Assert.Equal("new", _a.Elements((UpdateWinsMap, "m"), (Set, "k")));
@@ -289,7 +289,7 @@ public sealed partial class ScenarioTests
         {
             int row = part.Store.Objects.Open(CrdtReplica.Path((Set, "s")));
             _ = part.Store.Add(dot.Value, row, BitConverter.GetBytes(dot.Value), [], 0);
-            part.Store.Keep();
+            part.Store.Commit();
         }
     }
 

@@ -178,7 +178,7 @@ public sealed class StabilityModelTests
     private void Learn(ModelReplica one)
     {
         ControlDocument document = _state.Find(Document)!;
-        if (ControlNews.Since(document, one.Seen, _state.Index, NewsBytesMax, one.AssignedAt) is { } news)
+        if (ControlUpdates.Since(document, one.Seen, _state.Index, NewsBytesMax, one.AssignedAt) is { } news)
         {
             foreach ((ModelEvent ordered, ulong[] depends) in one.Consume(news))
             {

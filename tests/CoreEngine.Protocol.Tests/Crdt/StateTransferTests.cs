@@ -203,7 +203,7 @@ public sealed class StateTransferTests(ITestOutputHelper output)
         }
 
         int slot = store.FirstOf(row);
-        store.Keep();
+        store.Commit();
         store.Replace(slot, "rot"u8, 0);
         world.Faults = new SyncFaults(Lost: lostMessages, Repeated: lostMessages);
         world.Bytes = 0;
@@ -223,7 +223,7 @@ public sealed class StateTransferTests(ITestOutputHelper output)
         SyncWorld world = Loaded(2, 2000, out SyncNode damaged);
         DotStore store = damaged.State.Store;
         Assert.True(store.Remove(store[store.FirstOf(1)].Dot));
-        store.Keep();
+        store.Commit();
         world.Seen.Clear();
         world[1].Do((ObjectKind.Set, "s", OperationCode.Add, "next"));
         world.RunUntil(() => world.Seen.Exists(static seen => seen.Type == SyncMessage.Ranges));

@@ -31,7 +31,7 @@ internal sealed class SyncNode(SyncWorld world, uint id) : ISyncPort
     internal AntiEntropy Sync { get; private set; } = null!;
 
     /// <summary>Carries word between the document and the control group, where there is one.</summary>
-    internal DocumentKeeper? Keeper { get; private set; }
+    internal ControlClient? Keeper { get; private set; }
 
     /// <summary>When it wants to turn next.</summary>
     internal long DeadlineNs => long.Min(Sync.DeadlineNs, Keeper?.DeadlineNs ?? long.MaxValue);
@@ -218,7 +218,7 @@ internal sealed class SyncNode(SyncWorld world, uint id) : ISyncPort
         command.Varint(State.Seen);
         command.Varint(State.Seen + 1);
         command.Varint(State.Vector[0]);
-        command.Varint((ulong)Protocol.Crdt.Control.NewsKind.Final);
+        command.Varint((ulong)Protocol.Crdt.Control.UpdateKind.Final);
         command.Varint((ulong)actor);
         command.Varint(last);
         Propose(command.Written);
@@ -264,7 +264,7 @@ internal sealed class SyncNode(SyncWorld world, uint id) : ISyncPort
 
     public override string ToString() => $"{Id}{(IsUp ? "" : " down")} {State.Vector} ({Sync.Counters})"
         + (Keeper is null ? "" : $" as {State.Actor}{(Keeper.MayWrite ? "" : ", silent")}"
-            + $"{(State.HasStrayed ? ", strayed" : "")}, news {State.Seen}, ends [{string.Join(' ', State.Ends)}]");
+            + $"{(State.HasOrphans ? ", strayed" : "")}, news {State.Seen}, ends [{string.Join(' ', State.Ends)}]");
 
     private void Begin()
     {

@@ -66,7 +66,7 @@ internal sealed class ClientState
         // Above every actor ID, and different for clients that write at the same time.
         _mutation.WriterTag = unchecked((uint)_writer) | 0x8000_0000;
         OperationRefusal refusal = _recorder.Record(operations, id, _change, results);
-        State.Store.TakeBack();
+        State.Store.RollBack();
         if (refusal != OperationRefusal.None || _change.Length == headBytes)
         {
             return refusal;
@@ -145,11 +145,11 @@ internal sealed class ClientState
         }
 
         Subject = Subject.Instance == 0 ? delta.Subject : Subject;
-        bool hasNews = confirmed.HasNewsFor(State.Vector);
-        isNew = hasNews || changes.Count > 0;
+        bool hasChanges = confirmed.HasChangesFor(State.Vector);
+        isNew = hasChanges || changes.Count > 0;
         if (isNew)
         {
-            Rebase(hasNews ? confirmed : null, changes);
+            Rebase(hasChanges ? confirmed : null, changes);
         }
 
         return default;
@@ -211,7 +211,7 @@ internal sealed class ClientState
         {
             confirmed.JoinInto(State);
             State.Store.Marked.Clear();
-            State.GiveBack();
+            State.ReleaseMemory();
             _ranges = ClientVersion.RangesOf(State.Store);
             _confirmedStamp = ulong.Max(_confirmedStamp, confirmed.Stamp);
             _clock = ulong.Max(_clock, _confirmedStamp);

@@ -40,14 +40,14 @@ internal static class EntryContent
         var slots = new List<int>();
         for (int kind = 0; store.Objects.TryNext(map, key, ref kind, out int row);)
         {
-            Gather(store, row, slots);
+            Collect(store, row, slots);
         }
 
         return slots;
     }
 
     /// <summary>Adds the slots of the entries of an object and of all that it holds.</summary>
-    internal static void Gather(DotStore store, int row, List<int> slots)
+    internal static void Collect(DotStore store, int row, List<int> slots)
     {
         for (int slot = store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
         {
@@ -56,7 +56,7 @@ internal static class EntryContent
 
         for (int child = store.Objects[row].FirstChild; child != 0; child = store.Objects[child].NextSibling)
         {
-            Gather(store, child, slots);
+            Collect(store, child, slots);
         }
     }
 }

@@ -38,7 +38,7 @@ internal sealed class PendingChanges(DocumentState state, Mutation mutation)
 
         _applied.Add(new Applied(change, first + (ulong)mutation.Count, RemovedEntries(first)));
         Bytes += change.Bytes.Length;
-        state.Store.Keep();
+        state.Store.Commit();
 
         // A client never folds, and the list would grow with every redo.
         state.Store.Marked.Clear();
@@ -83,7 +83,7 @@ internal sealed class PendingChanges(DocumentState state, Mutation mutation)
         bool isApplied = ClientChangeRule.Apply(mutation, state.Types, change, ledger) == OperationRefusal.None;
         if (!isApplied)
         {
-            state.Store.TakeBack();
+            state.Store.RollBack();
         }
 
         objects.Release(ledger);

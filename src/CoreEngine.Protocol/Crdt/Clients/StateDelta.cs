@@ -40,7 +40,7 @@ internal sealed class StateDelta
         var slots = new List<int>(root == 0 ? store.Count : 0);
         if (root > 0)
         {
-            EntryContent.Gather(store, root, slots);
+            EntryContent.Collect(store, root, slots);
             _ = slots.RemoveAll(slot => store[slot].Object == root);
             slots.Sort((one, other) => store[one].Dot.CompareTo(store[other].Dot));
         }
@@ -121,7 +121,7 @@ internal sealed class StateDelta
     }
 
     /// <summary>Whether joining would change a state with this vector.</summary>
-    internal bool HasNewsFor(VersionVector vector) => !vector.Includes(To) || Replaces(vector);
+    internal bool HasChangesFor(VersionVector vector) => !vector.Includes(To) || Replaces(vector);
 
     /// <summary>Joins the delta into a state that includes <see cref="From"/>. Consumes the delta.</summary>
     internal void JoinInto(DocumentState state)
@@ -152,7 +152,7 @@ internal sealed class StateDelta
             }
         }
 
-        store.Keep();
+        store.Commit();
         state.Vector.Join(To);
     }
 

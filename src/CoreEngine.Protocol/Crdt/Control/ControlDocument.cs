@@ -138,7 +138,7 @@ internal sealed class ControlDocument(uint id, string name)
     /// </summary>
     private bool IsCurrent(OrderedChange change)
     {
-        ulong newest = change.NamesItself ? Strict.Last : LastOrder;
+        ulong newest = change.RemovesOwnDots ? Strict.Last : LastOrder;
         bool isCurrent = Vectors.At(change.Base, 0) >= newest && Vectors.Covers(change.Base, _stable);
         foreach (ControlFence fence in _fences)
         {
@@ -205,8 +205,8 @@ internal sealed class ControlDocument(uint id, string name)
             return;
         }
 
-        SettleFences(index, seen, actors);
-        SettleStrayed(index, members, actors);
+        FinalizeFences(index, seen, actors);
+        AdoptOrphans(index, members, actors);
         Strict.Drop(Vectors.At(minimum, 0));
         if (!Strict.HasSpace)
         {
@@ -238,9 +238,9 @@ internal sealed class ControlDocument(uint id, string name)
     /// </remarks>
     private void AnnounceCut(ulong index, ulong epoch)
     {
-        bool isCloser = IsNews(_closed, Cut.Closed);
+        bool isCloser = HasAdvanced(_closed, Cut.Closed);
         bool isAwaited = _closedAnnouncedBy != 0 && Vectors.At(_closed, 0) >= _closedAnnouncedBy;
-        if (!isCloser && !isAwaited && !IsNews(_stable, Cut.Vector))
+        if (!isCloser && !isAwaited && !HasAdvanced(_stable, Cut.Vector))
         {
             return;
         }
@@ -256,15 +256,15 @@ internal sealed class ControlDocument(uint id, string name)
     }
 
     /// <summary>Whether a vector has advanced past an announced one by more than announcements of cuts.</summary>
-    private bool IsNews(ReadOnlySpan<ulong> now, ReadOnlySpan<ulong> announced)
+    private bool HasAdvanced(ReadOnlySpan<ulong> now, ReadOnlySpan<ulong> announced)
     {
-        bool isNews = Vectors.At(now, 0) >= LastOrder && Vectors.At(announced, 0) < LastOrder;
-        for (int actor = 1; actor < now.Length && !isNews; actor++)
+        bool hasAdvanced = Vectors.At(now, 0) >= LastOrder && Vectors.At(announced, 0) < LastOrder;
+        for (int actor = 1; actor < now.Length && !hasAdvanced; actor++)
         {
-            isNews = now[actor] > Vectors.At(announced, actor);
+            hasAdvanced = now[actor] > Vectors.At(announced, actor);
         }
 
-        return isNews;
+        return hasAdvanced;
     }
 
     internal void Write(ByteBuffer target)
@@ -374,7 +374,7 @@ internal sealed class ControlDocument(uint id, string name)
         return common is [.., 0] ? common.AsSpan().TrimEnd(0UL).ToArray() : common;
     }
 
-    private void SettleFences(ulong index, ulong seen, ControlActors actors)
+    private void FinalizeFences(ulong index, ulong seen, ControlActors actors)
     {
         for (int i = 0; i < _fences.Count; i++)
         {
@@ -395,7 +395,7 @@ internal sealed class ControlDocument(uint id, string name)
     /// Breaks a deadlock: if every member that has all stable events also has orphaned ones, all would wait for a clean
     /// state that no longer exists. Moves the ends so that the first such member's whole state counts.
     /// </summary>
-    private void SettleStrayed(ulong index, ReadOnlySpan<ControlMember> members, ControlActors actors)
+    private void AdoptOrphans(ulong index, ReadOnlySpan<ControlMember> members, ControlActors actors)
     {
         ControlReport? kept = null;
         foreach (ControlMember member in members)

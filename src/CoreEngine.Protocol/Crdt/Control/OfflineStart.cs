@@ -11,12 +11,12 @@ namespace CoreEngine.Protocol.Crdt.Control;
 internal static class OfflineStart
 {
     /// <summary>The incarnation under which a directory asks for its first, second or later actor ID.</summary>
-    internal static ulong IncarnationOf(KeeperOptions options, int attempt) =>
+    internal static ulong IncarnationOf(ControlClientOptions options, int attempt) =>
         unchecked(options.Incarnation + ((ulong)attempt * 0x9E3779B97F4A7C15));
 
     /// <param name="vetted">An actor ID whose reports are known to come from this process; 0 if there is none.</param>
     /// <returns>The actor ID to write under; 0 if the control group must be asked.</returns>
-    internal static ushort ActorOf(ControlState control, DocumentState state, KeeperOptions options, ulong vetted)
+    internal static ushort ActorOf(ControlState control, DocumentState state, ControlClientOptions options, ulong vetted)
     {
         ushort actor = control.Actors.LiveOf(options.Replica);
         if (actor == 0 || options.WasDiscarded || state.Vector[actor] != 0 || state.Ends.ContainsKey(actor)
@@ -33,7 +33,7 @@ internal static class OfflineStart
     }
 
     /// <summary>A reformatted replica can learn of its predecessor's actor before it has one of its own.</summary>
-    private static bool IsOwn(ControlActors actors, ushort actor, KeeperOptions options)
+    private static bool IsOwn(ControlActors actors, ushort actor, ControlClientOptions options)
     {
         bool isOwn = false;
         for (int attempt = 0; attempt < actor && !isOwn; attempt++)

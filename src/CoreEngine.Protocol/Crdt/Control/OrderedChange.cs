@@ -5,14 +5,14 @@ namespace CoreEngine.Protocol.Crdt.Control;
 
 /// <summary>
 /// A transaction for the control group to order: events of actor 0, prepared on one replica's state
-/// (<see cref="DocumentState.WorkOut"/>).
+/// (<see cref="DocumentState.PrepareOrdered"/>).
 /// </summary>
 /// <param name="Base">That state's version vector. Every replica applies the change after those events.</param>
-/// <param name="NamesItself">It removes entries that it added, so it must get exactly the predicted dots.</param>
+/// <param name="RemovesOwnDots">It removes entries that it added, so it must get exactly the predicted dots.</param>
 /// <param name="Count">The number of events.</param>
 /// <param name="Stamp">An upper bound on their timestamps.</param>
 /// <param name="Events">The length-prefixed events.</param>
-internal sealed record OrderedChange(ulong[] Base, bool NamesItself, int Count, ulong Stamp, byte[] Events)
+internal sealed record OrderedChange(ulong[] Base, bool RemovesOwnDots, int Count, ulong Stamp, byte[] Events)
 {
     /// <summary>The size limit of the events.</summary>
     internal const int BytesMax = 256 * 1024;
@@ -20,7 +20,7 @@ internal sealed record OrderedChange(ulong[] Base, bool NamesItself, int Count, 
     internal void Write(ByteBuffer target)
     {
         Vectors.Write(target, Base);
-        target.Varint(NamesItself ? 1UL : 0);
+        target.Varint(RemovesOwnDots ? 1UL : 0);
         target.Varint((ulong)Count);
         target.Varint(Stamp);
         target.Bytes(Events);

@@ -91,7 +91,7 @@ public static class ObjectTypeCheck
             }
         }
 
-        byte[][] values = Settle(replicas);
+        byte[][] values = MergeAll(replicas);
         return values[1].AsSpan().SequenceEqual(values[0]) && values[2].AsSpan().SequenceEqual(values[0])
             ? null
             : new ObjectTypeFinding(
@@ -102,7 +102,7 @@ public static class ObjectTypeCheck
     }
 
     /// <summary>Merges all replicas and returns their values.</summary>
-    private static byte[][] Settle(TypeReplica[] replicas)
+    private static byte[][] MergeAll(TypeReplica[] replicas)
     {
         replicas[0].Pull(replicas[1]);
         replicas[0].Pull(replicas[2]);

@@ -64,7 +64,7 @@ internal sealed class CausalContext
 
         _runs.RemoveRange(at, end - at);
         _runs.Insert(at, (first, last));
-        Settle(at);
+        Absorb(at);
     }
 
     /// <summary>Adds all dots of another context.</summary>
@@ -132,7 +132,7 @@ internal sealed class CausalContext
         }
     }
 
-    private void Settle(int at)
+    private void Absorb(int at)
     {
         if (TryAbsorb(_runs[at].First, _runs[at].Last))
         {

@@ -138,7 +138,7 @@ internal static class EventCodec
 
     /// <summary>Whether any event of a transaction removes a dot in an inclusive range.</summary>
     /// <param name="events">Valid, length-prefixed events.</param>
-    internal static bool Names(ReadOnlySpan<byte> events, ulong from, ulong through)
+    internal static bool RemovesAny(ReadOnlySpan<byte> events, ulong from, ulong through)
     {
         bool isNamed = false;
         var reader = new ByteReader(events);

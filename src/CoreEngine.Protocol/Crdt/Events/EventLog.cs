@@ -158,12 +158,12 @@ internal sealed class EventLog(long bytesMax)
     private static int SkipTransaction(scoped ref ByteReader reader)
     {
         int events = 0;
-        bool goesOn = true;
-        while (goesOn)
+        bool continues = true;
+        while (continues)
         {
             bool read = reader.TryBytes(CrdtLimits.EventBytesMax, out ReadOnlySpan<byte> bytes);
             Invariant.Holds(read);
-            goesOn = !bytes.IsEmpty && ((EventFlags)bytes[0] & EventFlags.Continues) != 0;
+            continues = !bytes.IsEmpty && ((EventFlags)bytes[0] & EventFlags.Continues) != 0;
             events++;
         }
 

@@ -94,7 +94,7 @@ internal readonly ref struct Interval
     {
         view = default;
         var reader = new ByteReader(events);
-        bool goesOn = false;
+        bool continues = false;
         for (int i = 0; i < count; i++)
         {
             if (!reader.TryBytes(CrdtLimits.EventBytesMax, out ReadOnlySpan<byte> bytes)
@@ -105,9 +105,9 @@ internal readonly ref struct Interval
                 return false;
             }
 
-            goesOn = (view.Flags & EventFlags.Continues) != 0;
+            continues = (view.Flags & EventFlags.Continues) != 0;
         }
 
-        return reader.IsAtEnd && !goesOn;
+        return reader.IsAtEnd && !continues;
     }
 }

@@ -25,7 +25,7 @@ internal sealed class Mutation(DocumentState state)
     internal int Actor { get; private set; }
 
     /// <summary>
-    /// The retired actors for which the control group acts: see <see cref="DocumentState.EndedBut"/>.
+    /// The retired actors for which the control group acts: see <see cref="DocumentState.EndedExcept"/>.
     /// </summary>
     internal IReadOnlyList<int> Ended { get; set; } = [];
 

@@ -67,7 +67,7 @@ internal sealed class RangeSums
         int at = IndexOf(range.First);
         for (int i = 0; i < range.ChildCount; i++)
         {
-            int end = IndexBehind(range.Child(i).Last);
+            int end = IndexAfter(range.Child(i).Last);
             children[i] = new RangeSum(unchecked(_before[end] - _before[at]), end - at);
             at = end;
         }
@@ -87,9 +87,9 @@ internal sealed class RangeSums
     }
 
     /// <summary>The index of the first dot that is not less than the given one.</summary>
-    private int IndexOf(ulong dot) => dot == 0 ? 0 : IndexBehind(dot - 1);
+    private int IndexOf(ulong dot) => dot == 0 ? 0 : IndexAfter(dot - 1);
 
-    private int IndexBehind(ulong dot)
+    private int IndexAfter(ulong dot)
     {
         int at = Array.BinarySearch(_dots, dot);
         return at < 0 ? ~at : at + 1;

@@ -22,9 +22,9 @@ internal sealed class SketchDecoder(int symbolsMax)
     private CodedSymbol[] _symbols = [];
 
     /// <summary>A stack of the indices of symbols that were pure when they were pushed.</summary>
-    private int[] _ripe = [];
+    private int[] _pure = [];
 
-    private int _ripeCount;
+    private int _pureCount;
 
     /// <summary>The number of nonempty symbols.</summary>
     private int _filled;
@@ -49,7 +49,7 @@ internal sealed class SketchDecoder(int symbolsMax)
         _seed = seed;
         _there.Clear();
         _here.Clear();
-        _ripeCount = 0;
+        _pureCount = 0;
         _filled = 0;
         Count = 0;
         Result = SketchResult.More;
@@ -80,7 +80,7 @@ internal sealed class SketchDecoder(int symbolsMax)
         }
 
         Count = first + theirs.Length;
-        Result = TryStripKnown() && TryPushPure(first) && TryPeel() ? Standing() : SketchResult.Contradiction;
+        Result = TryStripKnown() && TryPushPure(first) && TryPeel() ? Status() : SketchResult.Contradiction;
         return Result;
     }
 
@@ -90,7 +90,7 @@ internal sealed class SketchDecoder(int symbolsMax)
         {
             int capacity = int.Min(symbolsMax, int.Max(count, 2 * _symbols.Length));
             Array.Resize(ref _symbols, capacity);
-            Array.Resize(ref _ripe, capacity);
+            Array.Resize(ref _pure, capacity);
             _there.Reserve(capacity);
             _here.Reserve(capacity);
         }
@@ -122,7 +122,7 @@ internal sealed class SketchDecoder(int symbolsMax)
     {
         for (int i = first; i < Count; i++)
         {
-            if (IsRipe(_symbols[i], out _) && !TryPush(i))
+            if (IsPure(_symbols[i], out _) && !TryPush(i))
             {
                 return false;
             }
@@ -133,12 +133,12 @@ internal sealed class SketchDecoder(int symbolsMax)
 
     private bool TryPeel()
     {
-        while (_ripeCount > 0)
+        while (_pureCount > 0)
         {
-            CodedSymbol symbol = _symbols[_ripe[--_ripeCount]];
+            CodedSymbol symbol = _symbols[_pure[--_pureCount]];
 
             // Its item may have been found through another symbol since.
-            if (!IsRipe(symbol, out ulong hash))
+            if (!IsPure(symbol, out ulong hash))
             {
                 continue;
             }
@@ -172,7 +172,7 @@ internal sealed class SketchDecoder(int symbolsMax)
             {
                 _filled--;
             }
-            else if (pushesPure && IsRipe(symbol, out _) && !TryPush(index))
+            else if (pushesPure && IsPure(symbol, out _) && !TryPush(index))
             {
                 return false;
             }
@@ -184,17 +184,17 @@ internal sealed class SketchDecoder(int symbolsMax)
     /// <summary>A valid symbol becomes pure once, so more pushes than symbols are a contradiction.</summary>
     private bool TryPush(int index)
     {
-        if (_ripeCount == Count)
+        if (_pureCount == Count)
         {
             return false;
         }
 
-        _ripe[_ripeCount++] = index;
+        _pure[_pureCount++] = index;
         return true;
     }
 
     /// <summary>Whether the symbol has exactly one item, according to its 32-bit check.</summary>
-    private bool IsRipe(in CodedSymbol symbol, out ulong hash)
+    private bool IsPure(in CodedSymbol symbol, out ulong hash)
     {
         hash = 0;
         if (symbol.Count is not (1 or -1))
@@ -209,7 +209,7 @@ internal sealed class SketchDecoder(int symbolsMax)
     /// <summary>
     /// Every item maps to symbol 0. Once it is empty all items are found, and all symbols must be empty.
     /// </summary>
-    private SketchResult Standing()
+    private SketchResult Status()
     {
         Invariant.Holds(_filled >= 0);
         if (!_symbols[0].IsEmpty)

@@ -127,10 +127,10 @@ internal sealed class DotColumn
     }
 
     /// <summary>Gives the only entry a new dot.</summary>
-    internal void Succeed(ulong next) => _only = next;
+    internal void ReplaceDot(ulong next) => _only = next;
 
     /// <summary>Moves an entry's slot to a new dot.</summary>
-    internal void Succeed(ulong dot, ulong next)
+    internal void ReplaceDot(ulong dot, ulong next)
     {
         if (_only == dot)
         {

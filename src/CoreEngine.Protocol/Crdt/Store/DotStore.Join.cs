@@ -38,7 +38,7 @@ internal sealed partial class DotStore
         int actors = int.Max(_columnCount, other._columnCount);
         for (int actor = 0; actor < actors; actor++)
         {
-            actor = isWhole ? Succeed(other, known.Vector.Sequences, theirs.Vector.Sequences, actor) : actor;
+            actor = isWhole ? JoinInPlace(other, known.Vector.Sequences, theirs.Vector.Sequences, actor) : actor;
             if (actor == actors)
             {
                 break;
@@ -46,7 +46,7 @@ internal sealed partial class DotStore
 
             DotColumn? mine = actor < _columns.Length ? _columns[actor] : null;
             DotColumn? column = actor < other._columns.Length ? other._columns[actor] : null;
-            if (TrySucceed(mine, other, column, known, theirs))
+            if (TryUpdateInPlace(mine, other, column, known, theirs))
             {
                 continue;
             }
@@ -68,7 +68,7 @@ internal sealed partial class DotStore
             }
         }
 
-        Keep();
+        Commit();
     }
 
     /// <summary>Removes the entries that the other side has seen but no longer has.</summary>
@@ -76,10 +76,10 @@ internal sealed partial class DotStore
     {
         var walk = new ColumnWalk(column);
         ulong first = (ulong)actor << Dot.SequenceBits;
-        Gather(mine, ref walk, first, first | theirs.Vector[actor]);
+        Collect(mine, ref walk, first, first | theirs.Vector[actor]);
         foreach ((ulong from, ulong last) in theirs.RunsOf(actor))
         {
-            Gather(mine, ref walk, from, last);
+            Collect(mine, ref walk, from, last);
         }
 
         foreach (ulong dot in _toRemove)
@@ -91,7 +91,7 @@ internal sealed partial class DotStore
     }
 
     /// <summary>Collects the dots in an inclusive range that the other side lacks.</summary>
-    private void Gather(DotColumn mine, ref ColumnWalk walk, ulong first, ulong last)
+    private void Collect(DotColumn mine, ref ColumnWalk walk, ulong first, ulong last)
     {
         int block = mine.BlockOf(first, out int at);
         for (; block < mine.BlockCount; block++)
@@ -213,7 +213,7 @@ internal sealed partial class DotStore
             }
         }
 
-        dense.Keep();
+        dense.Commit();
         Invariant.Holds(dense.Digest == Digest);
         return dense;
     }

@@ -16,7 +16,7 @@ internal sealed partial class DotStore
     /// <param name="actor">The first actor.</param>
     /// <returns>The first actor that was not updated.</returns>
     [MethodImpl(MethodImplOptions.NoInlining | MethodImplOptions.AggressiveOptimization)]
-    private int SucceedAlike(DotStore other, ReadOnlySpan<ulong> known, ReadOnlySpan<ulong> theirs, int actor)
+    private int JoinMatching(DotStore other, ReadOnlySpan<ulong> known, ReadOnlySpan<ulong> theirs, int actor)
     {
         Invariant.Holds(
             known.Length == theirs.Length && known.Length <= _columns.Length && known.Length <= other._columns.Length);
@@ -26,7 +26,7 @@ internal sealed partial class DotStore
             return actor;
         }
 
-        var likeness = new Likeness(_entries[first.OnlySlot], other._entries[otherFirst.OnlySlot]);
+        var pattern = new EntryPattern(_entries[first.OnlySlot], other._entries[otherFirst.OnlySlot]);
         var change = default(WeightSum);
         ref DotColumn? columns = ref MemoryMarshal.GetArrayDataReference(_columns);
         ref DotColumn? otherColumns = ref MemoryMarshal.GetArrayDataReference(other._columns);
@@ -54,14 +54,14 @@ internal sealed partial class DotStore
 
             ref DotEntry entry = ref Unsafe.Add(ref entries, mine.OnlySlot);
             ref readonly DotEntry successor = ref Unsafe.Add(ref successors, column.OnlySlot);
-            if (!likeness.Covers(entry, successor))
+            if (!pattern.Matches(entry, successor))
             {
                 break;
             }
 
             change.Add(successor.Head, entry.Head);
             entry.Head = successor.Head;
-            mine.Succeed(next);
+            mine.ReplaceDot(next);
         }
 
         Digest = unchecked(Digest + change.Total);

@@ -18,7 +18,7 @@ internal sealed partial class DotStore
     /// <param name="dot">The removed dot.</param>
     /// <param name="next">The event's dot.</param>
     /// <param name="row">The object to which the event adds an unmarked entry.</param>
-    internal bool TrySucceed(
+    internal bool TryUpdateInPlace(
         ulong dot, ulong next, int row, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value)
     {
         int slot = _views.Count > 0 || (dot ^ next) > Dot.SequenceMax ? -1 : Find(dot);
@@ -42,12 +42,12 @@ internal sealed partial class DotStore
         Objects[row].Visible += VisibleAt(slot);
         entry.Weight = WeightOf(entry);
         Digest = unchecked(Digest - before + entry.Weight);
-        _columns[(int)(next >> Dot.SequenceBits)]!.Succeed(dot, next);
+        _columns[(int)(next >> Dot.SequenceBits)]!.ReplaceDot(dot, next);
         return true;
     }
 
     /// <summary>Joins an actor in place if each side has one entry of it and theirs supersedes ours.</summary>
-    private bool TrySucceed(
+    private bool TryUpdateInPlace(
         DotColumn? mine, DotStore other, DotColumn? column, CausalContext known, CausalContext theirs)
     {
         if (_views.Count > 0 || mine is not { Only: > 0 } || column is not { Only: > 0 }
@@ -58,14 +58,14 @@ internal sealed partial class DotStore
 
         ref DotEntry entry = ref _entries[mine.OnlySlot];
         ref readonly DotEntry next = ref other._entries[column.OnlySlot];
-        if (!IsSameObject(entry, other, next) || !new Likeness(entry, next).Covers(entry, next))
+        if (!IsSameObject(entry, other, next) || !new EntryPattern(entry, next).Matches(entry, next))
         {
             return false;
         }
 
         Digest = unchecked(Digest - entry.Weight + next.Weight);
         entry.Head = next.Head;
-        mine.Succeed(column.Only);
+        mine.ReplaceDot(column.Only);
         return true;
     }
 
@@ -74,23 +74,23 @@ internal sealed partial class DotStore
     /// one of the same element.
     /// </summary>
     /// <returns>The first actor that needs the general join.</returns>
-    private int Succeed(DotStore other, ReadOnlySpan<ulong> known, ReadOnlySpan<ulong> theirs, int actor)
+    private int JoinInPlace(DotStore other, ReadOnlySpan<ulong> known, ReadOnlySpan<ulong> theirs, int actor)
     {
         int actors = int.Min(int.Min(_columnCount, other._columnCount), int.Min(known.Length, theirs.Length));
         int from = actor - 1;
         while (actor > from && actor < actors)
         {
             from = actor;
-            actor = IsSettled(other, actor, known[actor], theirs[actor])
+            actor = IsUnchanged(other, actor, known[actor], theirs[actor])
                 ? actor + 1
-                : SucceedAlike(other, known[..actors], theirs[..actors], actor);
+                : JoinMatching(other, known[..actors], theirs[..actors], actor);
         }
 
         return actor;
     }
 
     /// <summary>Whether the join trivially keeps an actor's only entry, or neither side has a column for it.</summary>
-    private bool IsSettled(DotStore other, int actor, ulong known, ulong theirs)
+    private bool IsUnchanged(DotStore other, int actor, ulong known, ulong theirs)
     {
         if (_columns[actor] is not { } mine || other._columns[actor] is not { } column)
         {

@@ -7,7 +7,7 @@ namespace CoreEngine.Protocol.Crdt;
 /// <summary>Rollback of uncommitted changes, and point-in-time views.</summary>
 internal sealed partial class DotStore
 {
-    /// <summary>The undo log since <see cref="Keep"/>: an added entry's slot, or a removed one's complement.</summary>
+    /// <summary>The undo log since <see cref="Commit"/>: an added entry's slot, or a removed one's complement.</summary>
     private readonly List<int> _changes = [];
 
     /// <summary>The slots of removed entries that are kept for views, oldest removal first.</summary>
@@ -30,7 +30,7 @@ internal sealed partial class DotStore
     internal IReadOnlyList<int> Changes => _changes;
 
     /// <summary>Makes the changes so far final.</summary>
-    internal void Keep()
+    internal void Commit()
     {
         foreach (int change in _changes)
         {
@@ -43,8 +43,8 @@ internal sealed partial class DotStore
         _changes.Clear();
     }
 
-    /// <summary>Undoes the changes since <see cref="Keep"/>.</summary>
-    internal void TakeBack()
+    /// <summary>Undoes the changes since <see cref="Commit"/>.</summary>
+    internal void RollBack()
     {
         for (int i = _changes.Count - 1; i >= 0; i--)
         {

@@ -12,7 +12,7 @@ namespace CoreEngine.Protocol.Crdt;
 /// </summary>
 /// <remarks>
 /// One thread changes it. Nothing is allocated in steady state. Removed entries stay readable while a
-/// <see cref="StateView"/> needs them. Changes can be rolled back until <see cref="Keep"/>.
+/// <see cref="StateView"/> needs them. Changes can be rolled back until <see cref="Commit"/>.
 /// </remarks>
 internal sealed partial class DotStore
 {

@@ -128,7 +128,7 @@ internal sealed class StateReader(DotStore store, bool isReplacing = false)
         }
 
         _objects = 0;
-        store.Keep();
+        store.Commit();
     }
 
     private bool TryOpen(scoped ref ByteReader source)

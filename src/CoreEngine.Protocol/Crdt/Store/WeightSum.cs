@@ -18,8 +18,8 @@ internal struct WeightSum
     }
 
     /// <summary>Adds the weight in one <see cref="DotEntry.Head"/> and subtracts another's, under 2^31 times.</summary>
-    internal void Add(Vector256<ulong> comes, Vector256<ulong> goes) =>
-        _parts += Vector256.WidenLower(comes.AsUInt32()) - Vector256.WidenLower(goes.AsUInt32());
+    internal void Add(Vector256<ulong> added, Vector256<ulong> removed) =>
+        _parts += Vector256.WidenLower(added.AsUInt32()) - Vector256.WidenLower(removed.AsUInt32());
 
     private static UInt128 Extend(ulong part) => unchecked((UInt128)(Int128)(long)part);
 }

@@ -15,26 +15,26 @@ internal static class Acknowledging
         }
 
         VersionVector applied = sync.Document.Vector;
-        VersionVector news = sync.Scratch;
-        news.Clear();
+        VersionVector newer = sync.Scratch;
+        newer.Clear();
         for (int actor = 0; actor < applied.Length; actor++)
         {
             if (applied[actor] > peer.Acknowledged[actor])
             {
-                news[actor] = applied[actor];
+                newer[actor] = applied[actor];
             }
         }
 
-        if (news.Length > 0)
+        if (newer.Length > 0)
         {
             sync.Body.Clear();
-            news.Write(sync.Body);
+            newer.Write(sync.Body);
             if (!sync.TrySend(peer, SyncMessage.Acknowledge))
             {
                 return;
             }
 
-            peer.Acknowledged.Join(news);
+            peer.Acknowledged.Join(newer);
         }
 
         peer.OwesAcknowledgement = !applied.Includes(sync.Proposed);

@@ -41,7 +41,7 @@ internal sealed class AntiEntropy
         int holders = _sync.Document.Vector.Covers(dot) ? 1 : 0;
         foreach (SyncPeer peer in _sync.Peers)
         {
-            if (peer.IsForked)
+            if (peer.HasSecondWriter)
             {
                 continue;
             }

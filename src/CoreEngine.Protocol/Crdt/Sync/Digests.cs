@@ -128,13 +128,13 @@ internal static class Digests
     private static bool IsForked(SyncState sync, SyncPeer peer, VersionVector theirs)
     {
         DocumentState document = sync.Document;
-        int apart = document.FindApart(theirs, sync.TheirBoots);
-        peer.IsApart = apart != 0;
+        int diverged = document.FindForked(theirs, sync.TheirBoots);
+        peer.IsForked = diverged != 0;
 
         // We only send durable events, so a peer with more of ours got them from another writer.
-        int forked = apart == 0 && document.IsCopied(theirs) ? document.Actor : apart;
-        peer.IsForked = forked != 0;
-        if (peer.IsForked)
+        int forked = diverged == 0 && document.IsCopied(theirs) ? document.Actor : diverged;
+        peer.HasSecondWriter = forked != 0;
+        if (peer.HasSecondWriter)
         {
             sync.Port.Refused(RejectReason.Forked, forked, peer.Id);
             return true;

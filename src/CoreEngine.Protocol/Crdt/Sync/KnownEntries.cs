@@ -6,7 +6,7 @@ namespace CoreEngine.Protocol.Crdt.Sync;
 internal static class KnownEntries
 {
     /// <summary>Collects our dots in the range that the peer encodes as symbols, and resets the sketches.</summary>
-    internal static void Gather(SyncState sync, VersionVector view)
+    internal static void Collect(SyncState sync, VersionVector view)
     {
         FetchState fetch = sync.Fetch;
         StagedState staged = sync.Document.Staged;
@@ -14,10 +14,10 @@ internal static class KnownEntries
         var dots = new ulong[store.Count + (fetch.IsNew ? 0 : staged.Store.Count)];
         VersionVector start = fetch.IsNew ? fetch.Covered : staged.Base;
         int count = 0;
-        Gather(store, dots, ref count, dot => start.Covers(dot) && view.Covers(dot));
+        Collect(store, dots, ref count, dot => start.Covers(dot) && view.Covers(dot));
         if (!fetch.IsNew)
         {
-            Gather(staged.Store, dots, ref count, dot => fetch.Covered.Covers(dot) && !start.Covers(dot));
+            Collect(staged.Store, dots, ref count, dot => fetch.Covered.Covers(dot) && !start.Covers(dot));
         }
 
         fetch.Known = dots.AsMemory(0, count);
@@ -25,7 +25,7 @@ internal static class KnownEntries
         fetch.Difference.Reset(fetch.Transfer);
     }
 
-    private static void Gather(DotStore store, ulong[] dots, ref int count, Func<ulong, bool> isMeant)
+    private static void Collect(DotStore store, ulong[] dots, ref int count, Func<ulong, bool> isMeant)
     {
         foreach (DotColumn? column in store.Columns)
         {

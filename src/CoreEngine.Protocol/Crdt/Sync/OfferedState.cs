@@ -26,7 +26,7 @@ internal readonly record struct OfferedState(VersionVector View, ActorBoots Boot
         if (document.IsBeyondEnds(View, Boots, Writer))
         {
             // The peer may have to discard events itself, so try another peer.
-            StateFetching.GiveUp(sync);
+            StateFetching.Abort(sync);
             return false;
         }
 
@@ -36,11 +36,11 @@ internal readonly record struct OfferedState(VersionVector View, ActorBoots Boot
         {
             // The peer can still pull those events from us if we retain them, but it will not fetch our state.
             sync.Port.Lacks(lacking);
-            StateFetching.GiveUp(sync);
+            StateFetching.Abort(sync);
             return false;
         }
 
-        int forked = isReplacing ? 0 : document.IsCopied(View) ? document.Actor : document.FindApart(View, Boots);
+        int forked = isReplacing ? 0 : document.IsCopied(View) ? document.Actor : document.FindForked(View, Boots);
         bool isFuture = !ClockCheck.Accepts(sync, peer, LatestStamp);
         if (forked != 0 || isFuture)
         {

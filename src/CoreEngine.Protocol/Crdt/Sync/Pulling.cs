@@ -112,7 +112,7 @@ internal static class Pulling
         {
             if (sync.Gone[actor] > sync.Proposed[actor])
             {
-                StateFetching.Want(sync, peer);
+                StateFetching.Start(sync, peer);
                 return;
             }
         }

@@ -12,7 +12,7 @@ internal static class Pushing
     {
         DocumentState document = sync.Document;
         int actor = document.Actor;
-        if (actor == 0 || !peer.HasSentDigest || peer.IsApart || document.IsRetired)
+        if (actor == 0 || !peer.HasSentDigest || peer.IsForked || document.IsRetired)
         {
             return;
         }

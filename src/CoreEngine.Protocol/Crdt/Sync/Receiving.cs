@@ -16,7 +16,7 @@ internal static class Receiving
             return;
         }
 
-        if (peer.IsApart)
+        if (peer.IsForked)
         {
             // The interval is valid, but the dots that it refers to may be different events here.
             sync.Counters.Refused++;

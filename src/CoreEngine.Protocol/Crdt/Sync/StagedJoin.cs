@@ -42,7 +42,7 @@ internal static class StagedJoin
             _ = staged.Store.Remove(dot);
         }
 
-        staged.Store.Keep();
+        staged.Store.Commit();
     }
 
     /// <summary>The dots for which the staged state shows whether the peer still has the entry.</summary>
@@ -117,7 +117,7 @@ internal static class StagedJoin
             }
         }
 
-        store.Keep();
+        store.Commit();
         foreach ((int mine, int slot) in rewritten)
         {
             store.Replace(mine, theirs.ValueOf(slot), theirs[slot].Mark);
@@ -147,6 +147,6 @@ internal static class StagedJoin
             _ = store.Remove(dot);
         }
 
-        store.Keep();
+        store.Commit();
     }
 }

@@ -291,7 +291,7 @@ internal sealed class StagedState
             _ = Store.Remove(dot);
         }
 
-        Store.Keep();
+        Store.Commit();
     }
 
     private bool TryEntries(scoped ref ByteReader reader)
@@ -331,7 +331,7 @@ internal sealed class StagedState
             }
         }
 
-        Store.Keep();
+        Store.Commit();
         return reader.IsAtEnd;
     }
 }

@@ -14,7 +14,7 @@ internal static class StateComparing
         FetchState fetch = sync.Fetch;
         fetch.Comparison = new RangeComparison(
             RangeSums.Of(fetch.Known.Span), isByValue: false, sync.Options.MessageBytesMax);
-        GoOn(sync);
+        Continue(sync);
     }
 
     /// <summary>Starts the comparison for a repair.</summary>
@@ -22,11 +22,11 @@ internal static class StateComparing
     {
         sync.Fetch.Comparison = new RangeComparison(
             RangeSums.Of(sync.Document.Store), isByValue: true, sync.Options.MessageBytesMax);
-        GoOn(sync);
+        Continue(sync);
     }
 
     /// <summary>Sends the next request, or acts on the finished comparison. Also called to retry.</summary>
-    internal static void GoOn(SyncState sync)
+    internal static void Continue(SyncState sync)
     {
         RangeComparison comparison = sync.Fetch.Comparison!;
         StateServing.Begin(sync, sync.Fetch.Transfer);
@@ -68,6 +68,6 @@ internal static class StateComparing
 
         fetch.Tries = 0;
         fetch.RetryAtNs = sync.NowNs + sync.Options.PullNs;
-        GoOn(sync);
+        Continue(sync);
     }
 }

@@ -16,7 +16,7 @@ internal static class StateFetching
     private const int RemovedMax = 16 * 1024;
 
     /// <summary>Starts a transfer from a peer, unless one is running.</summary>
-    internal static void Want(SyncState sync, SyncPeer peer)
+    internal static void Start(SyncState sync, SyncPeer peer)
     {
         if (sync.Fetch.Peer is null)
         {
@@ -33,7 +33,7 @@ internal static class StateFetching
         {
             sync.Fetch.IsWhole = true;
             sync.Fetch.Use = StateUse.Repair;
-            Want(sync, peer);
+            Start(sync, peer);
         }
     }
 
@@ -46,7 +46,7 @@ internal static class StateFetching
         {
             if (staged.Transfer != 0 || sync.Document.IsReplaceable)
             {
-                GoOn(sync);
+                Resume(sync);
             }
 
             return;
@@ -108,7 +108,7 @@ internal static class StateFetching
             fetch.HasRemoved = !fetch.HasEntries;
             if (!fetch.HasRemoved)
             {
-                KnownEntries.Gather(sync, offered.View);
+                KnownEntries.Collect(sync, offered.View);
             }
             else if (fetch.Use == StateUse.Repair)
             {
@@ -224,7 +224,7 @@ internal static class StateFetching
     }
 
     /// <summary>Picks a peer to resume an interrupted transfer or to supply a replacement state.</summary>
-    private static void GoOn(SyncState sync)
+    private static void Resume(SyncState sync)
     {
         FetchState fetch = sync.Fetch;
         if (sync.NowNs < fetch.RetryAtNs)
@@ -241,7 +241,7 @@ internal static class StateFetching
                 bool isReplacing = sync.Document.IsReplaceable;
                 fetch.IsWhole |= isReplacing;
                 fetch.Use = isReplacing ? StateUse.Replace : fetch.Use;
-                Want(sync, peer);
+                Start(sync, peer);
                 return;
             }
         }
@@ -345,7 +345,7 @@ internal static class StateFetching
         if (fetch.Tries > sync.Options.FetchTriesMax)
         {
             // Keep what is staged; the next peer resumes from it.
-            GiveUp(sync);
+            Abort(sync);
             return;
         }
 
@@ -359,7 +359,7 @@ internal static class StateFetching
         if (fetch.Use == StateUse.Repair && fetch.Position == 0)
         {
             // A repair sends no entries until ranges are selected.
-            StateComparing.GoOn(sync);
+            StateComparing.Continue(sync);
             return;
         }
 
@@ -387,7 +387,7 @@ internal static class StateFetching
         }
         else if (fetch.Comparison is not null)
         {
-            StateComparing.GoOn(sync);
+            StateComparing.Continue(sync);
         }
         else
         {
@@ -396,7 +396,7 @@ internal static class StateFetching
     }
 
     /// <summary>Stops using the current peer. The transfer may resume later from any peer.</summary>
-    internal static void GiveUp(SyncState sync)
+    internal static void Abort(SyncState sync)
     {
         sync.Fetch.Peer = null;
         sync.Fetch.Use = StateUse.Join;
@@ -410,10 +410,10 @@ internal static class StateFetching
         _ = sync.TrySend(sync.Fetch.Peer!, SyncMessage.Close);
         if (sync.Fetch.Use == StateUse.Replace)
         {
-            BeginAnew(sync);
+            ResetProgress(sync);
         }
 
-        GiveUp(sync);
+        Abort(sync);
         sync.Fetch.IsWhole = false;
         sync.Changes++;
         sync.Counters.StatesFetched++;
@@ -427,7 +427,7 @@ internal static class StateFetching
     }
 
     /// <summary>Resets the progress of replication after the state was replaced.</summary>
-    private static void BeginAnew(SyncState sync)
+    private static void ResetProgress(SyncState sync)
     {
         sync.Applied.CopyFrom(sync.Document.Vector);
         sync.Proposed.CopyFrom(sync.Document.Vector);

@@ -26,11 +26,11 @@ internal sealed class SyncPeer(uint id)
     /// Whether the peer has different events under the same dots. Until that is resolved, neither side accepts the
     /// other's events, whose references would mean something else.
     /// </summary>
-    internal bool IsApart { get; set; }
+    internal bool IsForked { get; set; }
 
     /// <summary>Its last digest showed two writers with one actor ID, so <see cref="Known"/> may refer to other events
     /// than ours and proves no copy.</summary>
-    internal bool IsForked { get; set; }
+    internal bool HasSecondWriter { get; set; }
 
     /// <summary>The events that the peer has on disk, as it reported or as its messages imply.</summary>
     internal VersionVector Known { get; } = new();

@@ -51,7 +51,7 @@ internal static class BoundedCounterRule
         }
 
         ulong size = (ulong)-(change + 1) + 1;
-        if (Gather(mutation, size) < size)
+        if (AcquireRights(mutation, size) < size)
         {
             return OperationRefusal.TooFewRights;
         }
@@ -83,7 +83,7 @@ internal static class BoundedCounterRule
             ByteReader reader = Open(store, slot, out ulong added, out ulong spent);
             held += isOwn ? added : 0;
             gone += isOwn ? spent : 0;
-            while (TryGift(ref reader, out int to, out ulong given))
+            while (TryReadGrant(ref reader, out int to, out ulong given))
             {
                 gone += isOwn ? given : 0;
                 held += to == actor ? given : 0;
@@ -111,7 +111,7 @@ internal static class BoundedCounterRule
         Invariant.Holds(mutation.Actor == 0);
         int before = mutation.Object;
         mutation.Object = row;
-        ulong rights = Gather(mutation, ulong.MaxValue);
+        ulong rights = AcquireRights(mutation, ulong.MaxValue);
         if (rights > 0)
         {
             OperationRefusal refusal = Write(mutation, 0, added: 0, rights, to: -1, given: 0);
@@ -156,7 +156,7 @@ internal static class BoundedCounterRule
             return OperationRefusal.Malformed;
         }
 
-        ulong rights = Gather(mutation, amount);
+        ulong rights = AcquireRights(mutation, amount);
         if (rights < amount)
         {
             return OperationRefusal.TooFewRights;
@@ -171,7 +171,7 @@ internal static class BoundedCounterRule
     /// <summary>
     /// The writer's rights. If the control group has too few, it first takes over those of retired actors.
     /// </summary>
-    private static ulong Gather(Mutation mutation, ulong wanted)
+    private static ulong AcquireRights(Mutation mutation, ulong wanted)
     {
         DotStore store = mutation.Store;
         ulong rights = RightsOf(store, mutation.Object, mutation.Actor);
@@ -217,16 +217,16 @@ internal static class BoundedCounterRule
         Span<byte> element = stackalloc byte[Varint.BytesMax];
         element = element[..Varint.Write(element, (ulong)holder)];
         int own = store.First(mutation.Object, element);
-        ByteReader gifts = default;
+        ByteReader grants = default;
         ulong addedBefore = 0;
         ulong spentBefore = 0;
         if (own >= 0)
         {
-            gifts = Open(store, own, out addedBefore, out spentBefore);
+            grants = Open(store, own, out addedBefore, out spentBefore);
         }
 
         if (added > ulong.MaxValue - addedBefore || spent > ulong.MaxValue - spentBefore
-            || given > ulong.MaxValue - GivenTo(gifts, to))
+            || given > ulong.MaxValue - GrantedTo(grants, to))
         {
             return OperationRefusal.OutOfRange;
         }
@@ -234,7 +234,7 @@ internal static class BoundedCounterRule
         mutation.Scratch.Clear();
         mutation.Scratch.Varint(addedBefore + added);
         mutation.Scratch.Varint(spentBefore + spent);
-        WriteGifts(mutation.Scratch, gifts, to, given);
+        WriteGrants(mutation.Scratch, grants, to, given);
         if (own >= 0)
         {
             mutation.Remove(own);
@@ -244,10 +244,10 @@ internal static class BoundedCounterRule
         return OperationRefusal.None;
     }
 
-    private static void WriteGifts(ByteBuffer target, ByteReader gifts, int to, ulong given)
+    private static void WriteGrants(ByteBuffer target, ByteReader grants, int to, ulong given)
     {
         bool isWritten = to < 0;
-        while (TryGift(ref gifts, out int holder, out ulong sum))
+        while (TryReadGrant(ref grants, out int holder, out ulong sum))
         {
             if (!isWritten && to <= holder)
             {
@@ -270,9 +270,9 @@ internal static class BoundedCounterRule
         }
     }
 
-    private static ulong GivenTo(ByteReader gifts, int actor)
+    private static ulong GrantedTo(ByteReader grants, int actor)
     {
-        while (TryGift(ref gifts, out int to, out ulong given))
+        while (TryReadGrant(ref grants, out int to, out ulong given))
         {
             if (to == actor)
             {
@@ -300,10 +300,10 @@ internal static class BoundedCounterRule
         return reader;
     }
 
-    private static bool TryGift(scoped ref ByteReader gifts, out int to, out ulong given)
+    private static bool TryReadGrant(scoped ref ByteReader grants, out int to, out ulong given)
     {
         given = 0;
-        bool read = gifts.TryVarint(out ulong actor) && gifts.TryVarint(out given);
+        bool read = grants.TryVarint(out ulong actor) && grants.TryVarint(out given);
         to = read ? (int)actor : -1;
         return read;
     }

@@ -123,13 +123,13 @@ internal static class CounterRule
             if (own >= 0)
             {
                 folded.Clear();
-                Share.Read(store.ValueOf(own)).Behind(added, taken).Write(folded);
+                Share.Read(store.ValueOf(own)).AfterReset(added, taken).Write(folded);
                 store.Replace(own, folded.Written, 0);
             }
         }
 
         _ = store.Remove(store[slot].Dot);
-        store.Keep();
+        store.Commit();
         store.Objects.Release(row);
     }
 
@@ -186,7 +186,7 @@ internal static class CounterRule
             var reader = new ByteReader(store.ValueOf(slot));
             while (TryPart(ref reader, out int counted, out ulong added, out ulong taken))
             {
-                share = counted == actor ? share.Behind(added, taken) : share;
+                share = counted == actor ? share.AfterReset(added, taken) : share;
             }
         }
 
@@ -215,7 +215,7 @@ internal static class CounterRule
         }
 
         /// <summary>Applies a reset that cancelled the given totals.</summary>
-        internal Share Behind(ulong added, ulong taken) => new(
+        internal Share AfterReset(ulong added, ulong taken) => new(
             ulong.Max(Added, added),
             ulong.Max(Taken, taken),
             ulong.Max(AddedBefore, added),

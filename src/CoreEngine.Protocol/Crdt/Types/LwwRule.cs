@@ -74,7 +74,7 @@ internal static class LwwRule
             }
         }
 
-        store.Keep();
+        store.Commit();
         store.Objects.Release(row);
     }
 

@@ -33,7 +33,7 @@ internal static class MapRule
     /// Whether an object has content that no removed key hides. Does not check its ancestors: see
     /// <see cref="UpdateWinsRule.IsHidden(DotStore, int)"/>.
     /// </summary>
-    internal static bool Shows(DotStore store, int row)
+    internal static bool IsVisible(DotStore store, int row)
     {
         ObjectTable objects = store.Objects;
         if (row < 0 || objects[row].Weight == 0 || !ObjectPath.HoldsObjects(objects[row].Kind))
@@ -45,7 +45,7 @@ internal static class MapRule
         {
             bool isHidden = objects[row].Kind == ObjectKind.UpdateWinsMap
                 && UpdateWinsRule.IsHidden(store, row, objects.NameOf(child));
-            if (!isHidden && Shows(store, child))
+            if (!isHidden && IsVisible(store, child))
             {
                 return true;
             }
@@ -75,7 +75,7 @@ internal static class MapRule
     {
         while (map >= 0 && store.Objects.TryNext(map, key, ref kind, out int row))
         {
-            if (Shows(store, row))
+            if (IsVisible(store, row))
             {
                 return true;
             }

@@ -81,9 +81,9 @@ internal static class ObjectItems
         ref ObjectRow holder = ref store.Objects[row];
         return holder.Kind switch
         {
-            ObjectKind.Root or ObjectKind.Map => MapRule.Shows(store, id),
+            ObjectKind.Root or ObjectKind.Map => MapRule.IsVisible(store, id),
             ObjectKind.UpdateWinsMap =>
-                !UpdateWinsRule.IsHidden(store, row, store.Objects.NameOf(id)) && MapRule.Shows(store, id),
+                !UpdateWinsRule.IsHidden(store, row, store.Objects.NameOf(id)) && MapRule.IsVisible(store, id),
             _ when holder.Visible == holder.Entries => true,
             ObjectKind.LwwMap => LwwRule.Latest(store, row, store.ElementOf(id)) == id,
             _ => TwoPhaseRule.Contains(store, row, store.ElementOf(id)),

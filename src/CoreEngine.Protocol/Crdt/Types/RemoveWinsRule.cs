@@ -50,7 +50,7 @@ internal static class RemoveWinsRule
             other = next;
         }
 
-        store.Keep();
+        store.Commit();
         store.Objects.Release(row);
     }
 }

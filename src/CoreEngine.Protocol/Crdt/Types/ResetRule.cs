@@ -22,7 +22,7 @@ internal static class ResetRule
         List<(ulong Path, int Row)> counters = mutation.Rows;
         dots.Clear();
         counters.Clear();
-        Gather(store, row, dots, counters);
+        Collect(store, row, dots, counters);
         dots.Sort();
         counters.Sort();
         foreach ((_, int counter) in counters)
@@ -72,7 +72,7 @@ internal static class ResetRule
         return refusal;
     }
 
-    private static void Gather(DotStore store, int row, List<ulong> dots, List<(ulong Path, int Row)> counters)
+    private static void Collect(DotStore store, int row, List<ulong> dots, List<(ulong Path, int Row)> counters)
     {
         ObjectTable objects = store.Objects;
         if (objects[row].Kind is ObjectKind.Counter or ObjectKind.GrowCounter or ObjectKind.BoundedCounter)
@@ -97,7 +97,7 @@ internal static class ResetRule
 
         for (int child = objects[row].FirstChild; child != 0; child = objects[child].NextSibling)
         {
-            Gather(store, child, dots, counters);
+            Collect(store, child, dots, counters);
         }
     }
 }

@@ -53,7 +53,7 @@ internal static class UpdateWinsRule
                 return refusal;
             }
 
-            Gather(store, row, seen);
+            Collect(store, row, seen);
         }
 
         if (seen.Count == 0)
@@ -147,7 +147,7 @@ internal static class UpdateWinsRule
             var hidden = new List<ulong>();
             for (int kind = 0; store.Objects.TryNext(map, store.ElementOf(slot), ref kind, out int row);)
             {
-                Gather(store, row, hidden);
+                Collect(store, row, hidden);
             }
 
             foreach (ulong dot in hidden)
@@ -157,7 +157,7 @@ internal static class UpdateWinsRule
         }
 
         _ = store.Remove(store[slot].Dot);
-        store.Keep();
+        store.Commit();
         store.Objects.Release(map);
     }
 
@@ -263,7 +263,7 @@ internal static class UpdateWinsRule
         return false;
     }
 
-    private static void Gather(DotStore store, int row, List<ulong> dots)
+    private static void Collect(DotStore store, int row, List<ulong> dots)
     {
         for (int slot = store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
         {
@@ -275,7 +275,7 @@ internal static class UpdateWinsRule
 
         for (int child = store.Objects[row].FirstChild; child != 0; child = store.Objects[child].NextSibling)
         {
-            Gather(store, child, dots);
+            Collect(store, child, dots);
         }
     }
 }

@@ -263,7 +263,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         {
             SyncPeer peer = sync.Peers[i];
             bool hasAll = wait.Replied.Contains(peer.Id) || wait.Token.IsCoveredBy(peer.Known);
-            holders += hasAll && !peer.IsForked ? 1 : 0;
+            holders += hasAll && !peer.HasSecondWriter ? 1 : 0;
         }
 
         return holders;

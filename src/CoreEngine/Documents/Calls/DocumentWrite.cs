@@ -14,7 +14,7 @@ internal readonly struct DocumentWrite(
     /// <param name="operations">Copied before the call returns.</param>
     internal ValueTask<DocumentReceipt> StartAsync(ReadOnlySpan<byte> operations)
     {
-        DocumentLog.WriteOperations(call.Command, operations, document.WallStamp());
+        DocumentLog.WriteOperations(call.Command, operations, document.WallTimestamp());
         return document.Rights.Allows(operations) ? ProposeAsync() : RenewLeaseAsync();
     }
 

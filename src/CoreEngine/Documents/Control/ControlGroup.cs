@@ -116,18 +116,18 @@ internal sealed class ControlGroup
     /// <summary>Returns a document's control updates after a log index, or null if there are none.</summary>
     /// <param name="since">The control log index up to which the document has consumed updates.</param>
     /// <param name="wanted">An index that the document must reach, even by an empty update.</param>
-    internal async ValueTask<byte[]?> NewsAsync(
+    internal async ValueTask<byte[]?> UpdatesAsync(
         uint document, ulong since, ulong wanted, CancellationToken cancellationToken)
     {
-        QueryResult<byte[]?> news = await Group
+        QueryResult<byte[]?> updates = await Group
             .QueryAsync<ControlMachine, (uint Document, ulong Since, ulong Wanted), byte[]?>(
                 static (machine, args) =>
-                    machine.ReadSince(args.Document, args.Since, args.Wanted, ControlNews.BytesMax),
+                    machine.ReadSince(args.Document, args.Since, args.Wanted, ControlUpdates.BytesMax),
                 (document, since, wanted),
                 Read.Local,
                 cancellationToken)
             .ConfigureAwait(false);
-        return news.Value;
+        return updates.Value;
     }
 
     /// <summary>Registers a quick callback, run on the shard's thread, for possible control updates.</summary>

@@ -58,7 +58,7 @@ internal sealed class ControlMachine : IStateMachine
 
     /// <summary>Encodes a document's control updates; null if it has none or is not registered.</summary>
     internal byte[]? ReadSince(uint document, ulong since, ulong wanted, int bytesMax) =>
-        State.Find(document) is { } found ? ControlNews.Since(found, since, State.Index, bytesMax, wanted) : null;
+        State.Find(document) is { } found ? ControlUpdates.Since(found, since, State.Index, bytesMax, wanted) : null;
 
     /// <inheritdoc/>
     /// <remarks>The state is small: a few numbers for each document and member.</remarks>

@@ -93,7 +93,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         ControlReply verdict = default;
         for (int tries = 0; tries < AttemptsMax; tries++)
         {
-            Refusal refusal = await WorkOutAsync(attempt, verdict.Value, cancellationToken).ConfigureAwait(false);
+            Refusal refusal = await EvaluateAsync(attempt, verdict.Value, cancellationToken).ConfigureAwait(false);
             if (refusal.Code != RefusalCode.None)
             {
                 return Refused(refusal);
@@ -109,7 +109,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
             verdict = ControlReply.Read(reply);
             if (verdict.Verdict == ControlVerdict.Done)
             {
-                return await ShowAsync(attempt, receipt, verdict.Value, cancellationToken).ConfigureAwait(false);
+                return await AwaitVisibleAsync(attempt, receipt, verdict.Value, cancellationToken).ConfigureAwait(false);
             }
 
             if (verdict.Verdict != ControlVerdict.Stale)
@@ -123,7 +123,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
 
     /// <summary>Evaluates the change on a state that includes all earlier ordered changes.</summary>
     /// <param name="wanted">The ordered event that the previous attempt lacked, or 0.</param>
-    private async ValueTask<Refusal> WorkOutAsync(
+    private async ValueTask<Refusal> EvaluateAsync(
         Attempt attempt, ulong wanted, CancellationToken cancellationToken)
     {
         QueryResult<ulong> newest = await ControlGroup.LastOrderAsync(
@@ -144,7 +144,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
 
         QueryResult<Refusal> made = await log.QueryAsync(
             static (DocumentMachine machine, (Attempt Attempt, DocumentReplication Document) args) =>
-                args.Attempt.WorkOut(machine.State, args.Document),
+                args.Attempt.Evaluate(machine.State, args.Document),
             (attempt, document),
             Read.Local,
             cancellationToken).ConfigureAwait(false);
@@ -164,7 +164,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
     }
 
     /// <summary>Builds a committed change's receipt, and waits for the change to become visible locally.</summary>
-    private async ValueTask<DocumentReceipt> ShowAsync(
+    private async ValueTask<DocumentReceipt> AwaitVisibleAsync(
         Attempt attempt, Receipt receipt, ulong last, CancellationToken cancellationToken)
     {
         var made = new DocumentReceipt
@@ -206,7 +206,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         internal long Sum { get; private set; }
 
         /// <summary>Evaluates the condition and the change. Call only inside a query.</summary>
-        internal Refusal WorkOut(DocumentState state, DocumentReplication document)
+        internal Refusal Evaluate(DocumentState state, DocumentReplication document)
         {
             if (owner.Ended is { Code: not RefusalCode.None } ended)
             {
@@ -223,13 +223,13 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
 
             // The change is applied and then rolled back, which no reader may see.
             document.Machine.Gate.EnterWrite();
-            OperationRefusal refusal = state.WorkOut(
+            OperationRefusal refusal = state.PrepareOrdered(
                 operations,
                 clock.Next(document.Loop.Shard.WallNs),
                 results,
                 out OrderedChange? change,
                 document.Rights.Locked,
-                document.WallStamp());
+                document.WallTimestamp());
             document.Machine.Gate.ExitWrite();
             Change = change;
             Own = state.Actor == 0 ? default : new Dot(state.Actor, state.Vector[state.Actor]);

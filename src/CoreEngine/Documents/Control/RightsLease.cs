@@ -21,7 +21,7 @@ namespace CoreEngine.Documents;
 internal sealed class RightsLease
 {
     /// <summary>Renewals per lease period, so that at most this fraction has elapsed when a partition starts.</summary>
-    private const int Parts = 4;
+    private const int RenewalsPerLease = 4;
 
     /// <summary>The retry interval while the lease is not fresh.</summary>
     private const long RetryNs = 1_000_000_000;
@@ -33,7 +33,7 @@ internal sealed class RightsLease
     private readonly ClockBound _clock;
 
     /// <summary>For each retired actor, when this process first learned of the retirement.</summary>
-    private readonly Dictionary<int, long> _endedNs = [];
+    private readonly Dictionary<int, long> _retiredNs = [];
 
     /// <summary>The exclusive end of the lease, in monotonic nanoseconds. Written under the gate.</summary>
     private long _heldUntilNs = long.MinValue;
@@ -41,7 +41,7 @@ internal sealed class RightsLease
     private readonly Lock _gate = new();
 
     /// <summary>Counts observed retirements of the local actor; each invalidates renewals in flight.</summary>
-    private int _ownEnds;
+    private int _ownRetirements;
 
     internal RightsLease(
         ShardContext shard, Group control, DocumentMachine machine, TimeSpan lease, ClockBound clock)
@@ -64,7 +64,7 @@ internal sealed class RightsLease
         {
             RecordRetirements();
             var locked = new List<int>();
-            foreach ((int actor, long endedNs) in _endedNs)
+            foreach ((int actor, long endedNs) in _retiredNs)
             {
                 if (_shard.Now < _clock.SurelyOver(endedNs, _leaseNs))
                 {
@@ -83,7 +83,7 @@ internal sealed class RightsLease
         if (_shard.Now >= DeadlineNs)
         {
             // Align the renewals of all the shard's documents, so that one read round serves them all.
-            long period = _leaseNs / Parts;
+            long period = _leaseNs / RenewalsPerLease;
             bool isFresh = Volatile.Read(ref _heldUntilNs) > _shard.Now + (2 * period);
             period = isFresh ? period : long.Min(period, RetryNs);
             DeadlineNs = ((_shard.Now / period) + 1) * period;
@@ -110,7 +110,7 @@ internal sealed class RightsLease
     internal async Task<bool> RenewAsync()
     {
         long requestedNs = _shard.FreshNow();
-        int ends = Volatile.Read(ref _ownEnds);
+        int ends = Volatile.Read(ref _ownRetirements);
         QueryResult<bool> isWriting = await _control.QueryAsync(
             static (ControlMachine control, DocumentMachine document) =>
                 control.State.Actors.IsLive(document.State.Actor),
@@ -124,7 +124,7 @@ internal sealed class RightsLease
         long untilNs = _clock.SurelyWithin(requestedNs, _leaseNs);
         lock (_gate)
         {
-            if (_ownEnds != ends)
+            if (_ownRetirements != ends)
             {
                 // The retirement is newer than this reply.
                 return false;
@@ -139,7 +139,7 @@ internal sealed class RightsLease
     private void RecordRetirements()
     {
         IReadOnlyDictionary<int, ActorEnd> ends = _machine.State.Ends;
-        if (ends.Count == _endedNs.Count)
+        if (ends.Count == _retiredNs.Count)
         {
             return;
         }
@@ -148,7 +148,7 @@ internal sealed class RightsLease
         long nowNs = _shard.FreshNow();
         foreach (int actor in ends.Keys)
         {
-            _ = _endedNs.TryAdd(actor, nowNs);
+            _ = _retiredNs.TryAdd(actor, nowNs);
         }
 
         if (ends.ContainsKey(_machine.State.Actor))
@@ -156,7 +156,7 @@ internal sealed class RightsLease
             // Nobody would count what is taken under a retired actor ID.
             lock (_gate)
             {
-                _ownEnds++;
+                _ownRetirements++;
                 Volatile.Write(ref _heldUntilNs, long.MinValue);
             }
         }

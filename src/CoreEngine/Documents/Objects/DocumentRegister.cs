@@ -79,9 +79,9 @@ public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
     /// <summary>Reads the register's winning value.</summary>
     internal static bool TryRead(DotStore store, int row, out ReadOnlySpan<byte> value)
     {
-        bool isStamped = row >= 0 && store.Objects[row].Kind == ObjectKind.LwwRegister;
-        int slot = isStamped ? LwwRule.Latest(store, row, default) : RegisterRule.Best(store, row);
-        value = slot < 0 ? default : isStamped ? LwwRule.ValueOf(store, slot) : store.ValueOf(slot);
+        bool hasTimestamp = row >= 0 && store.Objects[row].Kind == ObjectKind.LwwRegister;
+        int slot = hasTimestamp ? LwwRule.Latest(store, row, default) : RegisterRule.Best(store, row);
+        value = slot < 0 ? default : hasTimestamp ? LwwRule.ValueOf(store, slot) : store.ValueOf(slot);
         return slot >= 0;
     }
 

@@ -38,7 +38,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     /// <summary>Guarded by <see cref="Gate"/> as a monitor.</summary>
     private FrozenVector _observed;
     private bool _hasClosedViews;
-    private ulong _latestStamp;
+    private ulong _latestTimestamp;
 
     /// <param name="eventBytesMax">Bytes of events kept for other replicas.</param>
     /// <param name="types">The custom types, with distinct kinds.</param>
@@ -84,7 +84,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     }
 
     /// <summary>Any thread: a lower bound on the HLC timestamp of the next change.</summary>
-    internal ulong LatestStamp => Volatile.Read(ref _latestStamp);
+    internal ulong LatestTimestamp => Volatile.Read(ref _latestTimestamp);
 
     /// <summary>Called on the shard's thread after commands are applied. Null during recovery.</summary>
     internal Action? Moved { get; set; }
@@ -104,7 +104,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         if (_hasClosedViews)
         {
             _hasClosedViews = false;
-            State.GiveBack();
+            State.ReleaseMemory();
         }
 
         foreach (CommittedEntry entry in batch)
@@ -113,9 +113,9 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
             DocumentCommand kind = Verify(entry.Command);
             ulong before = State.Vector[State.Actor];
             DocumentLog.Apply(State, entry.Command, entry.Stamp, _reply);
-            Directory?.Settle();
+            Directory?.AfterCommand();
             bool threw = ReplayGuard.Observe(State.Types, entry.Index, isReplay: Moved is null);
-            Volatile.Write(ref _latestStamp, ulong.Max(entry.Stamp, State.LatestStamp));
+            Volatile.Write(ref _latestTimestamp, ulong.Max(entry.Stamp, State.LatestStamp));
             bool isChange = kind is DocumentCommand.Operations or DocumentCommand.TimedOperations;
             if (isChange && _reply.Written[0] == (byte)OperationRefusal.TypeMissing)
             {

@@ -92,7 +92,7 @@ internal sealed class DocumentReplication : ISyncPort
     internal required RightsLease Rights { get; init; }
 
     /// <summary>The control client, which talks to the control group. Set before the first turn.</summary>
-    internal DocumentKeeper? Keeper { get; set; }
+    internal ControlClient? ControlClient { get; set; }
 
     /// <summary>Completes with null once this replica may write, or with the reason why it never will.</summary>
     internal TaskCompletionSource<string?> Begun { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -104,7 +104,7 @@ internal sealed class DocumentReplication : ISyncPort
     internal ulong History => HistoryTerms.IdOf(Control.View.Term);
 
     /// <summary>Any command of the control group may matter, not only those about this document.</summary>
-    internal bool AwaitsControl => _log.Fault is null && Keeper is { IsIdle: false };
+    internal bool AwaitsControl => _log.Fault is null && ControlClient is { IsIdle: false };
 
     private ControlMachine ControlMachine => (ControlMachine)Control.Machine;
 
@@ -132,10 +132,10 @@ internal sealed class DocumentReplication : ISyncPort
 
     /// <summary>Any thread: the wall clock as a timestamp if a clock jump has left the hybrid clock in the future,
     /// where it no longer orders concurrent writes by time; otherwise 0.</summary>
-    internal ulong WallStamp()
+    internal ulong WallTimestamp()
     {
         ulong limit = default(HybridClock).Next(_loop.Shard.WallNs + HybridClock.DriftNsDefault);
-        return _machine.LatestStamp <= limit
+        return _machine.LatestTimestamp <= limit
             ? 0
             : default(HybridClock).Next(_loop.Shard.FreshNow() + _turns.WallOffsetNs);
     }
@@ -175,17 +175,17 @@ internal sealed class DocumentReplication : ISyncPort
         _waits.Poll(_loop.Shard.Now);
         lock (ControlMachine.Gate)
         {
-            Keeper?.Turn();
+            ControlClient?.Turn();
         }
 
         Rights.Turn();
         _machine.ReplayGuard.Record(this);
         DeadlineNs = long.Min(
             long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.ReplayGuard.DeadlineNs),
-            long.Min(Rights.DeadlineNs, Keeper?.DeadlineNs ?? long.MaxValue));
-        if (Keeper is { } keeper && (keeper.MayWrite || keeper.Refusal is not null))
+            long.Min(Rights.DeadlineNs, ControlClient?.DeadlineNs ?? long.MaxValue));
+        if (ControlClient is { } client && (client.MayWrite || client.Refusal is not null))
         {
-            _ = Begun.TrySetResult(keeper.Refusal);
+            _ = Begun.TrySetResult(client.Refusal);
         }
 
         return true;
@@ -451,7 +451,7 @@ internal sealed class DocumentReplication : ISyncPort
 
         if (reason == RejectReason.Forked)
         {
-            Keeper?.Retire(actor);
+            ControlClient?.Retire(actor);
         }
     }
 
@@ -471,7 +471,7 @@ internal sealed class DocumentReplication : ISyncPort
     {
         lock (ControlMachine.Gate)
         {
-            Keeper?.Reopen(actor);
+            ControlClient?.Reopen(actor);
         }
     }
 

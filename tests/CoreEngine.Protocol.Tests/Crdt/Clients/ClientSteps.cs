@@ -73,7 +73,7 @@ internal static class ClientSteps
         all ??= [replica];
         Array.ForEach(all, other => other.Pull(replica));
         OperationRefusal refusal =
-            replica.State.WorkOut(operation, replica.Clock, new ByteBuffer(), out OrderedChange? ordered);
+            replica.State.PrepareOrdered(operation, replica.Clock, new ByteBuffer(), out OrderedChange? ordered);
         if (ordered is not null)
         {
             Cuts.Order(all, ordered.Count, ordered.Stamp, ordered.Events);

@@ -4,7 +4,7 @@ using System.Runtime.Intrinsics;
 namespace CoreEngine.Protocol.Crdt;
 
 /// <summary>A vectorized test that a local and a remote entry of one object differ only in dot and value.</summary>
-internal readonly struct Likeness
+internal readonly struct EntryPattern
 {
     private readonly int _object;
     private readonly ulong _shape;
@@ -14,7 +14,7 @@ internal readonly struct Likeness
     /// <param name="entry">A local inline entry that sets the pattern.</param>
     /// <param name="next">A remote entry of the same object.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    internal Likeness(in DotEntry entry, in DotEntry next)
+    internal EntryPattern(in DotEntry entry, in DotEntry next)
     {
         // Shift twice, so that an element of eight bytes gives all ones: a shift by 64 would do nothing.
         int half = unchecked(4 * entry.ElementLength);
@@ -26,7 +26,7 @@ internal readonly struct Likeness
     }
 
     /// <summary>Whether a pair has the pattern's objects, lengths and mark, and equal elements.</summary>
-    internal bool Covers(in DotEntry entry, in DotEntry next) =>
+    internal bool Matches(in DotEntry entry, in DotEntry next) =>
         entry.Object == _object && entry.Shape == _shape
         && ((entry.Body ^ next.Body ^ _difference) & _isSame) == Vector256<ulong>.Zero;
 }

@@ -2,13 +2,13 @@ using System;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>The settings of a <see cref="DocumentKeeper"/>.</summary>
+/// <summary>The settings of a <see cref="ControlClient"/>.</summary>
 /// <param name="Incarnation">Changes whenever the document is reset here, so that it gets a new actor ID.</param>
 /// <param name="BootId">The boot ID, random for each process start.</param>
 /// <param name="ReportNs">The minimum time between reports.</param>
 /// <param name="HeartbeatNs">The retry delay.</param>
 /// <param name="ElectionMaxNs">The time within which a group with a majority usually elects a leader.</param>
-internal sealed record KeeperOptions(
+internal sealed record ControlClientOptions(
     uint Document,
     string Name,
     uint Replica,
@@ -25,8 +25,8 @@ internal sealed record KeeperOptions(
     internal bool WasDiscarded { get; init; }
 }
 
-/// <summary>The services that a <see cref="DocumentKeeper"/> needs from its replica. Called within its turn.</summary>
-internal interface IKeeperPort
+/// <summary>The services that a <see cref="ControlClient"/> needs from its replica. Called within its turn.</summary>
+internal interface IControlPort
 {
     /// <summary>Time of the turn, monotonic nanoseconds.</summary>
     long Now { get; }

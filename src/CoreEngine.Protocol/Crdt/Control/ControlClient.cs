@@ -12,7 +12,7 @@ namespace CoreEngine.Protocol.Crdt.Control;
 /// Runs within the document's turn. The document keeps working while the control group has no majority; only getting an
 /// actor ID needs one. Every step is idempotent.
 /// </remarks>
-internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
+internal sealed class ControlClient(IControlPort port, ControlClientOptions options)
 {
     private readonly ByteBuffer _command = new(256);
 
@@ -63,13 +63,13 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     private long _reportAtNs;
 
     // The position from which updates were last proposed, and when to retry; MaxValue if there were none.
-    private ulong _newsSince = ulong.MaxValue;
-    private long _newsAgainNs = long.MaxValue;
+    private ulong _updatesSince = ulong.MaxValue;
+    private long _updateRetryNs = long.MaxValue;
 
     // While reapplying: the queue length at the last proposal (else 0), Lost at the start, and when to retry.
     private int _reapplyCount;
     private long _lostBefore;
-    private long _returnAgainNs;
+    private long _reapplyAtNs;
 
     /// <summary>True once the warning that the control group lost its state was logged.</summary>
     private bool _hasWarned;
@@ -128,9 +128,9 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
             HandleReply(reply, index);
         }
 
-        TakeNews();
+        ProposeUpdates();
         Vet();
-        if (State.HasStrayed && MayWrite)
+        if (State.HasOrphans && MayWrite)
         {
             // A peer's state must replace this one, so the actor that wrote into it must be retired.
             _toRetire = State.Actor;
@@ -138,13 +138,13 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
 
         AwaitsAllMembers = IsEnding && !State.IsRetired;
         Begin();
-        ReturnEdits();
+        ReapplyEdits();
         if (!port.IsRequesting && Refusal is null)
         {
             Request();
         }
 
-        DeadlineNs = long.Min(port.IsRequesting ? port.ReplyByNs : DueNs(), _newsAgainNs);
+        DeadlineNs = long.Min(port.IsRequesting ? port.ReplyByNs : DueNs(), _updateRetryNs);
     }
 
     /// <summary>Checks a newly assigned ID before anything is reported or written under it.</summary>
@@ -175,7 +175,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         if (MayWrite)
         {
             long reportAtNs = State.Version == _reported ? long.MaxValue : _reportAtNs;
-            return State.Returning.Count == 0 ? reportAtNs : long.Min(reportAtNs, _returnAgainNs);
+            return State.ToReapply.Count == 0 ? reportAtNs : long.Min(reportAtNs, _reapplyAtNs);
         }
 
         // Poll, because nothing wakes the document when its log has space again.
@@ -241,7 +241,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         ulong[] applied = State.Vector.Sequences.ToArray();
         for (int known = 0; known < applied.Length; known++)
         {
-            applied[known] = State.GivableOf(known);
+            applied[known] = State.ReportableOf(known);
         }
 
         int actor = _newId != 0 ? (int)_newId : State.Actor;
@@ -412,16 +412,16 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     }
 
     /// <summary>Proposes reapplying orphaned transactions under the new actor ID.</summary>
-    private void ReturnEdits()
+    private void ReapplyEdits()
     {
-        int left = State.Returning.Count;
+        int left = State.ToReapply.Count;
         if (left == 0 && _reapplyCount != 0)
         {
             WarnLostEdits();
             _reapplyCount = 0;
         }
 
-        if (!MayWrite || left == 0 || (left == _reapplyCount && port.Now < _returnAgainNs))
+        if (!MayWrite || left == 0 || (left == _reapplyCount && port.Now < _reapplyAtNs))
         {
             return;
         }
@@ -437,7 +437,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         _command.Clear();
         _command.Byte((byte)DocumentCommand.Return);
         _reapplyCount = port.TryPropose(_command.Written) ? left : _reapplyCount;
-        _returnAgainNs = port.Now + options.HeartbeatNs;
+        _reapplyAtNs = port.Now + options.HeartbeatNs;
     }
 
     private void WarnLostEdits()
@@ -471,28 +471,28 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     }
 
     /// <summary>Proposes new control updates to the document's local log.</summary>
-    private void TakeNews()
+    private void ProposeUpdates()
     {
         ulong seen = State.Seen;
-        if (_newsSince == seen && port.Now < _newsAgainNs)
+        if (_updatesSince == seen && port.Now < _updateRetryNs)
         {
             return;
         }
 
-        byte[]? news = Control.Find(options.Document) is { } document
-            ? ControlNews.Since(document, seen, Control.Index, ControlNews.BytesMax, _newIdIndex)
+        byte[]? updates = Control.Find(options.Document) is { } document
+            ? ControlUpdates.Since(document, seen, Control.Index, ControlUpdates.BytesMax, _newIdIndex)
             : null;
-        (_newsSince, _newsAgainNs) = (ulong.MaxValue, long.MaxValue);
-        if (news is not null)
+        (_updatesSince, _updateRetryNs) = (ulong.MaxValue, long.MaxValue);
+        if (updates is not null)
         {
             _command.Clear();
             _command.Byte((byte)DocumentCommand.News);
-            _command.Raw(news);
+            _command.Raw(updates);
 
             // Propose again only once this batch is applied or after a delay, in case it was refused.
             _ = port.TryPropose(_command.Written);
-            _newsSince = seen;
-            _newsAgainNs = port.Now + options.HeartbeatNs;
+            _updatesSince = seen;
+            _updateRetryNs = port.Now + options.HeartbeatNs;
         }
     }
 }

@@ -6,7 +6,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt.Control;
 
 /// <summary>The type of an update from the control group to a document.</summary>
-internal enum NewsKind : byte
+internal enum UpdateKind : byte
 {
     /// <summary>
     /// Control events (actor 0), applied in causal order. Once all members have had them they are not sent again, and a
@@ -38,12 +38,12 @@ internal enum NewsKind : byte
 /// Format: <c>since | through | last control sequence | item ...</c>; an item is its kind and fields. A replica whose
 /// position is not <c>since</c> ignores the batch and requests one from its own position.
 /// </remarks>
-internal static class ControlNews
+internal static class ControlUpdates
 {
     /// <summary>The size limit of the updates in one command of a document's log.</summary>
     internal const int BytesMax = 64 * 1024;
 
-    private readonly record struct Item(ulong Index, NewsKind Kind, int Position) : IComparable<Item>
+    private readonly record struct Item(ulong Index, UpdateKind Kind, int Position) : IComparable<Item>
     {
         public int CompareTo(Item other) => (Index, Kind, Position).CompareTo((other.Index, other.Kind, other.Position));
     }
@@ -64,7 +64,7 @@ internal static class ControlNews
             return null;
         }
 
-        List<Item> items = Gather(document, since);
+        List<Item> items = Collect(document, since);
         var body = new ByteBuffer();
         int taken = 0;
         int length = 0;
@@ -85,20 +85,20 @@ internal static class ControlNews
             taken = end;
         }
 
-        var news = new ByteBuffer(length + 20);
-        news.Varint(since);
-        news.Varint(taken < items.Count ? items[taken - 1].Index : index);
-        news.Varint(document.Strict.Last);
-        news.Raw(body.Written[..length]);
-        return news.Written.ToArray();
+        var updates = new ByteBuffer(length + 20);
+        updates.Varint(since);
+        updates.Varint(taken < items.Count ? items[taken - 1].Index : index);
+        updates.Varint(document.Strict.Last);
+        updates.Raw(body.Written[..length]);
+        return updates.Written.ToArray();
     }
 
-    private static List<Item> Gather(ControlDocument document, ulong since)
+    private static List<Item> Collect(ControlDocument document, ulong since)
     {
         var items = new List<Item>();
         for (int i = document.Strict.Kept.Count - 1; i >= 0 && document.Strict.Kept[i].Index > since; i--)
         {
-            items.Add(new Item(document.Strict.Kept[i].Index, NewsKind.Strict, i));
+            items.Add(new Item(document.Strict.Kept[i].Index, UpdateKind.Strict, i));
         }
 
         for (int i = 0; i < document.Fences.Count; i++)
@@ -106,12 +106,12 @@ internal static class ControlNews
             ControlFence fence = document.Fences[i];
             if (fence.Index > since)
             {
-                items.Add(new Item(fence.Index, NewsKind.Fence, i));
+                items.Add(new Item(fence.Index, UpdateKind.Fence, i));
             }
 
             if (fence.FinalIndex > since)
             {
-                NewsKind kind = fence.Boots is null ? NewsKind.Final : NewsKind.Settled;
+                UpdateKind kind = fence.Boots is null ? UpdateKind.Final : UpdateKind.Settled;
                 items.Add(new Item(fence.FinalIndex, kind, i));
             }
         }
@@ -125,7 +125,7 @@ internal static class ControlNews
         target.Varint((ulong)item.Kind);
         switch (item.Kind)
         {
-            case NewsKind.Strict:
+            case UpdateKind.Strict:
                 StrictOperation operation = document.Strict.Kept[item.Position];
                 target.Varint(operation.Sequence);
                 target.Varint((ulong)operation.Count);
@@ -133,7 +133,7 @@ internal static class ControlNews
                 Vectors.Write(target, operation.Depends);
                 target.Bytes(operation.Events);
                 break;
-            case NewsKind.Fence:
+            case UpdateKind.Fence:
                 target.Varint(document.Fences[item.Position].Actor);
                 break;
             default:
@@ -145,14 +145,14 @@ internal static class ControlNews
     }
 }
 
-/// <summary>Reads a batch from <see cref="ControlNews.Since"/>, item by item.</summary>
-internal ref struct ControlNewsReader
+/// <summary>Reads a batch from <see cref="ControlUpdates.Since"/>, item by item.</summary>
+internal ref struct ControlUpdateReader
 {
     private ControlReader _reader;
 
-    internal ControlNewsReader(ReadOnlySpan<byte> news)
+    internal ControlUpdateReader(ReadOnlySpan<byte> updates)
     {
-        _reader = new ControlReader(news);
+        _reader = new ControlReader(updates);
         Vector = [];
         Since = _reader.Next();
         Through = _reader.Next();
@@ -173,7 +173,7 @@ internal ref struct ControlNewsReader
 
     internal readonly bool IsValid => _reader.IsValid;
 
-    internal NewsKind Kind { get; private set; }
+    internal UpdateKind Kind { get; private set; }
 
     /// <summary>For Fence, Final and Settled: the retired actor.</summary>
     internal ushort Actor { get; private set; }
@@ -197,9 +197,9 @@ internal ref struct ControlNewsReader
     internal ReadOnlySpan<byte> Events { get; private set; }
 
     /// <summary>Whether every item of a batch is well formed.</summary>
-    internal static bool IsWellFormed(ReadOnlySpan<byte> news)
+    internal static bool IsWellFormed(ReadOnlySpan<byte> updates)
     {
-        var reader = new ControlNewsReader(news);
+        var reader = new ControlUpdateReader(updates);
         bool any = true;
         while (any)
         {
@@ -217,25 +217,25 @@ internal ref struct ControlNewsReader
             return false;
         }
 
-        Kind = (NewsKind)_reader.Next((ulong)NewsKind.Settled);
+        Kind = (UpdateKind)_reader.Next((ulong)UpdateKind.Settled);
         Boots = null;
         switch (Kind)
         {
-            case NewsKind.Strict:
+            case UpdateKind.Strict:
                 Sequence = _reader.Next(Dot.SequenceMax);
                 Count = (int)_reader.Next(StrictOperations.EventBytesMax);
                 Stamp = _reader.Next(EntryRules.StampMax);
                 Vector = _reader.NextVector(ControlActors.Max + 1);
                 Events = _reader.NextBytes(StrictOperations.EventBytesMax);
                 break;
-            case NewsKind.Fence:
+            case UpdateKind.Fence:
                 Actor = (ushort)_reader.Next(ControlActors.Max);
                 break;
-            case NewsKind.Final:
-            case NewsKind.Settled:
+            case UpdateKind.Final:
+            case UpdateKind.Settled:
                 Actor = (ushort)_reader.Next(ControlActors.Max);
                 Sequence = _reader.Next(Dot.SequenceMax);
-                Boots = Kind == NewsKind.Settled ? _reader.NextBoots() : null;
+                Boots = Kind == UpdateKind.Settled ? _reader.NextBoots() : null;
                 break;
             default:
                 _reader.Fail();

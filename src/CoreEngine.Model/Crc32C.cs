@@ -20,7 +20,7 @@ public static class Crc32C
     /// <summary>
     /// For each byte of a CRC, the effect of appending <see cref="LaneBytes"/> zeros. CRCs are linear.
     /// </summary>
-    private static readonly uint[] Behind = MakeBehind();
+    private static readonly uint[] ShiftTable = MakeShiftTable();
 
     /// <summary>The checksum of <paramref name="bytes"/>, optionally continuing an earlier one.</summary>
     /// <param name="bytes">What to cover.</param>
@@ -113,16 +113,16 @@ public static class Crc32C
     /// <summary>Extends a CRC by one lane of zeros.</summary>
     private static uint Shift(uint crc)
     {
-        ReadOnlySpan<uint> behind = Behind;
-        return behind[(int)(crc & 0xFF)]
-            ^ behind[(int)(0x100 + ((crc >> 8) & 0xFF))]
-            ^ behind[(int)(0x200 + ((crc >> 16) & 0xFF))]
-            ^ behind[(int)(0x300 + (crc >> 24))];
+        ReadOnlySpan<uint> shifts = ShiftTable;
+        return shifts[(int)(crc & 0xFF)]
+            ^ shifts[(int)(0x100 + ((crc >> 8) & 0xFF))]
+            ^ shifts[(int)(0x200 + ((crc >> 16) & 0xFF))]
+            ^ shifts[(int)(0x300 + (crc >> 24))];
     }
 
-    private static uint[] MakeBehind()
+    private static uint[] MakeShiftTable()
     {
-        uint[] behind = new uint[4 * 256];
+        uint[] shifts = new uint[4 * 256];
         for (int bit = 0; bit < 32; bit++)
         {
             uint crc = 1u << bit;
@@ -134,10 +134,10 @@ public static class Crc32C
             int table = bit / 8 * 256;
             for (int value = 0; value < 256; value++)
             {
-                behind[table + value] ^= ((value >> (bit % 8)) & 1) == 0 ? 0 : crc;
+                shifts[table + value] ^= ((value >> (bit % 8)) & 1) == 0 ? 0 : crc;
             }
         }
 
-        return behind;
+        return shifts;
     }
 }

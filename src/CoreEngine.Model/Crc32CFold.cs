@@ -24,10 +24,10 @@ internal static class Crc32CFold
     /// <summary>From this length, the wide registers make up for their longer final reduction.</summary>
     private const int WideFrom = 2 * WideBytes;
 
-    private static readonly Vector128<ulong> ByNarrow = Behind(NarrowBytes);
-    private static readonly Vector128<ulong> ByWide = Behind(WideBytes);
-    private static readonly Vector128<ulong> ByNarrowRegister = Behind(NarrowBytes / Registers);
-    private static readonly Vector128<ulong> ByWideRegister = Behind(WideBytes / Registers);
+    private static readonly Vector128<ulong> ByNarrow = FoldConstants(NarrowBytes);
+    private static readonly Vector128<ulong> ByWide = FoldConstants(WideBytes);
+    private static readonly Vector128<ulong> ByNarrowRegister = FoldConstants(NarrowBytes / Registers);
+    private static readonly Vector128<ulong> ByWideRegister = FoldConstants(WideBytes / Registers);
 
     internal static bool IsSupported => Pclmulqdq.V256.IsSupported;
 
@@ -72,7 +72,7 @@ internal static class Crc32CFold
         Vector512<ulong> third = Wide(rest, 2);
         Vector512<ulong> fourth = Wide(rest, 3);
         rest = rest[WideBytes..];
-        Vector512<ulong> by = Everywhere(ByWide);
+        Vector512<ulong> by = Broadcast(ByWide);
         while (rest.Length >= WideBytes)
         {
             first = Fold(first, by, Wide(rest, 0));
@@ -83,7 +83,7 @@ internal static class Crc32CFold
         }
 
         bytes = rest;
-        by = Everywhere(ByWideRegister);
+        by = Broadcast(ByWideRegister);
         first = Fold(Fold(Fold(first, by, second), by, third), by, fourth);
         (Vector256<ulong> low, Vector256<ulong> high) = (first.GetLower(), first.GetUpper());
         crc = Reduce(low.GetUpper(), Reduce(low.GetLower(), 0));
@@ -108,7 +108,7 @@ internal static class Crc32CFold
     private static Vector512<ulong> Wide(ReadOnlySpan<byte> bytes, int register) =>
         Vector512.Create(bytes.Slice(register * 64, 64)).AsUInt64();
 
-    private static Vector512<ulong> Everywhere(Vector128<ulong> factor)
+    private static Vector512<ulong> Broadcast(Vector128<ulong> factor)
     {
         var half = Vector256.Create(factor, factor);
         return Vector512.Create(half, half);
@@ -118,7 +118,7 @@ internal static class Crc32CFold
         BitOperations.Crc32C(BitOperations.Crc32C(crc, register[0]), register[1]);
 
     /// <summary>The constants that fold a register's first and second word forward by this many bytes.</summary>
-    private static Vector128<ulong> Behind(int bytes) =>
+    private static Vector128<ulong> FoldConstants(int bytes) =>
         Vector128.Create(PowerOfX((bytes * 8) + 63), PowerOfX((bytes * 8) - 1));
 
     /// <summary>The remainder of x to the power, reflected, in the upper half of a word.</summary>

@@ -58,7 +58,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
     private const uint LevelBits = 3 << LevelShift;
 
     /// <summary>The state bits allowed on the fast path: published, compressed and the durability level.</summary>
-    private const uint PlainBits = PublishedBit | ((uint)EntryFlags.Packed << 8) | LevelBits;
+    private const uint FastPathBits = PublishedBit | ((uint)EntryFlags.Packed << 8) | LevelBits;
 
     private ReadOnlySpan<byte> _rest = batch;
 
@@ -165,7 +165,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
     }
 
     /// <summary>Advances past the command that <see cref="TryPeekCommand"/> returned.</summary>
-    internal void Pass(int commandLength) => _rest = _rest[SizeOf(commandLength)..];
+    internal void Skip(int commandLength) => _rest = _rest[SizeOf(commandLength)..];
 
     /// <summary>The number of unread bytes.</summary>
     internal readonly int Left => _rest.Length;
@@ -173,12 +173,12 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
     /// <summary>
     /// Skips the next proposal if it is untracked and has no identity. The batch must be valid and not at its end.
     /// </summary>
-    internal bool TryPassPlain(out ulong correlation, out Durability level)
+    internal bool TrySkipFastPath(out ulong correlation, out Durability level)
     {
         correlation = 0;
         uint state = BinaryPrimitives.ReadUInt32LittleEndian(_rest[StateOffset..]);
         level = Durability.QuorumDurable - (byte)((state & LevelBits) >> LevelShift);
-        if ((state & ~PlainBits) != 0)
+        if ((state & ~FastPathBits) != 0)
         {
             return false;
         }

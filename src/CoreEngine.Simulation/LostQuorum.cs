@@ -14,9 +14,9 @@ namespace CoreEngine.Simulation;
 /// are added, and the group is whole again.
 /// </summary>
 /// <param name="world">After its faults, at rest.</param>
-/// <param name="chance">Decides who survives and who turns up.</param>
+/// <param name="random">Decides who survives and who turns up.</param>
 /// <param name="wait">Lets time pass until something holds; false when the run is over before.</param>
-internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, string, bool> wait)
+internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, string, bool> wait)
 {
     private const long Millisecond = 1_000_000;
     private const long PeriodNs = 20 * Millisecond;
@@ -49,7 +49,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
         List<(ulong Value, ulong Index)> kept = Kept(before, survivor);
         world.Monitors.Rare.Sometimes(RareState.QuorumLostForGood);
         world.Monitors.Rare.Add(
-            RareState.AcknowledgedLostByForce, before.Trunk.Acknowledged.Count > kept.Count ? 1 : 0);
+            RareState.AcknowledgedLostByForce, before.Committed.Acknowledged.Count > kept.Count ? 1 : 0);
         _ = Force(survivor, kept) && TurnUp(survivor) && BringIn(survivor);
         return true;
     }
@@ -90,7 +90,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
     {
         foreach (SimulatedReplica other in world.Replicas)
         {
-            if (other != survivor && !other.Disk.Faults.IsHarmed && chance.Chance(2, 3))
+            if (other != survivor && !other.Disk.Faults.IsHarmed && random.Chance(2, 3))
             {
                 other.IsGivenUp = true;
                 world.Monitors.Rare.Sometimes(RareState.GivenUpTurnedUp, other.TryStart());
@@ -158,7 +158,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
             }
         }
 
-        return fit.Count == 0 ? null : fit[(int)chance.Between(0, fit.Count)];
+        return fit.Count == 0 ? null : fit[(int)random.Between(0, fit.Count)];
     }
 
     private static bool IsFit(SimulatedReplica replica, Configuration newest)
@@ -173,7 +173,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
             int place = configuration.IndexOf(replica.Id);
             isFit = isFit
                 && configuration.Find(replica.Id) is { MayLead: true } row
-                && !HealedCore.IsLost(replica, row)
+                && !HealedQuorum.IsLost(replica, row)
                 && !Majorities.Elect(configuration, 1UL << place);
         }
 
@@ -184,7 +184,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
     private static List<(ulong Value, ulong Index)> Kept(Monitors before, SimulatedReplica survivor)
     {
         List<(ulong Value, ulong Index)> kept = [];
-        foreach ((ulong value, ulong index) in before.Trunk.Acknowledged)
+        foreach ((ulong value, ulong index) in before.Committed.Acknowledged)
         {
             if (before.Prefix.IsIn(survivor.Core.Log, index))
             {

@@ -97,9 +97,9 @@ internal sealed class SimulatedDisk(PageArena arena)
     /// <summary>
     /// The power failed: a prefix of the unsynced name changes happened, and of each file what its medium holds.
     /// </summary>
-    internal void PowerCut(Prng chance)
+    internal void PowerCut(Prng random)
     {
-        int kept = (int)chance.Between(0, _unsynced.Count + 1);
+        int kept = (int)random.Between(0, _unsynced.Count + 1);
         for (int i = 0; i < kept; i++)
         {
             _unsynced[i](_durableNames);
@@ -108,7 +108,7 @@ internal sealed class SimulatedDisk(PageArena arena)
         _names.Clear();
         foreach ((string name, SimulatedFile file) in _durableNames)
         {
-            file.PowerCut(chance);
+            file.PowerCut(random);
             _names[name] = file;
         }
 
@@ -118,7 +118,7 @@ internal sealed class SimulatedDisk(PageArena arena)
     /// <summary>Flips some bits in pages of log segments that were written a while ago, and of snapshots.</summary>
     /// <returns>False when there is none: the end of a log is spared, where damage looks like a write that a crash cut
     /// off.</returns>
-    internal bool TryRot(Prng chance)
+    internal bool TryRot(Prng random)
     {
         var pages = new List<(SimulatedFile File, long Offset)>();
         foreach ((string name, SimulatedFile file) in _durableNames)
@@ -131,7 +131,7 @@ internal sealed class SimulatedDisk(PageArena arena)
 
         RemoveLeftovers(pages);
         pages.RemoveRange(int.Max(0, pages.Count - NewPages), int.Min(pages.Count, NewPages));
-        if (pages.Count == 0 || chance.Chance(1, 2))
+        if (pages.Count == 0 || random.Chance(1, 2))
         {
             AddSnapshots(pages);
         }
@@ -142,10 +142,10 @@ internal sealed class SimulatedDisk(PageArena arena)
             return false;
         }
 
-        for (long flips = chance.Between(1, 9); flips > 0; flips--)
+        for (long flips = random.Between(1, 9); flips > 0; flips--)
         {
-            (SimulatedFile file, long offset) = pages[(int)chance.Between(0, old)];
-            file.FlipBit((offset * 8) + chance.Between(0, SimulatedFile.PageBytes * 8));
+            (SimulatedFile file, long offset) = pages[(int)random.Between(0, old)];
+            file.FlipBit((offset * 8) + random.Between(0, SimulatedFile.PageBytes * 8));
         }
 
         Faults.Harm |= DiskHarm.Rotten;

@@ -77,13 +77,13 @@ internal sealed class SimulatedFile(PageArena arena)
     /// <summary>
     /// The power fails while a durable write is under way: some of its sectors are there, in no order.
     /// </summary>
-    internal void Tear(long offset, ReadOnlySpan<byte> source, Prng chance)
+    internal void Tear(long offset, ReadOnlySpan<byte> source, Prng random)
     {
         _disk.Grow(offset + source.Length);
-        int keptOutOf4 = (int)chance.Between(0, 5);
+        int keptOutOf4 = (int)random.Between(0, 5);
         for (int at = 0; at < source.Length; at += SectorBytes)
         {
-            if (chance.Chance(keptOutOf4, 4))
+            if (random.Chance(keptOutOf4, 4))
             {
                 _disk.Write(offset + at, source.Slice(at, int.Min(SectorBytes, source.Length - at)));
             }
@@ -91,11 +91,11 @@ internal sealed class SimulatedFile(PageArena arena)
     }
 
     /// <summary>The power failed: unsynced sectors are there or not; what the medium holds is what remains.</summary>
-    internal void PowerCut(Prng chance)
+    internal void PowerCut(Prng random)
     {
         foreach ((long offset, int length) in _dirty)
         {
-            TearCached(offset, length, chance);
+            TearCached(offset, length, random);
         }
 
         _dirty.Clear();
@@ -132,15 +132,15 @@ internal sealed class SimulatedFile(PageArena arena)
         _cache.Flip(bit >> 3, mask);
     }
 
-    private void TearCached(long offset, int length, Prng chance)
+    private void TearCached(long offset, int length, Prng random)
     {
         _disk.Grow(offset + length);
-        int keptOutOf4 = (int)chance.Between(0, 5);
+        int keptOutOf4 = (int)random.Between(0, 5);
         for (int at = 0; at < length; at += SectorBytes)
         {
             // Zeroes over zeroes are the same whether they arrive or not.
             bool matters = !_cache.IsHole(offset + at) || !_disk.IsHole(offset + at);
-            if (matters && chance.Chance(keptOutOf4, 4))
+            if (matters && random.Chance(keptOutOf4, 4))
             {
                 _disk.CopyFrom(_cache, offset + at, int.Min(SectorBytes, length - at));
             }

@@ -14,18 +14,18 @@ internal sealed class SimulatedLoad
 
     private readonly World _world;
     private readonly Swarm? _swarm;
-    private readonly Prng? _chance;
+    private readonly Prng? _random;
     private readonly IReadOnlyList<Operation> _planned;
     private readonly PlanRecorder? _recorder;
     private long _nextDraw = long.MaxValue;
     private int _next;
 
     /// <summary>By chance.</summary>
-    internal SimulatedLoad(World world, Swarm swarm, Prng chance, PlanRecorder? recorder)
+    internal SimulatedLoad(World world, Swarm swarm, Prng random, PlanRecorder? recorder)
     {
         _world = world;
         _swarm = swarm;
-        _chance = chance;
+        _random = random;
         _planned = [];
         _recorder = recorder;
         _nextDraw = world.Now;
@@ -57,32 +57,32 @@ internal sealed class SimulatedLoad
 
         if (_world.Now >= _nextDraw)
         {
-            Draw(_swarm!, _chance!);
+            Draw(_swarm!, _random!);
         }
     }
 
-    private void Draw(Swarm swarm, Prng chance)
+    private void Draw(Swarm swarm, Prng random)
     {
-        _nextDraw = _world.Now + chance.Between(1, 2 * swarm.BurstPeriodNs);
-        SimulatedReplica replica = _world[(uint)chance.Between(1, _world.Options.Replicas + 1)];
-        replica = chance.Chance(swarm.LeaderPercent, 100) ? _world.Leader ?? replica : replica;
-        for (long left = chance.Between(1, swarm.BurstMax + 1); left > 0; left--)
+        _nextDraw = _world.Now + random.Between(1, 2 * swarm.BurstPeriodNs);
+        SimulatedReplica replica = _world[(uint)random.Between(1, _world.Options.Replicas + 1)];
+        replica = random.Chance(swarm.LeaderPercent, 100) ? _world.Leader ?? replica : replica;
+        for (long left = random.Between(1, swarm.BurstMax + 1); left > 0; left--)
         {
-            bool reads = chance.Chance(swarm.ReadPercent, 100);
+            bool reads = random.Chance(swarm.ReadPercent, 100);
             if (replica.IsRunning && replica.Runtime.Slots.InUse < swarm.OutstandingMax)
             {
                 OperationKind kind = reads ? OperationKind.Read
-                    : chance.Chance(swarm.SessionPercent, 100) ? OperationKind.Session
+                    : random.Chance(swarm.SessionPercent, 100) ? OperationKind.Session
                     : OperationKind.Propose;
-                ulong value = reads ? DrawLevel(chance) : _world.NextValue();
+                ulong value = reads ? DrawLevel(random) : _world.NextValue();
                 Do(new Operation(_world.Instant, kind, replica.Id, value));
             }
         }
     }
 
     /// <summary>Half of the reads are linearizable, the others of any level.</summary>
-    private static ulong DrawLevel(Prng chance) =>
-        chance.Chance(1, 2) ? 0 : (ulong)chance.Between(0, (int)ReadLevel.AsOf);
+    private static ulong DrawLevel(Prng random) =>
+        random.Chance(1, 2) ? 0 : (ulong)random.Between(0, (int)ReadLevel.AsOf);
 
     private Read LevelOf(ulong level) => (ReadLevel)level switch
     {

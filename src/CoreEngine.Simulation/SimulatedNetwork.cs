@@ -335,22 +335,22 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
             return scripted;
         }
 
-        Prng chance = link.Chance;
-        long delay = chance.Between(Faults.DelayMinNs, Faults.DelayMaxNs);
-        delay += link.ExtraNs + (ScatterNs > 0 ? chance.Between(0, ScatterNs) : 0);
-        return chance.Chance(Faults.SlowPercent, 100) ? delay + chance.Between(0, Faults.SlowMaxNs) : delay;
+        Prng random = link.Chance;
+        long delay = random.Between(Faults.DelayMinNs, Faults.DelayMaxNs);
+        delay += link.ExtraNs + (ScatterNs > 0 ? random.Between(0, ScatterNs) : 0);
+        return random.Chance(Faults.SlowPercent, 100) ? delay + random.Between(0, Faults.SlowMaxNs) : delay;
     }
 }
 
 /// <summary>One direction of one link.</summary>
-internal sealed class SimulatedLink(uint from, uint to, Prng chance)
+internal sealed class SimulatedLink(uint from, uint to, Prng random)
 {
     internal uint From => from;
 
     internal uint To => to;
 
     /// <summary>Decides what becomes of each frame.</summary>
-    internal Prng Chance { get; } = chance;
+    internal Prng Chance { get; } = random;
 
     /// <summary>By how much longer frames take here.</summary>
     internal long ExtraNs { get; set; }

@@ -21,7 +21,7 @@ using Monitor = CoreEngine.Simulation.Monitoring.Monitor;
 namespace CoreEngine.Simulation;
 
 /// <summary>One replica of a world: its disk stays through crashes, its loop does not.</summary>
-internal sealed partial class SimulatedReplica(World world, uint id, Prng chance) : IDisposable
+internal sealed partial class SimulatedReplica(World world, uint id, Prng random) : IDisposable
 {
     /// <summary>Small enough for ranges to end at a chunk's end now and then.</summary>
     private const int ChunkBytes = 32 * 1024;
@@ -109,8 +109,8 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
 
     internal void Format()
     {
-        using var ring = new SimulatedRing(Disk, chance, () => world.Now, Timing);
-        Incarnation = chance.Next() | 1;
+        using var ring = new SimulatedRing(Disk, random, () => world.Now, Timing);
+        Incarnation = random.Next() | 1;
         SegmentedLog.Format(ring, new LogIdentity(world.Cluster, id, Incarnation), LogOptionsOf());
     }
 
@@ -173,7 +173,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
 
         // Chance of its own for each life: what the disk did before does not decide what comes.
         var chances = new Prng(unchecked(world.Options.Seed + ((ulong)BootId << 32) + id));
-        _ring = new SimulatedRing(Disk, chance, () => world.Now, Timing);
+        _ring = new SimulatedRing(Disk, random, () => world.Now, Timing);
         var recovery = new GroupRecovery(ShardBuilder.Recoveries, ChunkBytes, world.Options.SuffixBytes);
         LogOpenResult result = SegmentedLog.Open(_ring, LogOptionsOf(chances.Next()), id, world.Cluster, recovery);
         Report = result.Report;
@@ -336,7 +336,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
         }
         else
         {
-            Disk.PowerCut(chance);
+            Disk.PowerCut(random);
         }
     }
 
@@ -442,7 +442,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
         Document = null;
     }
 
-    private LogOptions LogOptionsOf() => LogOptionsOf(chance.Next());
+    private LogOptions LogOptionsOf() => LogOptionsOf(random.Next());
 
     private LogOptions LogOptionsOf(ulong seed) => new()
     {

@@ -14,7 +14,7 @@ internal sealed record DiskTiming(long WriteMinNs = 70_000, long WriteMaxNs = 25
 /// ring; it is only
 /// read or written within the operation's length.
 /// </remarks>
-internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng chance, Func<long> clock, DiskTiming timing)
+internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func<long> clock, DiskTiming timing)
     : IIoRing
 {
     /// <summary>Operations that may be under way at once: as many as in the rings of real disks.</summary>
@@ -66,7 +66,7 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng chance, Func
         }
 
         bool slow = op.Kind is IoKind.Write or IoKind.Sync or IoKind.SyncDirectory;
-        long latency = slow ? chance.Between(Timing.WriteMinNs, Timing.WriteMaxNs) : Timing.ReadNs;
+        long latency = slow ? random.Between(Timing.WriteMinNs, Timing.WriteMaxNs) : Timing.ReadNs;
         DurableOperations += slow ? 1 : 0;
         long sequence = _sequence++;
         _operations.Enqueue(new Operation(op, token, sequence), (clock() + latency, sequence));
@@ -116,12 +116,12 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng chance, Func
             IoOp op = operation.Op;
             if (op.Kind == IoKind.Write && Find(op) is { IsReadOnly: false } file)
             {
-                file.File.Tear(op.Offset, new ReadOnlySpan<byte>((void*)op.Buffer, op.Length), chance);
+                file.File.Tear(op.Offset, new ReadOnlySpan<byte>((void*)op.Buffer, op.Length), random);
             }
         }
 
         _operations.Clear();
-        disk.PowerCut(chance);
+        disk.PowerCut(random);
     }
 
     /// <summary>The process dies: of what is under way the kernel finishes some, in the order of its start.</summary>
@@ -129,7 +129,7 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng chance, Func
     {
         foreach (Operation operation in InOrder())
         {
-            if (operation.Op.Kind == IoKind.Write && chance.Chance(1, 2))
+            if (operation.Op.Kind == IoKind.Write && random.Chance(1, 2))
             {
                 _ = Perform(operation.Op);
             }

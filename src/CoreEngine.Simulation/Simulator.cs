@@ -178,7 +178,7 @@ internal sealed class Simulator : IDisposable
             _world.Trace.Events,
             _world.Now - start,
             _load.Operations,
-            _world.Trunk.Acknowledged.Count,
+            _world.Committed.Acknowledged.Count,
             _world.Monitors.Reads.Granted,
             _driver.Counts.ToArray(),
             _world.Monitors.Rare,
@@ -232,9 +232,9 @@ internal sealed class Simulator : IDisposable
             return;
         }
 
-        bool[]? all = _swarm.IsLockstep && BootstrapPhase.AreDisksSound(_world) ? HealedCore.All(_world) : null;
+        bool[]? all = _swarm.IsLockstep && BootstrapPhase.AreDisksSound(_world) ? HealedQuorum.All(_world) : null;
         uint leftOut = all is null ? 0 : FallInStep(all);
-        bool[]? core = HealedCore.Draw(_world, Stream(ChanceOf.Core), leftOut, _options.Plan?.Core ?? []);
+        bool[]? core = HealedQuorum.Draw(_world, Stream(ChanceOf.Core), leftOut, _options.Plan?.Core ?? []);
         if (core is null)
         {
             // Beyond the contract: it may stop. What it said stays true: every step was checked.
@@ -272,14 +272,14 @@ internal sealed class Simulator : IDisposable
         {
             if (core[replica.Id] && IsMember(replica))
             {
-                _world.Trunk.CheckHolds(replica);
-                CalmChecker.Check(_world, replica);
+                _world.Committed.CheckHolds(replica);
+                IdleChecker.Check(_world, replica);
             }
         }
 
         _world.Monitors.Durability.Audit(_world.Monitors.Elections);
         _world.ThrowIfBroken();
-        DocumentCalm.Await(_world, core);
+        DocumentConvergence.Await(_world, core);
     }
 
     /// <summary>Instead of a healed quorum: a lost one, and an operator's word.</summary>
@@ -318,13 +318,13 @@ internal sealed class Simulator : IDisposable
         }
 
         _nextGrowth = _world.Now + GrowthPeriodNs;
-        uint grown = HealedCore.Grow(_world, core);
+        uint grown = HealedQuorum.Grow(_world, core);
         if (grown != 0)
         {
             BootstrapPhase.Prepare(_world[grown], isCore: true);
         }
 
-        return grown != 0 || !HealedCore.IsBeyondHelp(_world, core);
+        return grown != 0 || !HealedQuorum.IsBeyondHelp(_world, core);
     }
 
     /// <summary>Founders that have not met do now.</summary>

@@ -145,7 +145,7 @@ internal sealed class World : IDisposable
     private const long IdleStepNs = 1_000_000;
     internal const long StartNs = 1_000_000_000;
 
-    private readonly Prng _chance;
+    private readonly Prng _random;
     private readonly SimulatedReplica[] _replicas;
     private readonly bool _ownsMemory;
     private ulong _nextValue = 1;
@@ -163,19 +163,19 @@ internal sealed class World : IDisposable
         Options = options;
         _ownsMemory = memory is null;
         Memory = memory ?? new SimulationMemory();
-        _chance = new Prng(options.Seed);
+        _random = new Prng(options.Seed);
         _others = new Prng(~options.Seed);
         _nextOtherNs = options is { Groups: > 1, OtherPeriodMs: > 0 } ? StartNs : long.MaxValue;
-        Network = new SimulatedNetwork(_chance.Next(), options.Replicas, () => Now, Trace);
+        Network = new SimulatedNetwork(_random.Next(), options.Replicas, () => Now, Trace);
         Monitors = new Monitors(this, new RareStates());
         Sessions = new SimulatedSessions(this);
         Documents = new DocumentLoad(this);
         Network.Watcher = Monitors;
-        Cluster = new ClusterId(_chance.Next(), _chance.Next());
+        Cluster = new ClusterId(_random.Next(), _random.Next());
         _replicas = new SimulatedReplica[options.Replicas];
         for (int i = 0; i < _replicas.Length; i++)
         {
-            _replicas[i] = new SimulatedReplica(this, (uint)i + 1, new Prng(_chance.Next()));
+            _replicas[i] = new SimulatedReplica(this, (uint)i + 1, new Prng(_random.Next()));
             _replicas[i].Format();
         }
     }
@@ -202,7 +202,7 @@ internal sealed class World : IDisposable
     /// <summary>What watches every step.</summary>
     internal Monitors Monitors { get; private set; }
 
-    internal TrunkChecker Trunk => Monitors.Trunk;
+    internal HistoryChecker Committed => Monitors.Committed;
 
     /// <summary>What was found wrong first; null while all is well.</summary>
     internal Violation? Violation { get; private set; }

@@ -336,7 +336,7 @@ public sealed record GroupOptions
     /// Discards a local group's stored state, so that it can be fetched from other replicas. Used after opening failed
     /// with <see cref="EngineOpenException.IsCorruption"/>.
     /// </summary>
-    internal bool BeginsAnew { get; init; }
+    internal bool DiscardsState { get; init; }
 
     /// <summary>The limits on replication in flight. Tests lower them to reach rare states.</summary>
     internal ReplicationWindows Windows { get; init; } = new();

@@ -33,7 +33,7 @@ public readonly struct FeedItem
 
     /// <summary>The entry's <see cref="CommittedEntry.Stamp"/>. No entry in a snapshot is later than its stamp.
     /// </summary>
-    public ulong Stamp => Stream?.Manifest.Stamp ?? EntryCodec.StampOf(Record);
+    public ulong Stamp => Stream?.Manifest.Timestamp ?? EntryCodec.StampOf(Record);
 
     /// <summary><see cref="Stamp"/> as a time, in whole milliseconds.</summary>
     public DateTimeOffset Timestamp =>

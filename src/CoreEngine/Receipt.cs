@@ -18,7 +18,7 @@ public readonly record struct Receipt
     private readonly ulong _contract;
     private readonly ulong _provenEpoch;
     private readonly ulong _voters;
-    private readonly ulong _provenStamp;
+    private readonly ulong _provenTimestamp;
 
     /// <summary>The certificate's term, or the refusal's first argument.</summary>
     private readonly ulong _termOrFirst;
@@ -42,7 +42,7 @@ public readonly record struct Receipt
         _contract = proof.Contract;
         _provenEpoch = proof.ConfigEpoch;
         _voters = proof.Voters;
-        _provenStamp = proof.Stamp;
+        _provenTimestamp = proof.Stamp;
         _termOrFirst = proof.Term;
         _indexOrSecond = proof.Index;
         _group = proof.Group;
@@ -82,7 +82,7 @@ public readonly record struct Receipt
     {
         get => _refusal != RefusalCode.None
             ? default
-            : new(_contract, _provenGroup, _provenEpoch, _termOrFirst, _indexOrSecond, _voters, _provenStamp);
+            : new(_contract, _provenGroup, _provenEpoch, _termOrFirst, _indexOrSecond, _voters, _provenTimestamp);
         init
         {
             if (_refusal != RefusalCode.None && !value.IsValid)
@@ -97,7 +97,7 @@ public readonly record struct Receipt
             _termOrFirst = value.Term;
             _indexOrSecond = value.Index;
             _voters = value.Voters;
-            _provenStamp = value.Stamp;
+            _provenTimestamp = value.Stamp;
         }
     }
 
@@ -139,7 +139,7 @@ public readonly record struct Receipt
             _provenGroup = 0;
             _provenEpoch = 0;
             _voters = 0;
-            _provenStamp = 0;
+            _provenTimestamp = 0;
         }
     }
 

@@ -43,7 +43,7 @@ internal static class PowerScenarios
         script.UntilEqual();
         world.Monitors.Durability.Audit(world.Monitors.Elections);
         world.ThrowIfBroken();
-        return new Tally(world.Trunk.Acknowledged.Count, torn);
+        return new Tally(world.Committed.Acknowledged.Count, torn);
     }
 
     /// <summary>Proposes at every running replica for a while.</summary>

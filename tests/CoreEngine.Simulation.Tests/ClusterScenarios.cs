@@ -26,10 +26,10 @@ public sealed class ClusterScenarios
         world.RunUntil(() => AllApplied(world, 1000), "all replicas applied");
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            world.Trunk.CheckHolds(replica);
+            world.Committed.CheckHolds(replica);
         }
 
-        Assert.Equal(1000, world.Trunk.Acknowledged.Count);
+        Assert.Equal(1000, world.Committed.Acknowledged.Count);
     }
 
     [Fact]
@@ -46,7 +46,7 @@ public sealed class ClusterScenarios
         world.RunUntil(() => receipts.TrueForAll(static r => r.IsCompleted), "all decided");
         Assert.All(receipts, static r => Assert.Equal(Outcome.Committed, r.Result.Outcome));
         Assert.All(receipts, static r => Assert.Equal(8, r.Result.ReplyLength));
-        world.Trunk.CheckHolds(follower);
+        world.Committed.CheckHolds(follower);
     }
 
     [Fact]
@@ -128,7 +128,7 @@ public sealed class ClusterScenarios
             world.RunUntil(() => last.IsCompleted && AllEqual(world), "all replicas equal");
             foreach (SimulatedReplica replica in world.Replicas)
             {
-                world.Trunk.CheckHolds(replica);
+                world.Committed.CheckHolds(replica);
             }
         }
     }

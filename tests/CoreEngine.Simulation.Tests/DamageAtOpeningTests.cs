@@ -53,9 +53,9 @@ public sealed class DamageAtOpeningTests
         RecoveredGroup found = recovery.Find(1);
         Assert.Null(found.Error);
         Assert.True((found.PossibleLoss & StateLoss.Vote) != 0);
-        Assert.Equal((3UL, 0U), found.Promise);
+        Assert.Equal((3UL, 0U), found.TermAndVote);
         found.SetHardState(term: 3, vote: 2, commit: 0);
-        Assert.Equal((3UL, 2U), found.Promise);
+        Assert.Equal((3UL, 2U), found.TermAndVote);
     }
 
     [Fact]

@@ -51,7 +51,7 @@ public sealed class DocumentClockTests
             Start(script);
         }
 
-        script.Until(() => DocumentCalm.AreEqual(world, DocumentCalm.All(world)), "all converge", 5 * Script.Second);
+        script.Until(() => DocumentConvergence.AreEqual(world, DocumentConvergence.All(world)), "all converge", 5 * Script.Second);
 
         // Of concurrent writes the later one wins, although the other replica wrote more often.
         script.Cut(1, 2);
@@ -72,7 +72,7 @@ public sealed class DocumentClockTests
         DocumentReplication document = script[1].Document!.Replication!;
         _ = document.Machine.State.PrepareOrdered(
             Assign("ordered").Operations, 0, new ByteBuffer(), out OrderedChange? change, null, document.WallTimestamp());
-        Assert.InRange((long)HybridClock.MillisecondsOf(change!.Stamp), 1, (world.Wall / Script.Millisecond) + 500);
+        Assert.InRange((long)HybridClock.MillisecondsOf(change!.Timestamp), 1, (world.Wall / Script.Millisecond) + 500);
     }
 
     private static void Start(Script script)

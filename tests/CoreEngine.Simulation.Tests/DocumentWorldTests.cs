@@ -57,10 +57,10 @@ public sealed class DocumentWorldTests
         }
 
         world.CalmOthers();
-        script.Until(() => DocumentCalm.AreEqual(world, DocumentCalm.All(world)), "the documents are equal");
-        DocumentCalm.CheckEqual(world, DocumentCalm.All(world));
+        script.Until(() => DocumentConvergence.AreEqual(world, DocumentConvergence.All(world)), "the documents are equal");
+        DocumentConvergence.CheckEqual(world, DocumentConvergence.All(world));
         script.Until(
-            () => DocumentCalm.IsSilent(world, DocumentCalm.All(world)), "equal documents fall silent",
+            () => DocumentConvergence.IsSilent(world, DocumentConvergence.All(world)), "equal documents fall silent",
             120 * Script.Second);
         Assert.InRange(world.Documents.Acknowledged, 500, long.MaxValue);
         Assert.InRange(world.Monitors.Documents.Promises.Copied, 50, long.MaxValue);

@@ -199,9 +199,9 @@ public sealed class MonitorTests
         ProposeAll(world, 3);
         world.RunFor(200 * Millisecond);
         SimulatedReplica replica = world.Leader!;
-        CalmChecker.Check(world, replica);
+        IdleChecker.Check(world, replica);
         _ = replica.ProposeAsync(world.NextValue());
-        AssertCaught(world, () => CalmChecker.Check(world, replica), Monitor.BoundedMemory, "proposals");
+        AssertCaught(world, () => IdleChecker.Check(world, replica), Monitor.BoundedMemory, "proposals");
     }
 
     [Fact]
@@ -228,7 +228,7 @@ public sealed class MonitorTests
     {
         using World world = Started(23);
         Receipt receipt = ProposeAll(world, 1);
-        world.Trunk.Acknowledge(1, receipt);
+        world.Committed.Acknowledge(1, receipt);
         AssertCaught(world, world.ThrowIfBroken, Monitor.Once, "acknowledged twice");
     }
 
@@ -237,8 +237,8 @@ public sealed class MonitorTests
     {
         using World world = Started(25);
         Receipt honest = ProposeAll(world, 2);
-        world.Trunk.Acknowledged[99] = honest.Coordinate.Index;
-        AssertCaught(world, () => world.Trunk.CheckHolds(world[1]), Monitor.AcknowledgedStays, "is missing");
+        world.Committed.Acknowledged[99] = honest.Coordinate.Index;
+        AssertCaught(world, () => world.Committed.CheckHolds(world[1]), Monitor.AcknowledgedStays, "is missing");
     }
 
     [Fact]

@@ -160,7 +160,7 @@ public sealed class GatheringTests
 
         internal System.Action OnResume { get; init; } = () => { };
 
-        public void Expect()
+        public void PrefetchState()
         {
         }
 

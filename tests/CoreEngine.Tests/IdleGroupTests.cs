@@ -131,24 +131,24 @@ public sealed class IdleGroupTests
         var pace = new CampaignPace(HeartbeatNs);
         long now = HeartbeatNs;
         pace.Begin(now);
-        pace.End(goesOn: false);
+        pace.End(continues: false);
         now += 10 * HeartbeatNs;
         pace.Begin(now);
-        Assert.False(pace.IsBehind);
-        pace.End(goesOn: true);
+        Assert.False(pace.IsOverloaded);
+        pace.End(continues: true);
         now += HeartbeatNs / 2;
         pace.Begin(now);
-        Assert.False(pace.IsBehind);
-        pace.End(goesOn: true);
+        Assert.False(pace.IsOverloaded);
+        pace.End(continues: true);
         now += 2 * HeartbeatNs;
         pace.Begin(now);
-        Assert.True(pace.IsBehind);
+        Assert.True(pace.IsOverloaded);
         Assert.Equal(CampaignPace.SlowBurstMax, Taken(pace, 0, now));
-        pace.End(goesOn: true);
+        pace.End(continues: true);
         now += 5 * HeartbeatNs;
-        pace.End(goesOn: false);
+        pace.End(continues: false);
         pace.Begin(now);
-        Assert.False(pace.IsBehind);
+        Assert.False(pace.IsOverloaded);
     }
 
     private static Task<Group[]> OpenAsync(Cluster cluster, int first, int count) => Task.WhenAll(

@@ -16,33 +16,33 @@ public sealed class IdleSpinTests
     {
         var never = new IdleSpin(0);
         never.Worked(1000);
-        Assert.False(never.GoesOn(1001));
+        Assert.False(never.TrySpin(1001));
         never.Worked(1002);
-        Assert.False(never.GoesOn(1003));
+        Assert.False(never.TrySpin(1003));
     }
 
     [Fact]
     public void AfterAShortPause_TheNextOneIsSpentAwake()
     {
         // The first pause is slept through: nobody knows yet that it is short.
-        Assert.False(_spin.GoesOn(1000));
+        Assert.False(_spin.TrySpin(1000));
         _spin.Worked(1050);
-        Assert.True(_spin.GoesOn(1060));
-        Assert.True(_spin.GoesOn(1100));
+        Assert.True(_spin.TrySpin(1060));
+        Assert.True(_spin.TrySpin(1100));
         _spin.Worked(1110);
-        Assert.True(_spin.GoesOn(1111));
+        Assert.True(_spin.TrySpin(1111));
     }
 
     [Fact]
     public void WhereNothingComes_ItSleeps_AndStaysAsleepUntilAPauseWasShort()
     {
-        Assert.False(_spin.GoesOn(1000));
+        Assert.False(_spin.TrySpin(1000));
         _spin.Worked(1050);
-        Assert.True(_spin.GoesOn(1060));
-        Assert.False(_spin.GoesOn(1060 + SpinNs + 1));
+        Assert.True(_spin.TrySpin(1060));
+        Assert.False(_spin.TrySpin(1060 + SpinNs + 1));
         _spin.Worked(9000);
-        Assert.False(_spin.GoesOn(9001));
+        Assert.False(_spin.TrySpin(9001));
         _spin.Worked(9050);
-        Assert.True(_spin.GoesOn(9051));
+        Assert.True(_spin.TrySpin(9051));
     }
 }

@@ -76,7 +76,7 @@ public sealed class LocalGroupTests
         Assert.True(refused.IsCorruption, refused.Message);
 
         await cluster.Engine(1).DisposeAsync();
-        cluster.GroupOptions = Local with { BeginsAnew = true };
+        cluster.GroupOptions = Local with { DiscardsState = true };
         await cluster.StartAsync(1);
         await cluster.CommitAsync(77).WaitAsync(Cluster.Patience);
         Assert.Equal([77UL], HeadsOf(cluster, 1));

@@ -65,7 +65,7 @@ internal static class AcceptCosts
                     flags = UringEntry.HasMore;
                 }
 
-                _ = queues.Enter(wait: 1, look: true, PatienceNs);
+                _ = queues.Enter(wait: 1, runTasks: true, PatienceNs);
                 while (queues.TryPop(out _, out int file, out flags))
                 {
                     _ = file < 0 ? 0 : IO.Ring.NativeMethods.Close(file);

@@ -84,7 +84,7 @@ internal static class SendCosts
         uint flags;
         while (!queues.TryPop(out _, out result, out flags))
         {
-            _ = queues.Enter(wait: 1, look: true, PatienceNs);
+            _ = queues.Enter(wait: 1, runTasks: true, PatienceNs);
         }
 
         held -= (flags & UringEntry.HasMore) == 0 ? 1 : 0;

@@ -90,7 +90,7 @@ internal static class ClientTargets
     private static byte[] DeltaOf(DocumentState replica, ClientVersion since)
     {
         ByteBuffer target = ClientDelta.Begin(Subject, []);
-        StateDelta.Write(target, replica, 0, since, replica.LatestStamp);
+        StateDelta.Write(target, replica, 0, since, replica.MaxTimestamp);
         return DeltaEnvelope.End(target);
     }
 

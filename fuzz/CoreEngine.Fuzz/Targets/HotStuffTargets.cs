@@ -154,7 +154,7 @@ internal static class HotStuffTargets
         BlockMarker.Write(marker, new(new(block.Span), new byte[Certificate.HeaderBytes], [], batches), [1]);
         return
         [
-            [.. EntryRecord(EntryFlags.None, [7]), .. EntryRecord(EntryFlags.Anchor, marker.Written)],
+            [.. EntryRecord(EntryFlags.None, [7]), .. EntryRecord(EntryFlags.NoOp, marker.Written)],
             Record(RecordType.Safety, [VerifyingKey.Bytes, .. new byte[40]]),
             Record(RecordType.Block, [1, .. block.Span]),
             Record(RecordType.Evidence, EvidenceSeed()),

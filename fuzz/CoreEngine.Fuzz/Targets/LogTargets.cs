@@ -25,7 +25,7 @@ internal static class LogTargets
     /// <summary>Records one behind the other, as a segment or a frame has them.</summary>
     internal static byte[] Entries(int count, int payload)
     {
-        int size = RecordHeader.SizeOf(EntryPack.StampBytes + payload);
+        int size = RecordHeader.SizeOf(EntryPack.TimestampBytes + payload);
         byte[] records = new byte[count * size];
         for (int i = 0; i < count; i++)
         {

@@ -84,7 +84,7 @@ internal static class ProtocolTargets
             {
                 Invariant.Holds(proposal.Kind == EntryFlags.None);
                 Invariant.Holds(command.SequenceEqual(proposal.Payload));
-                quick.Pass(command.Length);
+                quick.Skip(command.Length);
             }
             else
             {

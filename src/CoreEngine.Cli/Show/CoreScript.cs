@@ -205,7 +205,7 @@ internal sealed class ScriptedCore
         byte[] record = _records[(int)index - 1];
         bool isRead = EntryCodec.TryRead(RecordHeader.Read(record), record, out Entry entry);
         Invariant.Holds(isRead);
-        return (entry.Flags & EntryFlags.Anchor) != 0 ? null : Encoding.UTF8.GetString(entry.Payload);
+        return (entry.Flags & EntryFlags.NoOp) != 0 ? null : Encoding.UTF8.GetString(entry.Payload);
     }
 
     internal void Receive(Letter letter) => Turn((core, outputs) =>

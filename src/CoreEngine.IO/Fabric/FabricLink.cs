@@ -190,18 +190,18 @@ internal sealed class FabricLink : IDisposable
     }
 
     /// <summary>Handles the notification of a write to this link's inbox.</summary>
-    internal void OnNotified(in ImmediateData bell)
+    internal void OnNotified(in ImmediateData data)
     {
-        if (State is not (FabricState.Greeting or FabricState.Up) || bell.EpochLow != (ushort)(_epoch & 0xFFFF))
+        if (State is not (FabricState.Greeting or FabricState.Up) || data.EpochLow != (ushort)(_epoch & 0xFFFF))
         {
             _shared.StaleWrites++;
             return;
         }
 
-        switch (bell.Kind)
+        switch (data.Kind)
         {
             case WriteKind.Credit:
-                Span<byte> cell = _inboxes.Current.Span.Slice(bell.Cell * FabricCell.Bytes, FabricCell.Bytes);
+                Span<byte> cell = _inboxes.Current.Span.Slice(data.Cell * FabricCell.Bytes, FabricCell.Bytes);
                 if (FabricCell.TryRead(cell, _epoch, WriteKind.Credit, out FabricCell credit))
                 {
                     Acknowledge(credit.AckControl, credit.AckBulk);
@@ -214,7 +214,7 @@ internal sealed class FabricLink : IDisposable
                 Advance();
                 break;
             default:
-                _in[(int)bell.Kind].OnNotified();
+                _in[(int)data.Kind].OnNotified();
                 break;
         }
     }

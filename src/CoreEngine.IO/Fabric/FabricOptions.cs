@@ -57,18 +57,18 @@ internal sealed record FabricOptions(string Provider, string? Interface = null)
     /// <exception cref="InvalidOperationException">There is too little space.</exception>
     internal void RequireSpace()
     {
-        const string Place = "/dev/shm";
+        const string ShmPath = "/dev/shm";
         const long EndpointBytes = 32L * 1024 * 1024;
         if (!IsSharedMemory)
         {
             return;
         }
 
-        long free = Directory.Exists(Place) ? new DriveInfo(Place).AvailableFreeSpace : 0;
+        long free = Directory.Exists(ShmPath) ? new DriveInfo(ShmPath).AvailableFreeSpace : 0;
         if (free < EndpointBytes)
         {
             throw new InvalidOperationException(
-                $"the fabric over {SharedMemory} needs {EndpointBytes >> 20} MiB per shard in {Place}, and "
+                $"the fabric over {SharedMemory} needs {EndpointBytes >> 20} MiB per shard in {ShmPath}, and "
                 + $"{free >> 20} MiB are free there: give it more (docker run --shm-size=1g, mount -o remount,size=1g "
                 + "/dev/shm), or choose another transport");
         }

@@ -425,10 +425,10 @@ internal sealed class FabricTransport : ITransport
             ref NativeMethods.FabricEvent taken = ref _events[i];
             if (taken.Status == 1)
             {
-                var bell = ImmediateData.Unpack(taken.Data);
-                if (bell.Link < _links.Length)
+                var data = ImmediateData.Unpack(taken.Data);
+                if (data.Link < _links.Length)
                 {
-                    _links[bell.Link].OnNotified(in bell);
+                    _links[data.Link].OnNotified(in data);
                 }
             }
             else if ((int)(taken.Token & 0xFF) < _links.Length)

@@ -249,7 +249,7 @@ internal sealed class BatchBuffer : IDisposable
 
     /// <summary>Computes <see cref="Run.Detail"/>.</summary>
     private static uint DetailOf(in RecordHeader header, ReadOnlySpan<byte> record) =>
-        RunList.IsOnLine(header.Type) || header.BodyLength < sizeof(uint)
+        RunList.IsLogEntry(header.Type) || header.BodyLength < sizeof(uint)
             ? 0
             : System.Buffers.Binary.BinaryPrimitives.ReadUInt32LittleEndian(record[RecordHeader.Bytes..]);
 

@@ -54,7 +54,7 @@ internal static class CompressedBlock
         for (; read.Length - start >= Bytes; start += Bytes)
         {
             Span<byte> block = read.Slice(start, Bytes);
-            if (offset + start > 0 && IsOne(block))
+            if (offset + start > 0 && IsCompressed(block))
             {
                 scratch ??= new byte[Bytes];
                 Restore(block, scratch);
@@ -63,7 +63,7 @@ internal static class CompressedBlock
     }
 
     /// <summary>Whether a compressed block starts at this page.</summary>
-    internal static bool IsOne(ReadOnlySpan<byte> page) => BinaryPrimitives.ReadUInt64LittleEndian(page) == Magic;
+    internal static bool IsCompressed(ReadOnlySpan<byte> page) => BinaryPrimitives.ReadUInt64LittleEndian(page) == Magic;
 
     private static void Restore(Span<byte> block, Span<byte> scratch)
     {

@@ -23,7 +23,7 @@ internal static partial class EntryPack
     private static unsafe int WriteSameSize(
         ReadOnlySpan<byte> records, Span<byte> target, int size, ref ulong last, ref uint chain)
     {
-        Invariant.Holds(size >= RecordHeader.Bytes + StampBytes);
+        Invariant.Holds(size >= RecordHeader.Bytes + TimestampBytes);
         int packed = size - Saved;
         int most = int.Min(records.Length / size, target.Length / packed);
         if (most == 0)
@@ -52,7 +52,7 @@ internal static partial class EntryPack
 
                 uint one = *(uint*)(from + ChecksumOffset);
                 *(ulong*)to = length | (delta << 16) | ((ulong)one << 32);
-                CopyBody(from + RecordHeader.Bytes + StampBytes, to + EntryBytes, packed - EntryBytes);
+                CopyBody(from + RecordHeader.Bytes + TimestampBytes, to + EntryBytes, packed - EntryBytes);
                 checksum = RecordChain.Add(checksum, one);
                 before = now;
                 from += size;

@@ -32,16 +32,16 @@ internal static partial class EntryPack
     /// <summary>The largest pack; small enough to be built in the L1 cache.</summary>
     internal const int BytesMax = 8 * 1024;
 
-    internal const int StampBytes = sizeof(ulong);
+    internal const int TimestampBytes = sizeof(ulong);
     internal const int MarkOffset = 4;
     internal const int CountOffset = 12;
     internal const int FirstOffset = 16;
-    internal const int StampOffset = 32;
+    internal const int TimestampOffset = 32;
     internal const int ChecksumOffset = 12;
     private const int RunMin = 2;
 
     /// <summary>Bytes that a packed entry is shorter than its record.</summary>
-    private const int Saved = RecordHeader.Bytes + StampBytes - EntryBytes;
+    private const int Saved = RecordHeader.Bytes + TimestampBytes - EntryBytes;
 
 
     /// <summary>Packs as many entries as fit from the start of <paramref name="records"/>.</summary>
@@ -55,8 +55,8 @@ internal static partial class EntryPack
         ReadOnlySpan<byte> records, Span<byte> target, ref uint checksum, out int count, out int written)
     {
         ulong shape = BinaryPrimitives.ReadUInt64LittleEndian(records) >> 32;
-        ulong stamp = StampOf(records);
-        ulong last = stamp;
+        ulong timestamp = TimestampOf(records);
+        ulong last = timestamp;
         uint chain = checksum;
         int at = 0;
         int end = HeadBytes;
@@ -66,7 +66,7 @@ internal static partial class EntryPack
         {
             ulong start = BinaryPrimitives.ReadUInt64LittleEndian(records[at..]);
             int body = unchecked((int)start);
-            if (start >> 32 != shape || body is < StampBytes or > BodyMax)
+            if (start >> 32 != shape || body is < TimestampBytes or > BodyMax)
             {
                 break;
             }
@@ -94,7 +94,7 @@ internal static partial class EntryPack
         BinaryPrimitives.WriteInt32LittleEndian(target, end - HeadBytes);
         target[MarkOffset] = Mark;
         BinaryPrimitives.WriteInt32LittleEndian(target[CountOffset..], count);
-        BinaryPrimitives.WriteUInt64LittleEndian(target[StampOffset..], stamp);
+        BinaryPrimitives.WriteUInt64LittleEndian(target[TimestampOffset..], timestamp);
         checksum = chain;
         written = end;
         return at;
@@ -104,7 +104,7 @@ internal static partial class EntryPack
     internal static bool IsAt(ReadOnlySpan<byte> stream) => stream.Length >= HeadBytes && stream[MarkOffset] == Mark;
 
     /// <summary>Zero for a body too short to hold a timestamp; such a record is not packed.</summary>
-    private static ulong StampOf(ReadOnlySpan<byte> record) => record.Length < RecordHeader.Bytes + StampBytes
+    private static ulong TimestampOf(ReadOnlySpan<byte> record) => record.Length < RecordHeader.Bytes + TimestampBytes
         ? 0
         : BinaryPrimitives.ReadUInt64LittleEndian(record[RecordHeader.Bytes..]);
 }

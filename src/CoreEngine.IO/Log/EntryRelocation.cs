@@ -20,7 +20,7 @@ internal sealed class EntryRelocation(SegmentedLog log)
 
     private byte[] _chunk = [];
     private LogCursor? _cursor;
-    private LogIndex.Line? _line;
+    private LogIndex.GroupIndex? _index;
     private long _version;
     private ulong _beforeLsn;
     private ulong _deadlineLsn;
@@ -34,7 +34,7 @@ internal sealed class EntryRelocation(SegmentedLog log)
     private int _length;
     private bool _isChunkComplete;
 
-    internal bool IsRunning => _line is not null;
+    internal bool IsRunning => _index is not null;
 
     /// <summary>The log has grown past the LSN by which the run should have ended.</summary>
     internal bool IsOverdue => IsRunning && log.StagedEnd > _deadlineLsn;
@@ -47,25 +47,25 @@ internal sealed class EntryRelocation(SegmentedLog log)
 
     /// <summary>Starts to copy the untrimmed entries that a group has before an LSN.</summary>
     /// <returns>False while another run is in progress or no cursor is free.</returns>
-    internal bool TryBegin(LogIndex.Line line, ulong beforeLsn, ulong deadlineLsn)
+    internal bool TryBegin(LogIndex.GroupIndex groupIndex, ulong beforeLsn, ulong deadlineLsn)
     {
         if (IsRunning || log.TryOpenCursor(isForRelocation: true) is not { } cursor)
         {
             return false;
         }
 
-        (_cursor, _line, _version, _beforeLsn, Fault) = (cursor, line, line.Version, beforeLsn, null);
-        _through = line.LastBefore(beforeLsn);
+        (_cursor, _index, _version, _beforeLsn, Fault) = (cursor, groupIndex, groupIndex.Version, beforeLsn, null);
+        _through = groupIndex.LastBefore(beforeLsn);
         (_stagedAtBegin, _deadlineLsn) = (log.StagedEnd, deadlineLsn);
-        line.Break();
-        BeginChunk(line.Trimmed + 1);
+        groupIndex.Break();
+        BeginChunk(groupIndex.Trimmed + 1);
         return true;
     }
 
     /// <summary>Copies as much as the cursor and the staged batch allow.</summary>
     internal void Step()
     {
-        if (_line is not null && _line.Version != _version)
+        if (_index is not null && _index.Version != _version)
         {
             // The entries that were read may have been truncated since.
             End();
@@ -76,7 +76,7 @@ internal sealed class EntryRelocation(SegmentedLog log)
             if (_first > _through)
             {
                 log.RequireFeature(LogFormat.ReclaimedSpace);
-                _line!.ReleaseOriginals(_through);
+                _index!.ReleaseOriginals(_through);
                 log.RequestTrim();
                 End();
             }
@@ -91,7 +91,7 @@ internal sealed class EntryRelocation(SegmentedLog log)
     /// <returns>False if no run is in progress, or the chunk must wait for the next batch.</returns>
     internal bool TryStageChunk()
     {
-        if (_line is null || _line.Version != _version)
+        if (_index is null || _index.Version != _version)
         {
             return false;
         }
@@ -103,8 +103,8 @@ internal sealed class EntryRelocation(SegmentedLog log)
 
         Span<byte> term = _chunk.AsSpan(0, RecordHeader.Bytes);
         Span<byte> range = _chunk.AsSpan(RecordHeader.Bytes, RecordHeader.Bytes);
-        RecordHeader.Seal(term, 0, RecordType.Repair, RepairFlags.Relocated, _line.Group, 0, _term);
-        RecordHeader.Seal(range, 0, RecordType.Repair, RepairFlags.Copies, _line.Group, _first, _next - 1);
+        RecordHeader.Seal(term, 0, RecordType.Repair, RepairFlags.Relocated, _index.Group, 0, _term);
+        RecordHeader.Seal(range, 0, RecordType.Repair, RepairFlags.Copies, _index.Group, _first, _next - 1);
         if (!log.TryAppend(_chunk.AsSpan(0, _length)))
         {
             return false;
@@ -121,7 +121,7 @@ internal sealed class EntryRelocation(SegmentedLog log)
     /// <returns>False while a read is in flight, or after one has failed.</returns>
     private bool TryRead()
     {
-        if (_line!.HasCopyFrom(_beforeLsn, _next, KeptCopyBytesMin, out ulong last))
+        if (_index!.HasCopyFrom(_beforeLsn, _next, KeptCopyBytesMin, out ulong last))
         {
             _isChunkComplete = _next > _first;
             if (!_isChunkComplete)
@@ -134,7 +134,7 @@ internal sealed class EntryRelocation(SegmentedLog log)
 
         if (_cursor!.NextIndex != _next)
         {
-            _ = _cursor.Seek(_line.Group, _next);
+            _ = _cursor.Seek(_index.Group, _next);
         }
 
         if (_cursor.TryNext(out RecordHeader header, out ReadOnlySpan<byte> record))
@@ -178,6 +178,6 @@ internal sealed class EntryRelocation(SegmentedLog log)
     private void End()
     {
         _cursor!.Dispose();
-        (_cursor, _line, _chunk) = (null, null, []);
+        (_cursor, _index, _chunk) = (null, null, []);
     }
 }

@@ -259,7 +259,7 @@ internal sealed class LogCursor : IDisposable
     {
         while (_batch.TryNext(ref _offset, out int position, out header, out record))
         {
-            if (header.Group != _group || !RunList.IsOnLine(header.Type) || header.Index < _wanted
+            if (header.Group != _group || !RunList.IsLogEntry(header.Type) || header.Index < _wanted
                 || !IsInExtent(header.Index, _batchLsn + (ulong)position))
             {
                 continue;

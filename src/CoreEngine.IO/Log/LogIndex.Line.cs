@@ -7,7 +7,7 @@ namespace CoreEngine.IO.Log;
 internal sealed partial class LogIndex
 {
     /// <summary>One group's log state: a sparse map from entry index to LSN, and the part that is needed.</summary>
-    internal sealed class Line(uint group)
+    internal sealed class GroupIndex(uint group)
     {
         /// <summary>Ascending in both index and LSN.</summary>
         private Point[] _points = new Point[PointsFirst];

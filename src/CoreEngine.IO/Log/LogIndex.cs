@@ -26,16 +26,16 @@ internal sealed partial class LogIndex
     private const int PointsQuiet = 128;
     private const ulong SpacingFirst = 64 * 1024;
 
-    private readonly Dictionary<uint, Line> _lines = [];
+    private readonly Dictionary<uint, GroupIndex> _groups = [];
 
-    /// <summary>Caches the last lookup; null or an element of <see cref="_lines"/>.</summary>
-    private Line? _recent;
+    /// <summary>Caches the last lookup; null or an element of <see cref="_groups"/>.</summary>
+    private GroupIndex? _recent;
 
     /// <summary>The lowest LSN of lost records whose groups are unknown; the maximum if there are none.</summary>
     private ulong _unknownAt = ulong.MaxValue;
 
     /// <summary>The groups that the log holds, open or not.</summary>
-    internal Dictionary<uint, Line>.ValueCollection Lines => _lines.Values;
+    internal Dictionary<uint, GroupIndex>.ValueCollection Groups => _groups.Values;
 
     /// <summary>Indexes a record. Records must be added in log order.</summary>
     internal void Add(in RecordHeader header, ulong batchLsn, ulong lsn)
@@ -46,29 +46,29 @@ internal sealed partial class LogIndex
                 // A descriptor is not an entry. It is written again after corruption.
                 break;
             case RecordType.Entry or RecordType.Configuration:
-                LineOf(header.Group).Add(
-                    header.Index, batchLsn, lsn, RecordHeader.SizeOf(header.BodyLength), _lines.Count);
+                GroupOf(header.Group).Add(
+                    header.Index, batchLsn, lsn, RecordHeader.SizeOf(header.BodyLength), _groups.Count);
                 break;
             case RecordType.Truncate:
-                LineOf(header.Group).Truncate(header.Index);
+                GroupOf(header.Group).Truncate(header.Index);
                 break;
             case RecordType.Snapshot:
-                LineOf(header.Group).Restart(header.Index);
+                GroupOf(header.Group).Restart(header.Index);
                 break;
             case RecordType.Tombstone:
                 Remove(header.Group);
                 break;
             case RecordType.Trim:
-                LineOf(header.Group).Trim(header.Index);
+                GroupOf(header.Group).Trim(header.Index);
                 break;
             case RecordType.Repair when header.Flags == RepairFlags.Cut:
-                LineOf(header.Group).Truncate(header.Index);
+                GroupOf(header.Group).Truncate(header.Index);
                 break;
             case RecordType.Repair when header.Flags == RepairFlags.Relocated:
-                LineOf(header.Group).IsRelocating = true;
+                GroupOf(header.Group).IsRelocating = true;
                 break;
             case RecordType.Repair when header.Flags == RepairFlags.Copies:
-                LineOf(header.Group).Repair(header.Index, header.Term, batchLsn, lsn);
+                GroupOf(header.Group).Repair(header.Index, header.Term, batchLsn, lsn);
                 break;
             default:
                 break;
@@ -76,7 +76,7 @@ internal sealed partial class LogIndex
     }
 
     /// <summary>Adds entries that directly follow the group's last one in the same batch.</summary>
-    internal void Extend(uint group, ulong last, int bytes) => LineOf(group).Extend(last, bytes);
+    internal void Extend(uint group, ulong last, int bytes) => GroupOf(group).Extend(last, bytes);
 
     /// <summary>Accounts for unreadable records, and gives each group's next entry its own point.</summary>
     /// <remarks>
@@ -90,32 +90,32 @@ internal sealed partial class LogIndex
             _unknownAt = ulong.Min(_unknownAt, corruption.Lsn);
         }
 
-        foreach (Line line in _lines.Values)
+        foreach (GroupIndex groupIndex in _groups.Values)
         {
-            line.Break();
-            line.Need(_unknownAt);
+            groupIndex.Break();
+            groupIndex.Need(_unknownAt);
         }
 
         foreach (Run run in corruption.Lost ?? [])
         {
-            bool isCut = run.Type == RecordType.Repair && run.Term == ulong.MaxValue;
-            if (run.Type == RecordType.Truncate || isCut)
+            bool isTruncation = run.Type == RecordType.Repair && run.Term == ulong.MaxValue;
+            if (run.Type == RecordType.Truncate || isTruncation)
             {
-                LineOf(run.Group).Truncate(run.First);
+                GroupOf(run.Group).Truncate(run.First);
             }
             else if (run.Type == RecordType.Entry && run.First > 0)
             {
-                LineOf(run.Group).Lose(run.First, run.Last);
-                LineOf(run.Group).Need(corruption.Lsn);
+                GroupOf(run.Group).Lose(run.First, run.Last);
+                GroupOf(run.Group).Need(corruption.Lsn);
             }
             else if (run.Type == RecordType.Repair && run.First > 0)
             {
-                LineOf(run.Group).Reach(run.Term);
-                LineOf(run.Group).Need(corruption.Lsn);
+                GroupOf(run.Group).Reach(run.Term);
+                GroupOf(run.Group).Need(corruption.Lsn);
             }
             else if (run.Type == RecordType.Snapshot)
             {
-                LineOf(run.Group).Restart(run.First);
+                GroupOf(run.Group).Restart(run.First);
             }
             else if (run.Type == RecordType.Tombstone)
             {
@@ -128,9 +128,9 @@ internal sealed partial class LogIndex
     internal ulong Needed()
     {
         ulong needed = ulong.MaxValue;
-        foreach (Line line in _lines.Values)
+        foreach (GroupIndex groupIndex in _groups.Values)
         {
-            needed = ulong.Min(needed, line.Needed);
+            needed = ulong.Min(needed, groupIndex.Needed);
         }
 
         return needed;
@@ -139,59 +139,59 @@ internal sealed partial class LogIndex
     /// <summary>Makes a group's trimmed entries needed again, because no snapshot covers them.</summary>
     internal void Untrim(uint group, ulong baseIndex = 0)
     {
-        if (_lines.TryGetValue(group, out Line? line))
+        if (_groups.TryGetValue(group, out GroupIndex? groupIndex))
         {
-            line.Untrim(baseIndex);
+            groupIndex.Untrim(baseIndex);
         }
     }
 
     /// <summary>Forgets everything before an LSN, after its segments were deleted.</summary>
     internal void DropBelow(ulong lsn)
     {
-        foreach (Line line in _lines.Values)
+        foreach (GroupIndex groupIndex in _groups.Values)
         {
-            line.DropBelow(lsn);
+            groupIndex.DropBelow(lsn);
         }
     }
 
     /// <summary>The last index stored at least this many log bytes before another; 0 if none is known.</summary>
     internal ulong IndexBefore(uint group, ulong index, ulong bytes) =>
-        _lines.TryGetValue(group, out Line? line) ? line.IndexBefore(index, bytes) : 0;
+        _groups.TryGetValue(group, out GroupIndex? groupIndex) ? groupIndex.IndexBefore(index, bytes) : 0;
 
     /// <summary>The approximate record bytes of a group's entries after one index and up to another.</summary>
     internal long BytesBetween(uint group, ulong after, ulong last) =>
-        _lines.TryGetValue(group, out Line? line) ? long.Max(0, line.BytesAfter(after) - line.BytesAfter(last)) : 0;
+        _groups.TryGetValue(group, out GroupIndex? groupIndex) ? long.Max(0, groupIndex.BytesAfter(after) - groupIndex.BytesAfter(last)) : 0;
 
     /// <summary>The LSN of the group's newest point; 0 if it has none.</summary>
-    internal ulong NewestPointOf(uint group) => _lines.TryGetValue(group, out Line? line) ? line.NewestPoint : 0;
+    internal ulong NewestPointOf(uint group) => _groups.TryGetValue(group, out GroupIndex? groupIndex) ? groupIndex.NewestPoint : 0;
 
     /// <summary>The group's last log index; 0 if it has none.</summary>
-    internal ulong LastOf(uint group) => _lines.TryGetValue(group, out Line? line) ? line.Last : 0;
+    internal ulong LastOf(uint group) => _groups.TryGetValue(group, out GroupIndex? groupIndex) ? groupIndex.Last : 0;
 
     /// <summary>Finds the batch from which to scan for an original entry; false if it is not indexed.</summary>
     internal bool TryFind(uint group, ulong index, out ulong batchLsn)
     {
         batchLsn = 0;
-        return _lines.TryGetValue(group, out Line? line) && line.TryFind(index, out batchLsn);
+        return _groups.TryGetValue(group, out GroupIndex? groupIndex) && groupIndex.TryFind(index, out batchLsn);
     }
 
     /// <summary>Whether the entry at an LSN is current, that is, neither truncated nor overwritten.</summary>
     internal bool IsCurrent(uint group, ulong index, ulong lsn) =>
-        _lines.TryGetValue(group, out Line? line) && line.IsCurrent(index, lsn);
+        _groups.TryGetValue(group, out GroupIndex? groupIndex) && groupIndex.IsCurrent(index, lsn);
 
     /// <summary>Finds where to read an entry or its newest copy; false if it is not indexed.</summary>
     internal bool TryFind(uint group, ulong index, out LogExtent extent)
     {
         extent = default;
-        return _lines.TryGetValue(group, out Line? line) && line.TryFindExtent(index, out extent);
+        return _groups.TryGetValue(group, out GroupIndex? groupIndex) && groupIndex.TryFindExtent(index, out extent);
     }
 
     /// <summary>Collects the entries that may be in an LSN range, with up to one spacing extra per side.</summary>
     internal void AddWithin(ulong lsn, ulong end, List<(uint Group, ulong First, ulong Last)> found)
     {
-        foreach (Line line in _lines.Values)
+        foreach (GroupIndex groupIndex in _groups.Values)
         {
-            line.AddWithin(lsn, end, found);
+            groupIndex.AddWithin(lsn, end, found);
         }
     }
 
@@ -212,34 +212,34 @@ internal sealed partial class LogIndex
     }
 
     /// <summary>Changes whenever some of a group's entries are repaired.</summary>
-    internal int RepairsOf(uint group) => _lines.TryGetValue(group, out Line? line) ? line.Repairs : 0;
+    internal int RepairsOf(uint group) => _groups.TryGetValue(group, out GroupIndex? groupIndex) ? groupIndex.Repairs : 0;
 
     private void Remove(uint group)
     {
         _recent = null;
-        if (_lines.Remove(group, out Line? line))
+        if (_groups.Remove(group, out GroupIndex? groupIndex))
         {
             // Ends a relocation that still refers to it.
-            line.Restart(0);
+            groupIndex.Restart(0);
         }
     }
 
-    private Line LineOf(uint group)
+    private GroupIndex GroupOf(uint group)
     {
         if (_recent is { } recent && recent.Group == group)
         {
             return recent;
         }
 
-        if (!_lines.TryGetValue(group, out Line? line))
+        if (!_groups.TryGetValue(group, out GroupIndex? groupIndex))
         {
-            line = new Line(group);
-            line.Need(_unknownAt);
-            _lines.Add(group, line);
+            groupIndex = new GroupIndex(group);
+            groupIndex.Need(_unknownAt);
+            _groups.Add(group, groupIndex);
         }
 
-        _recent = line;
-        return line;
+        _recent = groupIndex;
+        return groupIndex;
     }
 
     /// <param name="First">The entry's index.</param>

@@ -34,8 +34,8 @@ internal sealed class LostRecordTracker
 
     internal void OnRecord(in RecordHeader header)
     {
-        bool isOnLine = RunList.IsOnLine(header.Type) && header.Index > 0;
-        if (isOnLine || header.Type is RecordType.Truncate or RecordType.Snapshot)
+        bool isLogEntry = RunList.IsLogEntry(header.Type) && header.Index > 0;
+        if (isLogEntry || header.Type is RecordType.Truncate or RecordType.Snapshot)
         {
             _last[header.Group] = header.Index;
         }

@@ -13,7 +13,7 @@ internal sealed class PackReader
     /// <summary>The first eight bytes of each record, with a zero length.</summary>
     private ulong _kind;
     private ulong _index;
-    private ulong _stamp;
+    private ulong _timestamp;
     private int _left;
     private int _end;
 
@@ -44,7 +44,7 @@ internal sealed class PackReader
         _record[EntryPack.MarkOffset] = (byte)RecordType.Entry;
         _kind = BinaryPrimitives.ReadUInt64LittleEndian(_record) & ~(ulong)uint.MaxValue;
         _index = BinaryPrimitives.ReadUInt64LittleEndian(head[EntryPack.FirstOffset..]);
-        _stamp = BinaryPrimitives.ReadUInt64LittleEndian(head[EntryPack.StampOffset..]);
+        _timestamp = BinaryPrimitives.ReadUInt64LittleEndian(head[EntryPack.TimestampOffset..]);
         _left = (int)count;
         _end = offset + (int)length;
         return true;
@@ -65,22 +65,22 @@ internal sealed class PackReader
         ulong start = BinaryPrimitives.ReadUInt64LittleEndian(stream[offset..]);
         int body = (int)(start & ushort.MaxValue);
         int size = RecordHeader.SizeOf(body);
-        int behind = offset + size - RecordHeader.Bytes - EntryPack.StampBytes + EntryPack.EntryBytes;
-        if (body is < EntryPack.StampBytes or > EntryPack.BodyMax || behind > _end)
+        int entryEnd = offset + size - RecordHeader.Bytes - EntryPack.TimestampBytes + EntryPack.EntryBytes;
+        if (body is < EntryPack.TimestampBytes or > EntryPack.BodyMax || entryEnd > _end)
         {
             return false;
         }
 
-        _stamp = unchecked(_stamp + ((start >> 16) & ushort.MaxValue));
+        _timestamp = unchecked(_timestamp + ((start >> 16) & ushort.MaxValue));
         BinaryPrimitives.WriteUInt64LittleEndian(_record, _kind | (uint)body);
         BinaryPrimitives.WriteUInt32LittleEndian(_record.AsSpan(EntryPack.ChecksumOffset), (uint)(start >> 32));
         BinaryPrimitives.WriteUInt64LittleEndian(_record.AsSpan(EntryPack.FirstOffset), _index);
-        BinaryPrimitives.WriteUInt64LittleEndian(_record.AsSpan(RecordHeader.Bytes), _stamp);
-        stream[(offset + EntryPack.EntryBytes)..behind]
-            .CopyTo(_record.AsSpan(RecordHeader.Bytes + EntryPack.StampBytes));
-        offset = behind;
+        BinaryPrimitives.WriteUInt64LittleEndian(_record.AsSpan(RecordHeader.Bytes), _timestamp);
+        stream[(offset + EntryPack.EntryBytes)..entryEnd]
+            .CopyTo(_record.AsSpan(RecordHeader.Bytes + EntryPack.TimestampBytes));
+        offset = entryEnd;
         _index = unchecked(_index + 1);
         _left--;
-        return (_left > 0 || behind == _end) && RecordHeader.TryRead(_record.AsSpan(0, size), out header, out record);
+        return (_left > 0 || entryEnd == _end) && RecordHeader.TryRead(_record.AsSpan(0, size), out header, out record);
     }
 }

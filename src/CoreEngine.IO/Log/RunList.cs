@@ -73,7 +73,7 @@ internal sealed class RunList
     internal ReadOnlySpan<Run> Runs => _runs.AsSpan(0, _count);
 
     /// <summary>Whether records of this type occupy an index in the group's log.</summary>
-    internal static bool IsOnLine(RecordType type) => type is RecordType.Entry or RecordType.Configuration;
+    internal static bool IsLogEntry(RecordType type) => type is RecordType.Entry or RecordType.Configuration;
 
     /// <summary>An upper bound on the runs that these records add.</summary>
     internal static int CountAtMost(ReadOnlySpan<byte> records)
@@ -84,7 +84,7 @@ internal sealed class RunList
         {
             RecordHeader header = RecordHeader.Read(records);
             bool follows = header.Group == before.Group && header.Term == before.Term
-                && IsOnLine(header.Type) && IsOnLine(before.Type) && header.Index == before.Index + 1;
+                && IsLogEntry(header.Type) && IsLogEntry(before.Type) && header.Index == before.Index + 1;
             runs += follows ? 0 : 1;
             before = header;
             records = records[RecordHeader.SizeOf(header.BodyLength)..];
@@ -122,15 +122,15 @@ internal sealed class RunList
     /// <param name="detail">See <see cref="Run.Detail"/>.</param>
     internal bool TryAdd(in RecordHeader header, uint detail)
     {
-        bool isOnLine = IsOnLine(header.Type);
-        if (isOnLine && _repairsLeft > 0)
+        bool isLogEntry = IsLogEntry(header.Type);
+        if (isLogEntry && _repairsLeft > 0)
         {
             // The marker's run describes these copies. They do not extend the group's log.
             _repairsLeft--;
             return true;
         }
 
-        RecordType type = isOnLine ? RecordType.Entry : header.Type;
+        RecordType type = isLogEntry ? RecordType.Entry : header.Type;
         for (int i = _count - 1; i >= 0 && i >= _count - LookBack; i--)
         {
             if (_runs[i].Group != header.Group)

@@ -30,7 +30,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
     private byte[]? _scratch;
     private SegmentEntry _segment;
     private Step _step;
-    private bool _isUnderWay;
+    private bool _isInFlight;
     private bool _hasResult;
     private int _result;
     private int _source = NoFile;
@@ -53,7 +53,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
     private ulong _passed;
 
     /// <summary>The newest segment when the last search found nothing to compress.</summary>
-    private ulong _lookedAt;
+    private ulong _checkedAt;
 
     /// <summary>When the next block is due and, after a full disk, the next segment.</summary>
     private long _nextBlockNs;
@@ -81,11 +81,11 @@ internal sealed class SegmentCompression(SegmentedLog log)
     internal long BytesSaved { get; private set; }
 
     /// <summary>When <see cref="Turn"/> next has work; never while an operation is in flight.</summary>
-    internal long NextDeadline => _isUnderWay ? long.MaxValue
+    internal long NextDeadline => _isInFlight ? long.MaxValue
         : _hasResult ? 0
         : _step switch
         {
-            Step.Idle when _lookedAt == log.Segments.Newest.Sequence => long.MaxValue,
+            Step.Idle when _checkedAt == log.Segments.Newest.Sequence => long.MaxValue,
             Step.Idle => _nextSegmentNs,
             Step.Read => _nextBlockNs,
             _ => 0,
@@ -100,7 +100,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
     private int BlockBytes => (int)long.Min(CompressedBlock.Bytes, _end - _offset);
 
     /// <summary>Whether a rename over the segment's file is in flight; it must not be deleted meanwhile.</summary>
-    internal bool IsReplacing(ulong sequence) => _step == Step.Rename && _isUnderWay && _segment.Sequence == sequence;
+    internal bool IsReplacing(ulong sequence) => _step == Step.Rename && _isInFlight && _segment.Sequence == sequence;
 
     /// <summary>Advances by one step. Returns true if it made progress.</summary>
     internal bool Turn()
@@ -134,15 +134,15 @@ internal sealed class SegmentCompression(SegmentedLog log)
             _step = Step.Delete;
         }
 
-        _isUnderWay = log.Ring.TryEnqueue(OperationOf(_step), LogToken.Of(LogTokenKind.Compression, 0));
-        return _isUnderWay;
+        _isInFlight = log.Ring.TryEnqueue(OperationOf(_step), LogToken.Of(LogTokenKind.Compression, 0));
+        return _isInFlight;
     }
 
     /// <returns>Zero, or the errno of a failure that must stop the log.</returns>
     internal int OnEvent(int result)
     {
-        Invariant.Holds(_isUnderWay);
-        _isUnderWay = false;
+        Invariant.Holds(_isInFlight);
+        _isInFlight = false;
         _hasResult = true;
         _result = result;
 
@@ -179,7 +179,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
             }
         }
 
-        _lookedAt = log.Segments.Newest.Sequence;
+        _checkedAt = log.Segments.Newest.Sequence;
         Free();
         return false;
     }

@@ -134,7 +134,7 @@ internal sealed class SegmentReader : IDisposable
         for (int pageIndex = 0; pageIndex < _windowPages; pageIndex += CompressedBlock.Pages)
         {
             ReadOnlySpan<byte> first = _slabs[_current].Slice(pageIndex * LogFormat.PageBytes, LogFormat.PageBytes);
-            if (!_bad[pageIndex] && CompressedBlock.IsOne(first))
+            if (!_bad[pageIndex] && CompressedBlock.IsCompressed(first))
             {
                 Array.Clear(_bad, pageIndex, CompressedBlock.Pages);
             }

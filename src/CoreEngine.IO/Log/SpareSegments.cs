@@ -68,7 +68,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         Zero,
 
         /// <summary>Zeroes a recycled file after its last batch.</summary>
-        ZeroRest,
+        ZeroTail,
         Sync,
         Rename,
         SyncDirectory,
@@ -192,7 +192,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
             return OnFailure(-result);
         }
 
-        if (_step is Step.Zero or Step.ZeroRest)
+        if (_step is Step.Zero or Step.ZeroTail)
         {
             _zeroed += _zeroing;
             if (_zeroed < RangeOf(_step).Length)
@@ -211,7 +211,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
                 _step = Step.Zero;
                 break;
             case Step.Zero:
-                _step = _used is { } used && used.End < segmentBytes ? Step.ZeroRest : Step.Sync;
+                _step = _used is { } used && used.End < segmentBytes ? Step.ZeroTail : Step.Sync;
                 break;
             case Step.SyncDirectory:
                 _ready[_count++] = new Spare(_next, _file, _before, _fileBytes);
@@ -226,7 +226,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
                 break;
             default:
                 // These steps run in declaration order.
-                Invariant.Holds(_step is Step.ZeroRest or Step.Sync or Step.Rename or Step.DiscardClose);
+                Invariant.Holds(_step is Step.ZeroTail or Step.Sync or Step.Rename or Step.DiscardClose);
                 _step++;
                 break;
         }
@@ -320,7 +320,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <summary>Sizes the next chunk of zeroes; false while zeroing must wait for credit.</summary>
     private bool TryPace()
     {
-        if (_step is not (Step.Zero or Step.ZeroRest))
+        if (_step is not (Step.Zero or Step.ZeroTail))
         {
             return true;
         }
@@ -358,7 +358,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
                 0,
                 0,
                 _source),
-            Step.Zero or Step.ZeroRest =>
+            Step.Zero or Step.ZeroTail =>
                 new IoOp(IoKind.Zero, Slow, _file, RangeOf(step).From + _zeroed, 0, _zeroing),
             Step.Sync => new IoOp(IoKind.Sync, Slow, _file, 0, 0, 0),
             Step.Rename => new IoOp(IoKind.Rename, Slow, 0, 0, 0, 0, _source, _name),

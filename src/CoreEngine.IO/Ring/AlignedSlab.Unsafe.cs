@@ -76,7 +76,7 @@ internal sealed unsafe class AlignedSlab : MemoryManager<byte>
         }
         else
         {
-            _pool.Give((nint)_memory, _length);
+            _pool.Return((nint)_memory, _length);
         }
 
         _memory = null;

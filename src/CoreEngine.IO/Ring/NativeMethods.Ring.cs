@@ -15,10 +15,10 @@ internal static partial class NativeMethods
 
     /// <summary>Calls io_uring_enter. Returns the number of entries submitted, or a negative errno.</summary>
     /// <param name="wait">Completions to wait for; 0 does not wait.</param>
-    /// <param name="look">Runs pending task work even without waiting.</param>
+    /// <param name="runTasks">Runs pending task work even without waiting.</param>
     /// <param name="timeoutNs">Negative for no timeout.</param>
-    internal static unsafe int RingEnter(int file, uint submit, uint wait, bool look, long timeoutNs) =>
-        RingCalls.Enter(file, submit, wait, look ? 1 : 0, timeoutNs);
+    internal static unsafe int RingEnter(int file, uint submit, uint wait, bool runTasks, long timeoutNs) =>
+        RingCalls.Enter(file, submit, wait, runTasks ? 1 : 0, timeoutNs);
 
     /// <summary>Calls io_uring_register. Returns its result or a negative errno.</summary>
     /// <param name="argument">Accessed only during the call.</param>

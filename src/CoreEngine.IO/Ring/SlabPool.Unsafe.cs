@@ -42,7 +42,7 @@ internal sealed unsafe class SlabPool : IDisposable
             : Allocate(length);
     }
 
-    internal void Give(nint memory, int length)
+    internal void Return(nint memory, int length)
     {
         if (_isDisposed)
         {

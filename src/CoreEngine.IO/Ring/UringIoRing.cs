@@ -35,7 +35,7 @@ internal sealed class UringIoRing : IIoRing
 
     private UringQueues? _queues;
     private Thread? _owner;
-    private int _underWay;
+    private int _inFlight;
     private UringNetwork? _network;
     private bool _hasNetworkMoved;
     private bool _isArmed;
@@ -136,7 +136,7 @@ internal sealed class UringIoRing : IIoRing
         Push(queues);
         if (queues.Unsubmitted > 0)
         {
-            Enter(queues, wait: 0, timeoutNs: 0, look: false);
+            Enter(queues, wait: 0, timeoutNs: 0, runTasks: false);
         }
     }
 
@@ -155,7 +155,7 @@ internal sealed class UringIoRing : IIoRing
             return Reap(queues, events);
         }
 
-        if (queues.Unsubmitted > 0 || queues.NeedsLook)
+        if (queues.Unsubmitted > 0 || queues.HasPendingTasks)
         {
             Enter(queues, wait: 0, timeoutNs: 0);
         }
@@ -188,8 +188,8 @@ internal sealed class UringIoRing : IIoRing
         if (_queues is not null)
         {
             _network?.Close();
-            Invariant.Holds(_underWay == 0 || ReferenceEquals(_owner, Thread.CurrentThread));
-            Drain(_queues, static ring => ring._underWay);
+            Invariant.Holds(_inFlight == 0 || ReferenceEquals(_owner, Thread.CurrentThread));
+            Drain(_queues, static ring => ring._inFlight);
             _queues.Dispose();
         }
 
@@ -222,7 +222,7 @@ internal sealed class UringIoRing : IIoRing
         }
 
         // The kernel allows one submitting thread, and operations in flight belong to it.
-        Invariant.Holds(_underWay == 0);
+        Invariant.Holds(_inFlight == 0);
         Invariant.Holds(_network is null || _network.Attached == 0);
         _queues?.Dispose();
         _queues = null;
@@ -238,7 +238,7 @@ internal sealed class UringIoRing : IIoRing
         while (_slots.TryNext(out UringEntry entry))
         {
             Push(queues, in entry);
-            _underWay++;
+            _inFlight++;
         }
     }
 
@@ -286,10 +286,10 @@ internal sealed class UringIoRing : IIoRing
         Push(queues, in entry);
     }
 
-    /// <param name="look">Also runs pending task work, which posts completions.</param>
-    private void Enter(UringQueues queues, uint wait, long timeoutNs, bool look = true)
+    /// <param name="runTasks">Also runs pending task work, which posts completions.</param>
+    private void Enter(UringQueues queues, uint wait, long timeoutNs, bool runTasks = true)
     {
-        int result = queues.Enter(wait, look, timeoutNs);
+        int result = queues.Enter(wait, runTasks, timeoutNs);
 
         // EINTR and ETIME just end the wait. EBUSY and EAGAIN mean that completions must be reaped first.
         bool isFine = result >= 0
@@ -340,7 +340,7 @@ internal sealed class UringIoRing : IIoRing
             return false;
         }
 
-        _underWay--;
+        _inFlight--;
         IoOp op = _slots.OpOf(slot);
         TrackFile(in op, result);
         ended = new IoEvent(_slots.Release(slot), result);

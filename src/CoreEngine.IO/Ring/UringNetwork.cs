@@ -76,7 +76,7 @@ internal sealed class UringNetwork
         slotId = _free[--_freeCount];
         ref Slot slot = ref _slots[slotId];
         Invariant.Holds(slot.Socket is null);
-        Invariant.Holds(slot.UnderWay == 0);
+        Invariant.Holds(slot.InFlight == 0);
         slot = new Slot { Socket = socket, Group = group, Generation = unchecked(slot.Generation + 1) };
         return true;
     }
@@ -136,7 +136,7 @@ internal sealed class UringNetwork
 
         slot.IsDetaching = true;
         slot.IsWanted = false;
-        if (slot.UnderWay == 0)
+        if (slot.InFlight == 0)
         {
             Release(slotId);
             return;
@@ -185,9 +185,9 @@ internal sealed class UringNetwork
             return;
         }
 
-        bool goesOn = (flags & UringEntry.HasMore) != 0;
+        bool continues = (flags & UringEntry.HasMore) != 0;
         ref Slot slot = ref _slots[slotId];
-        slot.UnderWay -= goesOn ? 0 : 1;
+        slot.InFlight -= continues ? 0 : 1;
         switch ((uint)(userData & ~Mark & uint.MaxValue) >> KindShift)
         {
             case Receiving:
@@ -206,7 +206,7 @@ internal sealed class UringNetwork
         }
 
         // The callback may have detached the socket, and the slot may have been reused.
-        if (slot.Generation == generation && slot.IsDetaching && slot.UnderWay == 0)
+        if (slot.Generation == generation && slot.IsDetaching && slot.InFlight == 0)
         {
             Release(slotId);
         }
@@ -359,7 +359,7 @@ internal sealed class UringNetwork
     {
         ref Slot slot = ref _slots[slotId];
         IUringSocket socket = slot.Socket!;
-        Invariant.Holds(slot.UnderWay == 0);
+        Invariant.Holds(slot.InFlight == 0);
         _starved[slot.Group] -= slot.IsStarved ? 1 : 0;
         int result = _bound!.SetFile(slotId, -1);
         Invariant.Holds(result == 1);
@@ -372,7 +372,7 @@ internal sealed class UringNetwork
     {
         entry.UserData = MarkOf(slotId, kind);
         Rewriter?.Invoke(ref entry);
-        _slots[slotId].UnderWay++;
+        _slots[slotId].InFlight++;
         _ring.PushNetwork(in entry);
     }
 
@@ -386,7 +386,7 @@ internal sealed class UringNetwork
         internal int Group;
 
         /// <summary>Entries in flight.</summary>
-        internal int UnderWay;
+        internal int InFlight;
 
         /// <summary>The owner wants to receive.</summary>
         internal bool IsWanted;

@@ -92,7 +92,7 @@ internal static class UringNetworkProbe
 
     private static int Await(UringQueues queues, out uint flags)
     {
-        int entered = queues.Enter(wait: 1, look: true, TimeoutNs);
+        int entered = queues.Enter(wait: 1, runTasks: true, TimeoutNs);
         return queues.TryPop(out _, out int result, out flags) ? result : int.Min(entered, -Errno.TimedOut);
     }
 }

@@ -54,7 +54,7 @@ internal sealed unsafe class UringQueues : IDisposable
     internal (uint SubmissionTail, uint CompletionHead) Counters => (_tail, ReadCounter(_ring.CompletionHead));
 
     /// <summary>True when the kernel has work to run on this thread before completions can be seen.</summary>
-    internal bool NeedsLook =>
+    internal bool HasPendingTasks =>
         (Volatile.Read(ref Word(_ring.SubmissionFlags)) & (FlagOverflow | FlagTaskRun)) != 0;
 
     /// <summary>Creates and maps the queues; null, with a negative errno, if the kernel or a sandbox refuses.</summary>
@@ -77,8 +77,8 @@ internal sealed unsafe class UringQueues : IDisposable
 
     /// <summary>Submits the queued entries, and optionally waits for completions.</summary>
     /// <returns>Entries taken, or a negative errno.</returns>
-    internal int Enter(uint wait, bool look, long timeoutNs) =>
-        NativeMethods.RingEnter(_ring.File, Unsubmitted, wait, look, timeoutNs);
+    internal int Enter(uint wait, bool runTasks, long timeoutNs) =>
+        NativeMethods.RingEnter(_ring.File, Unsubmitted, wait, runTasks, timeoutNs);
 
     /// <summary>Registers an empty file table.</summary>
     /// <returns>Zero, or a negative errno.</returns>

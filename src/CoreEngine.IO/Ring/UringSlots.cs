@@ -104,7 +104,7 @@ internal sealed class UringSlots : IDisposable
     internal bool TryContinue(int slotId, ref int result, out UringEntry entry)
     {
         ref Slot slot = ref _slots[slotId];
-        bool goesOn = slot.Op.Kind switch
+        bool continues = slot.Op.Kind switch
         {
             IoKind.Open => MustOpenAgain(ref slot, result),
             IoKind.Read => Advance(ref slot, ref result, mayEnd: true),
@@ -112,8 +112,8 @@ internal sealed class UringSlots : IDisposable
             IoKind.Write or IoKind.Zero => Advance(ref slot, ref result, mayEnd: false),
             _ => false,
         };
-        entry = goesOn ? EntryOf(slotId) : default;
-        return goesOn;
+        entry = continues ? EntryOf(slotId) : default;
+        return continues;
     }
 
     public void Dispose()

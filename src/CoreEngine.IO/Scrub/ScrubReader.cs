@@ -23,7 +23,7 @@ internal sealed class ScrubReader : ISnapshotIo
     private string _name = string.Empty;
     private int _file = NoFile;
     private int _wanted;
-    private bool _isUnderWay;
+    private bool _isInFlight;
 
     internal ScrubReader(SnapshotStore store, int windowBytes)
     {
@@ -71,7 +71,7 @@ internal sealed class ScrubReader : ISnapshotIo
 
     public void OnEvent(int code, int result)
     {
-        _isUnderWay = false;
+        _isInFlight = false;
         switch (code)
         {
             case OpenCode:
@@ -95,7 +95,7 @@ internal sealed class ScrubReader : ISnapshotIo
 
     private void Pump()
     {
-        if (!IsBusy || _isUnderWay)
+        if (!IsBusy || _isInFlight)
         {
             return;
         }
@@ -122,6 +122,6 @@ internal sealed class ScrubReader : ISnapshotIo
     {
         bool queued = _store.TryEnqueue(_slot, in op, code);
         Invariant.Holds(queued);
-        _isUnderWay = true;
+        _isInFlight = true;
     }
 }

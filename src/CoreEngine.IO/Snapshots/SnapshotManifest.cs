@@ -8,7 +8,7 @@ namespace CoreEngine.IO.Snapshots;
 /// <summary>Describes a snapshot, and proves that it may replace the log up to its index.</summary>
 /// <param name="Index">The last log index that it covers.</param>
 /// <param name="Term">That entry's term.</param>
-/// <param name="Stamp">An HLC timestamp, not below that of any covered entry.</param>
+/// <param name="Timestamp">An HLC timestamp, not below that of any covered entry.</param>
 /// <param name="Commit">Proves that all covered entries are committed; its index may be higher.</param>
 /// <param name="StateDigest">The state machine's digest at the index.</param>
 /// <param name="Content">A hash chained over the checksums of all chunks.</param>
@@ -16,7 +16,7 @@ namespace CoreEngine.IO.Snapshots;
 internal readonly record struct SnapshotManifest(
     ulong Index,
     ulong Term,
-    ulong Stamp,
+    ulong Timestamp,
     CommitCertificate Commit,
     ulong StateDigest,
     ulong Content,
@@ -48,7 +48,7 @@ internal readonly record struct SnapshotManifest(
         BinaryPrimitives.WriteUInt32LittleEndian(target[12..], Commit.Group);
         BinaryPrimitives.WriteUInt64LittleEndian(target[16..], Index);
         BinaryPrimitives.WriteUInt64LittleEndian(target[24..], Term);
-        BinaryPrimitives.WriteUInt64LittleEndian(target[32..], Stamp);
+        BinaryPrimitives.WriteUInt64LittleEndian(target[32..], Timestamp);
         BinaryPrimitives.WriteUInt64LittleEndian(target[40..], Commit.Contract);
         BinaryPrimitives.WriteUInt64LittleEndian(target[48..], Commit.ConfigEpoch);
         BinaryPrimitives.WriteUInt64LittleEndian(target[56..], Commit.Term);

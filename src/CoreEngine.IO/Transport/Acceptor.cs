@@ -198,8 +198,8 @@ internal sealed class Acceptor : IDisposable
             return false;
         }
 
-        TimeSpan rest = _state.Options.HandshakeTimeout - Stopwatch.GetElapsedTime(start);
-        HelloRefusal refusal = HelloExchange.Receive(port, rest, out hello, out FrameFault fault);
+        TimeSpan remaining = _state.Options.HandshakeTimeout - Stopwatch.GetElapsedTime(start);
+        HelloRefusal refusal = HelloExchange.Receive(port, remaining, out hello, out FrameFault fault);
         string detail = fault == FrameFault.None ? string.Empty : $" ({fault})";
         if (refusal == HelloRefusal.SpeaksTls)
         {
@@ -251,8 +251,8 @@ internal sealed class Acceptor : IDisposable
         long start = Stopwatch.GetTimestamp();
         for (int round = 0; round < LingerRounds; round++)
         {
-            TimeSpan rest = LingerTime - Stopwatch.GetElapsedTime(start);
-            if (rest <= TimeSpan.Zero || !port.WaitRawReadable(rest) || port.ReceiveRaw(sink) == 0)
+            TimeSpan remaining = LingerTime - Stopwatch.GetElapsedTime(start);
+            if (remaining <= TimeSpan.Zero || !port.WaitRawReadable(remaining) || port.ReceiveRaw(sink) == 0)
             {
                 return;
             }

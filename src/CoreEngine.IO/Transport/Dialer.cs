@@ -14,7 +14,7 @@ namespace CoreEngine.IO.Transport;
 /// <param name="seed">Seeds the backoff jitter.</param>
 internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int generation, ulong seed)
 {
-    private readonly Prng _chance = new(seed);
+    private readonly Prng _random = new(seed);
     private HelloRefusal _lastRefusal;
 
     /// <summary>When the current series of refused handshakes began, or 0.</summary>
@@ -122,7 +122,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         return isTaken;
     }
 
-    private TimeSpan Jittered(TimeSpan pause) => TimeSpan.FromTicks(_chance.Between(pause.Ticks / 2, pause.Ticks + 1));
+    private TimeSpan Jittered(TimeSpan pause) => TimeSpan.FromTicks(_random.Between(pause.Ticks / 2, pause.Ticks + 1));
 
 #pragma warning disable CA2000 // The port owns the socket.
     private static SocketPort NewPort(IPEndPoint address) =>

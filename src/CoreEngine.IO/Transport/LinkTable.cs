@@ -9,7 +9,7 @@ namespace CoreEngine.IO.Transport;
 internal sealed class LinkTable(TransportState state)
 {
     private readonly Lock _gate = new();
-    private readonly Prng _chance = new(state.Options.Seed);
+    private readonly Prng _random = new(state.Options.Seed);
     private PeerLink[] _links = [];
 
     /// <summary>An immutable snapshot of the links.</summary>
@@ -44,7 +44,7 @@ internal sealed class LinkTable(TransportState state)
             }
 
             // The high half identifies the dialing process, even if seeds repeat; the low half counts sessions.
-            ulong process = new Prng(_chance.Next() ^ (ulong)Stopwatch.GetTimestamp()).Next();
+            ulong process = new Prng(_random.Next() ^ (ulong)Stopwatch.GetTimestamp()).Next();
             ulong firstSession = (process & 0xFFFF_FFFF_0000_0000) | 1;
             var link = new PeerLink(state, peer, firstSession, isDialer) { IsNonMember = isNonMember };
             Volatile.Write(ref _links, [.. _links, link]);

@@ -20,7 +20,7 @@ internal sealed class PipeTransport : ITransport
     private readonly TransportState _state;
     private readonly LinkTable _links;
     private readonly LinkRenewal _renewal;
-    private Prng _chance = new(0);
+    private Prng _random = new(0);
     private readonly int[] _cursors = new int[2];
 
     /// <summary>Ended sessions, kept until the shard can no longer be using their last frame body.</summary>
@@ -96,7 +96,7 @@ internal sealed class PipeTransport : ITransport
         }
 
         _state.Options.Credentials?.Changed += _renewal.Request;
-        _chance = new Prng(unchecked(_state.Options.Seed + 1));
+        _random = new Prng(unchecked(_state.Options.Seed + 1));
         foreach (PeerLink link in _links.All)
         {
             if (link.IsDialer)
@@ -304,8 +304,8 @@ internal sealed class PipeTransport : ITransport
 
     private void StartDialers(PeerLink link)
     {
-        StartDialer(link, Lane.Control, _chance.Next());
-        StartDialer(link, Lane.Bulk, _chance.Next());
+        StartDialer(link, Lane.Control, _random.Next());
+        StartDialer(link, Lane.Bulk, _random.Next());
     }
 
     private void StartDialer(PeerLink link, Lane lane, ulong seed)

@@ -214,9 +214,9 @@ internal sealed class TransportState : IDisposable
         int left = 0;
         foreach (Thread thread in threads)
         {
-            TimeSpan rest = timeout - Stopwatch.GetElapsedTime(start);
+            TimeSpan remaining = timeout - Stopwatch.GetElapsedTime(start);
             bool self = thread == Thread.CurrentThread;
-            left += !self && !thread.Join(rest > TimeSpan.Zero ? rest : TimeSpan.Zero) ? 1 : 0;
+            left += !self && !thread.Join(remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero) ? 1 : 0;
         }
 
         return left;

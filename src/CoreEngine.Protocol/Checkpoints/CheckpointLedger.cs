@@ -125,7 +125,7 @@ internal sealed class CheckpointLedger(KeyRing genesis, bool isByzantine)
     private bool Execute(ReadOnlySpan<byte> record)
     {
         _ = EntryCodec.TryRead(RecordHeader.Read(record), record, out Entry entry);
-        if ((entry.Flags & EntryFlags.Anchor) != 0 && BitOperations.PopCount(SnapshotRequests) >= Signers.Ring.Quorum)
+        if ((entry.Flags & EntryFlags.NoOp) != 0 && BitOperations.PopCount(SnapshotRequests) >= Signers.Ring.Quorum)
         {
             // HotStuff can resume only at the end of a block, which this entry marks.
             SnapshotRequests = 0;

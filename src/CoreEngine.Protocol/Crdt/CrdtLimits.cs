@@ -19,7 +19,7 @@ internal static class CrdtLimits
     internal const int ValueBytesMax = 256 * 1024;
 
     /// <summary>Bytes of a value in an entry, including the timestamp that a register prepends.</summary>
-    internal const int StoredValueBytesMax = ValueBytesMax + Types.LwwRule.StampBytes;
+    internal const int StoredValueBytesMax = ValueBytesMax + Types.LwwRule.TimestampBytes;
 
     /// <summary>Dots that one event removes. A larger removal becomes several events of one transaction.</summary>
     internal const int RemovedDotsMax = 4096;

@@ -27,7 +27,7 @@ internal enum DocumentCommand : byte
     /// <summary>Reapplies transactions whose events were orphaned.</summary>
     Return = 8,
 
-    /// <summary><see cref="Operations"/> with their own <see cref="Mutation.WriteStamp"/>: <c>u64 timestamp |
+    /// <summary><see cref="Operations"/> with their own <see cref="Mutation.WriteTimestamp"/>: <c>u64 timestamp |
     /// operations</c>.</summary>
     TimedOperations = 9,
 

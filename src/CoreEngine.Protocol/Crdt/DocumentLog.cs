@@ -31,13 +31,13 @@ internal static class DocumentLog
     }
 
     /// <summary>Writes the command for a client's operations.</summary>
-    /// <param name="wallStamp">If not 0, their <see cref="Mutation.WriteStamp"/>.</param>
-    internal static void WriteOperations(ByteBuffer target, ReadOnlySpan<byte> operations, ulong wallStamp)
+    /// <param name="wallTimestamp">If not 0, their <see cref="Mutation.WriteTimestamp"/>.</param>
+    internal static void WriteOperations(ByteBuffer target, ReadOnlySpan<byte> operations, ulong wallTimestamp)
     {
-        target.Byte((byte)(wallStamp == 0 ? DocumentCommand.Operations : DocumentCommand.TimedOperations));
-        if (wallStamp != 0)
+        target.Byte((byte)(wallTimestamp == 0 ? DocumentCommand.Operations : DocumentCommand.TimedOperations));
+        if (wallTimestamp != 0)
         {
-            BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), wallStamp);
+            BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), wallTimestamp);
         }
 
         target.Byte(Operation.AnyResetSize);
@@ -49,23 +49,23 @@ internal static class DocumentLog
         Operation.WithoutPrefix(command[(command[0] == (byte)DocumentCommand.Operations ? 1 : 1 + sizeof(ulong))..]);
 
     /// <summary>Applies one command.</summary>
-    /// <param name="stamp">The command's HLC timestamp in the log.</param>
+    /// <param name="timestamp">The command's HLC timestamp in the log.</param>
     /// <param name="reply">
     /// For operations, <c>u8 refusal | u64 dot of this replica's last event | results</c>; for an interval, <c>u8
     /// outcome | u8 reason</c>; otherwise <c>u8</c> 1 on success.
     /// </param>
-    internal static void Apply(DocumentState state, ReadOnlySpan<byte> command, ulong stamp, ByteBuffer reply)
+    internal static void Apply(DocumentState state, ReadOnlySpan<byte> command, ulong timestamp, ByteBuffer reply)
     {
         state.Store.FreeRetired();
         ReadOnlySpan<byte> body = command.IsEmpty ? default : command[1..];
         switch (command.IsEmpty ? default : (DocumentCommand)command[0])
         {
             case DocumentCommand.Operations:
-                Execute(state, body, stamp, 0, reply);
+                Execute(state, body, timestamp, 0, reply);
                 break;
             case DocumentCommand.TimedOperations when body.Length >= sizeof(ulong):
-                ulong wallStamp = ulong.Min(BinaryPrimitives.ReadUInt64LittleEndian(body), EntryRules.StampMax / 2);
-                Execute(state, body[sizeof(ulong)..], stamp, wallStamp, reply);
+                ulong wallTimestamp = ulong.Min(BinaryPrimitives.ReadUInt64LittleEndian(body), EntryRules.TimestampMax / 2);
+                Execute(state, body[sizeof(ulong)..], timestamp, wallTimestamp, reply);
                 break;
             case DocumentCommand.Interval:
                 ApplyResult result = state.Apply(body);
@@ -74,13 +74,13 @@ internal static class DocumentLog
                 reply.Byte((byte)result.Reason);
                 break;
             default:
-                reply.Byte(TryApplyOther(state, command, stamp) ? (byte)1 : (byte)0);
+                reply.Byte(TryApplyOther(state, command, timestamp) ? (byte)1 : (byte)0);
                 break;
         }
     }
 
     /// <summary>Applies a command that is neither a transaction nor an interval.</summary>
-    private static bool TryApplyOther(DocumentState state, ReadOnlySpan<byte> command, ulong stamp)
+    private static bool TryApplyOther(DocumentState state, ReadOnlySpan<byte> command, ulong timestamp)
     {
         ReadOnlySpan<byte> body = command.IsEmpty ? default : command[1..];
         switch (command.IsEmpty ? default : (DocumentCommand)command[0])
@@ -97,7 +97,7 @@ internal static class DocumentLog
                 return body.Length == sizeof(ulong)
                     && state.TryConfirm(BinaryPrimitives.ReadUInt64LittleEndian(body));
             case DocumentCommand.Return:
-                state.ReapplyEdits(ReappliedPerCommand, stamp);
+                state.ReapplyEdits(ReappliedPerCommand, timestamp);
                 return true;
             default:
                 return false;
@@ -105,12 +105,12 @@ internal static class DocumentLog
     }
 
     private static void Execute(
-        DocumentState state, ReadOnlySpan<byte> operations, ulong stamp, ulong wallStamp, ByteBuffer reply)
+        DocumentState state, ReadOnlySpan<byte> operations, ulong timestamp, ulong wallTimestamp, ByteBuffer reply)
     {
         int begin = reply.Length;
         Span<byte> head = reply.Take(1 + sizeof(ulong));
         head.Clear();
-        OperationRefusal refusal = state.Execute(operations, stamp, reply, wallStamp);
+        OperationRefusal refusal = state.Execute(operations, timestamp, reply, wallTimestamp);
         if (refusal != OperationRefusal.None)
         {
             reply.Truncate(begin);

@@ -85,7 +85,7 @@ internal sealed class DocumentSnapshot
             target.Varint((ulong)kept.Actor);
             target.Varint(kept.First);
             target.Varint((ulong)kept.Count);
-            target.Varint(kept.Stamp);
+            target.Varint(kept.Timestamp);
             target.Raw(kept.Events.Span);
             return true;
         }
@@ -219,12 +219,12 @@ internal sealed class DocumentRestore(DocumentState state)
     {
         if (!reader.TryVarint(out ulong actor) || actor > CrdtLimits.ActorsMax
             || !reader.TryVarint(out ulong first) || first is 0 or > Dot.SequenceMax
-            || !reader.TryVarint(out ulong count) || count > int.MaxValue || !reader.TryVarint(out ulong stamp))
+            || !reader.TryVarint(out ulong count) || count > int.MaxValue || !reader.TryVarint(out ulong timestamp))
         {
             return false;
         }
 
-        state.Events.Append((int)actor, first, (int)count, reader.Rest, stamp);
+        state.Events.Append((int)actor, first, (int)count, reader.Rest, timestamp);
         return true;
     }
 }

@@ -140,13 +140,13 @@ internal sealed partial class DocumentState
     /// <summary>Reapplies queued transactions, oldest first.</summary>
     /// <remarks>Only this replica records that, so restoring an earlier copy of it reapplies them twice.</remarks>
     /// <param name="countMax">The limit for this command.</param>
-    /// <param name="stamp">The HLC timestamp of the command in the local log.</param>
-    internal void ReapplyEdits(int countMax, ulong stamp)
+    /// <param name="timestamp">The HLC timestamp of the command in the local log.</param>
+    internal void ReapplyEdits(int countMax, ulong timestamp)
     {
         for (int i = 0; i < countMax && Actor != 0 && ToReapply.TryPeek(out _, out ReadOnlySpan<byte> operations); i++)
         {
             _results.Clear();
-            OperationRefusal refusal = Execute(operations, stamp, _results);
+            OperationRefusal refusal = Execute(operations, timestamp, _results);
             Invariant.Holds(refusal != OperationRefusal.TypeMissing);
             bool isDone = refusal == OperationRefusal.None;
             Reapplied += isDone ? 1 : 0;
@@ -286,7 +286,7 @@ internal sealed partial class DocumentState
         var cuts = new ByteReader(staged.Cuts);
         bool read = TryReadCuts(ref cuts);
         Invariant.Holds(read);
-        LatestStamp = ulong.Max(LatestStamp, staged.LatestStamp);
+        MaxTimestamp = ulong.Max(MaxTimestamp, staged.MaxTimestamp);
         Actor = 0;
         _unconfirmedFrom = 0;
         _declared.Clear();

@@ -50,7 +50,7 @@ internal sealed partial class DocumentState
         ApplyResult result = interval.Count == 1 ? JoinOne(interval, last) : Join(interval, known);
         if (result.Events > 0)
         {
-            LatestStamp = ulong.Max(LatestStamp, interval.LatestStamp);
+            MaxTimestamp = ulong.Max(MaxTimestamp, interval.MaxTimestamp);
             _hasNewRemote = true;
         }
 
@@ -120,7 +120,7 @@ internal sealed partial class DocumentState
         in Interval interval, ulong sequence, int count, in EventView last, ReadOnlySpan<byte> events)
     {
         Join(interval.Actor, sequence, count, last, events);
-        Events.Append(interval.Actor, sequence, count, events, interval.LatestStamp);
+        Events.Append(interval.Actor, sequence, count, events, interval.MaxTimestamp);
         Vector[interval.Actor] = sequence + (ulong)count - 1;
     }
 
@@ -252,7 +252,7 @@ internal sealed partial class DocumentState
             }
         }
 
-        LatestStamp = ulong.Max(LatestStamp, staged.LatestStamp);
+        MaxTimestamp = ulong.Max(MaxTimestamp, staged.MaxTimestamp);
         _hasNewRemote = true;
         staged.End();
     }

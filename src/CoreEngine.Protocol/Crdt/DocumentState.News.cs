@@ -126,7 +126,7 @@ internal sealed partial class DocumentState
     private static byte[] IntervalOf(in ControlUpdateReader reader)
     {
         var order = new ByteBuffer(reader.Events.Length + 48);
-        Interval.WriteHead(order, 0, reader.Sequence, reader.Count, 0, reader.Stamp);
+        Interval.WriteHead(order, 0, reader.Sequence, reader.Count, 0, reader.Timestamp);
         order.Raw(reader.Events);
         return order.Written.ToArray();
     }

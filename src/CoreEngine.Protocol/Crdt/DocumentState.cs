@@ -88,7 +88,7 @@ internal sealed partial class DocumentState
         || Store.BytesInUse + Staged.Store.BytesInUse > SmallBytesMax;
 
     /// <summary>The highest HLC timestamp seen or issued. Never decreases.</summary>
-    internal ulong LatestStamp { get; private set; }
+    internal ulong MaxTimestamp { get; private set; }
 
     /// <summary>Starts a new boot of an actor, under which this replica then writes. The boot is unconfirmed.</summary>
     /// <param name="actor">The ID that the control group assigned.</param>
@@ -113,19 +113,19 @@ internal sealed partial class DocumentState
 
     /// <summary>Executes a transaction atomically.</summary>
     /// <param name="operations">A sequence of encoded <see cref="Operation"/> values.</param>
-    /// <param name="stamp">The HLC timestamp of the command in the local log.</param>
+    /// <param name="timestamp">The HLC timestamp of the command in the local log.</param>
     /// <param name="results">Receives one zig-zag varint per operation; its meaning depends on the type.</param>
-    /// <param name="wallStamp">If not 0, the <see cref="Mutation.WriteStamp"/>.</param>
+    /// <param name="wallTimestamp">If not 0, the <see cref="Mutation.WriteTimestamp"/>.</param>
     internal OperationRefusal Execute(
-        ReadOnlySpan<byte> operations, ulong stamp, ByteBuffer results, ulong wallStamp = 0)
+        ReadOnlySpan<byte> operations, ulong timestamp, ByteBuffer results, ulong wallTimestamp = 0)
     {
         if (Actor == 0)
         {
             return OperationRefusal.NoActor;
         }
 
-        LatestStamp = ulong.Max(LatestStamp + 1, ulong.Max(stamp, wallStamp));
-        _mutation.Begin(Actor, Vector[Actor] + 1, LatestStamp, wallStamp);
+        MaxTimestamp = ulong.Max(MaxTimestamp + 1, ulong.Max(timestamp, wallTimestamp));
+        _mutation.Begin(Actor, Vector[Actor] + 1, MaxTimestamp, wallTimestamp);
         _mutation.AllowsAnyReset = operations is [Operation.AnyResetSize, ..];
         OperationRefusal refusal = OperationRefusal.RefusedByType;
         try
@@ -151,23 +151,23 @@ internal sealed partial class DocumentState
     }
 
     /// <summary>Computes the events of a transaction as if the control group wrote it now. Changes nothing.</summary>
-    /// <param name="stamp">The current HLC timestamp.</param>
+    /// <param name="timestamp">The current HLC timestamp.</param>
     /// <param name="results">As for <see cref="Execute(ReadOnlySpan{byte}, ulong, ByteBuffer, ulong)"/>.</param>
     /// <param name="change">Has at least one event, so that a change without effect is ordered too.</param>
     /// <param name="locked">Retired actors whose rights may still be in use and must not be reassigned.</param>
-    /// <param name="wallStamp">If not 0, the <see cref="Mutation.WriteStamp"/>.</param>
+    /// <param name="wallTimestamp">If not 0, the <see cref="Mutation.WriteTimestamp"/>.</param>
     internal OperationRefusal PrepareOrdered(
         ReadOnlySpan<byte> operations,
-        ulong stamp,
+        ulong timestamp,
         ByteBuffer results,
         out OrderedChange? change,
         ICollection<int>? locked = null,
-        ulong wallStamp = 0)
+        ulong wallTimestamp = 0)
     {
         ulong first = Vector[0] + 1;
         change = null;
         _mutation.Ended = EndedExcept(locked ?? []);
-        _mutation.Begin(0, first, ulong.Max(LatestStamp + 1, stamp), wallStamp);
+        _mutation.Begin(0, first, ulong.Max(MaxTimestamp + 1, timestamp), wallTimestamp);
         try
         {
             OperationRefusal refusal = ExecuteAll(operations, results);
@@ -186,7 +186,7 @@ internal sealed partial class DocumentState
                 Vector.Sequences.TrimEnd(0UL).ToArray(),
                 EventCodec.RemovesAny(events, new Dot(0, first).Value, new Dot(0, Dot.SequenceMax).Value),
                 _mutation.Count,
-                ulong.Min(_mutation.UsedStamp, _mutation.WriteStamp),
+                ulong.Min(_mutation.UsedTimestamp, _mutation.WriteTimestamp),
                 events);
             return change is null ? OperationRefusal.TooLarge : OperationRefusal.None;
         }
@@ -200,7 +200,7 @@ internal sealed partial class DocumentState
     /// It shares the entries, so it is only good for taking a snapshot at once.</summary>
     internal DocumentState Shared()
     {
-        var copy = new DocumentState { Store = Store, LatestStamp = LatestStamp };
+        var copy = new DocumentState { Store = Store, MaxTimestamp = MaxTimestamp };
         copy.Vector.CopyFrom(Vector);
         copy.Stable.CopyFrom(Stable);
         copy._closing.AddRange(_closing);
@@ -219,7 +219,7 @@ internal sealed partial class DocumentState
     internal void WriteHead(ByteBuffer target)
     {
         target.Varint((ulong)Actor);
-        target.Varint(LatestStamp);
+        target.Varint(MaxTimestamp);
         target.Byte(_hasNewRemote ? (byte)1 : (byte)0);
         Vector.Write(target);
         _declared.Write(target);
@@ -234,10 +234,10 @@ internal sealed partial class DocumentState
     internal bool TryReadHead(scoped ref ByteReader source)
     {
         bool read = source.TryVarint(out ulong actor) && actor <= CrdtLimits.ActorsMax;
-        read &= source.TryVarint(out ulong stamp) && stamp <= EntryRules.StampMax;
+        read &= source.TryVarint(out ulong timestamp) && timestamp <= EntryRules.TimestampMax;
         read &= source.TryByte(out byte hasNewRemote);
         read = read && Vector.TryRead(ref source) && _declared.TryRead(ref source) && TryReadCuts(ref source);
-        (Actor, LatestStamp, _hasNewRemote) = (read ? (int)actor : 0, stamp, hasNewRemote != 0);
+        (Actor, MaxTimestamp, _hasNewRemote) = (read ? (int)actor : 0, timestamp, hasNewRemote != 0);
         return read && Boots.TryRead(ref source) && TryReadControl(ref source) && TryReadEdits(ref source);
     }
 
@@ -287,8 +287,8 @@ internal sealed partial class DocumentState
         }
 
         _events.Clear();
-        int count = Events.Read(actor, first, lengthMax, _events, out ulong stamp);
-        Interval.WriteHead(target, actor, first, count, Boots.At(actor, first - 1), stamp);
+        int count = Events.Read(actor, first, lengthMax, _events, out ulong timestamp);
+        Interval.WriteHead(target, actor, first, count, Boots.At(actor, first - 1), timestamp);
         target.Raw(_events.Written);
         return count;
     }
@@ -355,7 +355,7 @@ internal sealed partial class DocumentState
         }
         else
         {
-            Events.Append(Actor, first, _mutation.Count, _mutation.Events, _mutation.UsedStamp);
+            Events.Append(Actor, first, _mutation.Count, _mutation.Events, _mutation.UsedTimestamp);
         }
 
         Vector[Actor] = first + (ulong)_mutation.Count - 1;

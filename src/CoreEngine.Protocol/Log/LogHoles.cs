@@ -36,7 +36,7 @@ internal sealed class LogHoles
     internal ulong ReadableLast => _holes.Count == 0 ? ulong.MaxValue : _holes[0].First - 1;
 
     /// <summary>The highest index that can be applied. Holes among applied entries do not matter.</summary>
-    internal ulong ReadableBehind(ulong applied)
+    internal ulong ReadableAfter(ulong applied)
     {
         foreach (Hole hole in _holes)
         {

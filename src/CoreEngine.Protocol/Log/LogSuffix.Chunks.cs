@@ -15,7 +15,7 @@ internal sealed partial class LogSuffix
 
     /// <summary>Prefetches the memory that the next append and apply will read.</summary>
     /// <returns>A value without meaning, which keeps the compiler from removing the reads.</returns>
-    internal int Touch()
+    internal int Prefetch()
     {
         if (_oldest > _newest)
         {

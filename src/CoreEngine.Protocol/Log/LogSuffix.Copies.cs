@@ -31,7 +31,7 @@ internal sealed partial class LogSuffix
         }
 
         FirstCached = LastIndex + 1;
-        PlainFrom = LastIndex + 1;
+        FastPathFrom = LastIndex + 1;
         _released = LastIndex;
         Holes.Add(hole);
     }

@@ -36,7 +36,7 @@ internal sealed partial class LogSuffix
             ulong index = first + (ulong)count;
             EntryCodec.WriteCommand(space[..size], _group, index, term, clock.NextAtOnce(), command);
             _positions[index & (ulong)(_positions.Length - 1)] = new SuffixPosition(NewestSerial, used);
-            proposals.Pass(command.Length);
+            proposals.Skip(command.Length);
             space = space[size..];
             used += size;
             count++;
@@ -54,7 +54,7 @@ internal sealed partial class LogSuffix
     /// </summary>
     /// <param name="last">The last appended header, which satisfies <see cref="EntryCodec.IsCommand"/>.</param>
     /// <param name="records">The records that follow it in the leader's message; on return, the remainder.</param>
-    internal int AppendAlike(in RecordHeader last, ref ReadOnlySpan<byte> records)
+    internal int AppendRun(in RecordHeader last, ref ReadOnlySpan<byte> records)
     {
         Invariant.Holds(last.Index == LastIndex);
         ref SuffixChunk chunk = ref ChunkAt(_newest);

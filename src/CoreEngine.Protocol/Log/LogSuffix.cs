@@ -97,7 +97,7 @@ internal sealed partial class LogSuffix
     internal ulong FirstCached { get; private set; } = 1;
 
     /// <summary>All entries from this index on are uncompressed application commands without session or key.</summary>
-    internal ulong PlainFrom { get; private set; } = 1;
+    internal ulong FastPathFrom { get; private set; } = 1;
 
     /// <summary>Bytes of memory held for records, never above the capacity.</summary>
     internal long HeldBytes => _heldBytes;
@@ -143,7 +143,7 @@ internal sealed partial class LogSuffix
 
         EntryCodec.Write(target, _group, LastIndex + 1, term, stamp, flags, origin, payload);
         Take(term, size);
-        PlainFrom = (flags & ~EntryFlags.Origin) == EntryFlags.None ? PlainFrom : LastIndex + 1;
+        FastPathFrom = (flags & ~EntryFlags.Origin) == EntryFlags.None ? FastPathFrom : LastIndex + 1;
         if ((flags & EntryFlags.Configuration) != 0)
         {
             AdoptConfiguration(payload);
@@ -170,7 +170,7 @@ internal sealed partial class LogSuffix
 
         record.CopyTo(target);
         Take(header.Term, record.Length);
-        PlainFrom = EntryCodec.IsCommand(header) ? PlainFrom : LastIndex + 1;
+        FastPathFrom = EntryCodec.IsCommand(header) ? FastPathFrom : LastIndex + 1;
         if ((header.Flags & (ushort)EntryFlags.Configuration) != 0)
         {
             bool isEntry = EntryCodec.TryRead(header, record, out Entry entry);
@@ -188,7 +188,7 @@ internal sealed partial class LogSuffix
         Invariant.Holds(_oldest > _newest);
         _terms.Append(term);
         FirstCached = index + 1;
-        PlainFrom = index + 1;
+        FastPathFrom = index + 1;
         _released = index;
     }
 
@@ -280,7 +280,7 @@ internal sealed partial class LogSuffix
         }
 
         _terms.Reset(index, term);
-        PlainFrom = index + 1;
+        FastPathFrom = index + 1;
         Holes.TruncateTo(0);
         Configurations.TruncateTo(0);
         FirstCached = index + 1;

@@ -22,7 +22,7 @@ internal static class ConfigurationCheck
                 RefusalCode.QuorumTooLarge, ulong.Max(voters.ElectionSize, voters.CommitSize), voters.Total);
         }
 
-        if (!QuorumCheck.Meet(voters, out DisjointQuorums witness))
+        if (!QuorumCheck.Intersect(voters, out DisjointQuorums witness))
         {
             return new Refusal(RefusalCode.QuorumsDisjoint, witness.First, witness.Second);
         }

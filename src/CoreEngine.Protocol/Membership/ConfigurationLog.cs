@@ -65,13 +65,13 @@ internal sealed class ConfigurationLog
     }
 
     /// <summary>The last configuration undone by truncation, or null. Lets checkers verify earlier quorums.</summary>
-    internal Configuration? GivenUp { get; private set; }
+    internal Configuration? LastTruncated { get; private set; }
 
     /// <summary>Removes the configurations after <paramref name="index"/>, except the base.</summary>
     internal void TruncateTo(ulong index)
     {
         int kept = _items.Length;
-        GivenUp = Latest.Epoch > index && kept > 1 ? Latest : GivenUp;
+        LastTruncated = Latest.Epoch > index && kept > 1 ? Latest : LastTruncated;
         while (kept > 1 && _items[kept - 1].Epoch > index)
         {
             kept--;

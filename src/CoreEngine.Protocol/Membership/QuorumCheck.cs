@@ -18,20 +18,20 @@ internal static class QuorumCheck
     internal const int VotersTriedMax = 20;
 
     /// <summary>Returns false, with a counterexample, if the required quorums do not intersect.</summary>
-    internal static bool Meet(VoterSet set, out DisjointQuorums witness) =>
-        Meet(set, set.ElectionSize, set, set.ElectionSize, out witness)
-        && Meet(set, set.ElectionSize, set, set.CommitSize, out witness);
+    internal static bool Intersect(VoterSet set, out DisjointQuorums witness) =>
+        Intersect(set, set.ElectionSize, set, set.ElectionSize, out witness)
+        && Intersect(set, set.ElectionSize, set, set.CommitSize, out witness);
 
     /// <summary>
     /// Whether the quorums of two configurations intersect, so that replicas may use either during a change and no
     /// joint configuration is needed (Raft thesis, 4.1).
     /// </summary>
-    internal static bool MeetAcross(VoterSet before, VoterSet after) =>
-        Meet(before, before.ElectionSize, after, after.ElectionSize, out _)
-        && Meet(before, before.ElectionSize, after, after.CommitSize, out _)
-        && Meet(before, before.CommitSize, after, after.ElectionSize, out _);
+    internal static bool IntersectAcross(VoterSet before, VoterSet after) =>
+        Intersect(before, before.ElectionSize, after, after.ElectionSize, out _)
+        && Intersect(before, before.ElectionSize, after, after.CommitSize, out _)
+        && Intersect(before, before.CommitSize, after, after.ElectionSize, out _);
 
-    private static bool Meet(
+    private static bool Intersect(
         VoterSet left, ulong leftSize, VoterSet right, ulong rightSize, out DisjointQuorums witness)
     {
         witness = default;

@@ -83,7 +83,7 @@ internal sealed class QuorumSystem
 
     /// <summary>Whether the old and new quorums intersect, so that the joint configuration can be skipped.</summary>
     internal static bool IsOneStep(Configuration joint) =>
-        !joint.IsJoint || QuorumCheck.MeetAcross(OutgoingOf(joint), IncomingOf(joint));
+        !joint.IsJoint || QuorumCheck.IntersectAcross(OutgoingOf(joint), IncomingOf(joint));
 
     private static VoterSet OutgoingOf(Configuration configuration)
     {

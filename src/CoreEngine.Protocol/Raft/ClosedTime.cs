@@ -19,7 +19,7 @@ internal static class ClosedTime
         Invariant.Holds(state.Role == Role.Leader);
         if (IsIdle(state) && state.NowNs >= Deadline(state))
         {
-            _ = EmptyEntry.TryAppend(state, EntryFlags.Anchor, outputs);
+            _ = EmptyEntry.TryAppend(state, EntryFlags.NoOp, outputs);
         }
     }
 

@@ -92,7 +92,7 @@ internal static class Durability
                 Replication.AdvanceCommit(state, outputs);
                 break;
             default:
-                Following.AcknowledgeDurable(state, outputs);
+                FollowerAppend.AcknowledgeDurable(state, outputs);
                 break;
         }
     }

@@ -237,7 +237,7 @@ internal static class Election
     {
         Invariant.Holds(nowNs >= state.NowNs);
         state.TrustsLeaderNode = false;
-        state.ElectionTimeoutNs = state.Chance.Between(state.Options.ElectionMinNs, state.Options.ElectionMaxNs);
+        state.ElectionTimeoutNs = state.Random.Between(state.Options.ElectionMinNs, state.Options.ElectionMaxNs);
         state.ElectionDeadlineNs = nowNs + state.ElectionTimeoutNs + state.PriorityDelayNs;
     }
 
@@ -306,12 +306,12 @@ internal static class Election
         }
 
         // A term starts with a no-op entry. If the in-memory log is full, stay candidate until the timeout.
-        if (!state.Log.Append(state.Term, state.Clock.Next(state.WallNs), EntryFlags.Anchor, default, default))
+        if (!state.Log.Append(state.Term, state.Clock.Next(state.WallNs), EntryFlags.NoOp, default, default))
         {
             return;
         }
 
-        ulong anchor = state.LastIndex;
+        ulong noOp = state.LastIndex;
         state.Role = Role.Leader;
         state.Leader = state.Options.Replica;
         state.LeaderOfTerm = state.Options.Replica;
@@ -330,13 +330,13 @@ internal static class Election
         state.QuietSinceNs = state.NowNs;
         foreach (Progress peer in state.Peers)
         {
-            peer.Reset(anchor, state.NowNs);
+            peer.Reset(noOp, state.NowNs);
         }
 
         state.SlowSinceNs = 0;
         LeaderTransfer.OnLeaderKnown(state, outputs);
-        Lease.OnElected(state, anchor);
-        Durability.WriteEntries(state, anchor, outputs);
+        Lease.OnElected(state, noOp);
+        Durability.WriteEntries(state, noOp, outputs);
         Replication.PumpAll(state, outputs);
         Invariant.Holds(state.Authority.IsValid);
         Invariant.Holds(!LeaderTransfer.IsHolding(state));

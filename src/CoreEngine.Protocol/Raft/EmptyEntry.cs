@@ -10,7 +10,7 @@ internal static class EmptyEntry
     internal static bool TryAppend(RaftState state, EntryFlags flags, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
-        Invariant.Holds((flags & EntryFlags.Anchor) != 0);
+        Invariant.Holds((flags & EntryFlags.NoOp) != 0);
         if (!state.Log.Append(state.Term, state.Clock.Next(state.WallNs), flags, default, default))
         {
             return false;

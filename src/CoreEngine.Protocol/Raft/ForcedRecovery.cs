@@ -55,7 +55,7 @@ internal static class ForcedRecovery
         ulong term = HistoryTerms.FirstTerm(state.WallNs, state.Term + TermLeap, state.Options.Seed);
         Election.AdoptTerm(state, term, state.Options.Replica, outputs);
         bool hasSpace = epoch == first
-            || state.Log.Append(state.Term, state.Clock.Next(state.WallNs), EntryFlags.Anchor, default, default);
+            || state.Log.Append(state.Term, state.Clock.Next(state.WallNs), EntryFlags.NoOp, default, default);
         hasSpace = hasSpace && state.Log.Append(
             state.Term,
             state.Clock.Next(state.WallNs),

@@ -26,9 +26,9 @@ internal static class LeaderReads
         bool isShared = state.RoundTurn == state.Turn;
         bool isInFlight = Confirmed(state) < state.Round;
         ulong round = isShared ? state.Round : state.Round + 1;
-        ulong index = state.IsAnchored ? state.CommitIndex : 0;
+        ulong index = state.HasCommittedInTerm ? state.CommitIndex : 0;
         var read = new PendingRead(readId, from, sequence, index, round, state.NowNs + state.Options.ElectionMaxNs);
-        bool isOfLimbo = isOfKey && !state.IsAnchored;
+        bool isOfLimbo = isOfKey && !state.HasCommittedInTerm;
         if (isOfLimbo && state.KeyReads == ReadQueue.None)
         {
             state.KeyReads = new ReadQueue(state.Options.ReadsMax);
@@ -84,7 +84,7 @@ internal static class LeaderReads
             confirmed = Confirmed(state);
         }
 
-        while (state.IsAnchored && state.Reads.Count > 0 && state.Reads.Oldest.Round <= confirmed)
+        while (state.HasCommittedInTerm && state.Reads.Count > 0 && state.Reads.Oldest.Round <= confirmed)
         {
             Complete(state, state.Reads.Take(), outputs);
         }
@@ -104,7 +104,7 @@ internal static class LeaderReads
         while (state.Reads.Count > 0 && state.Reads.Oldest.DeadlineNs <= state.NowNs)
         {
             ulong timeoutMs = (ulong)(state.Options.ElectionMaxNs / 1_000_000);
-            Refusal refusal = state.IsAnchored
+            Refusal refusal = state.HasCommittedInTerm
                 ? new Refusal(RefusalCode.NoQuorum, timeoutMs)
                 : new Refusal(RefusalCode.NoAnchor);
             Refuse(state, state.Reads.Take(), refusal, outputs);
@@ -177,7 +177,7 @@ internal static class LeaderReads
     private static void CompleteKey(RaftState state, in PendingRead read, Outputs outputs)
     {
         ulong index = state.CommitIndex;
-        ulong limboLast = state.IsAnchored ? 0 : state.Log.LastAtMost(state.LastIndex, state.Term - 1);
+        ulong limboLast = state.HasCommittedInTerm ? 0 : state.Log.LastAtMost(state.LastIndex, state.Term - 1);
         ReadCertificate proof = Certify(state, read.Round, index);
         outputs.CompleteRead(new ReadOutcome(read.ReadId, index, proof, default, limboLast > index ? limboLast : 0));
     }

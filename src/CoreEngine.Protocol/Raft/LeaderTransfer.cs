@@ -336,12 +336,12 @@ internal static class LeaderTransfer
     /// <summary>Ends a failed transfer and accepts proposals again.</summary>
     private static void Abort(RaftState state, Refusal refusal, Outputs outputs)
     {
-        bool isToldToCampaign = state.Transfer.IsSent && state.Role == Role.Leader && state.Transfer.Term == state.Term;
+        bool sentTimeoutNow = state.Transfer.IsSent && state.Role == Role.Leader && state.Transfer.Term == state.Term;
         Close(state, refusal, outputs);
 
         // Once a quorum has an entry that the target lacks, a late TimeoutNow cannot win an election.
-        if (isToldToCampaign && state.Log.Append(
-            state.Term, state.Clock.Next(state.WallNs), EntryFlags.Anchor, default, default))
+        if (sentTimeoutNow && state.Log.Append(
+            state.Term, state.Clock.Next(state.WallNs), EntryFlags.NoOp, default, default))
         {
             Durability.WriteEntries(state, state.LastIndex, outputs);
             Replication.PumpAll(state, outputs);

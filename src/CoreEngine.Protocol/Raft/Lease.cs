@@ -47,7 +47,7 @@ internal static class Lease
     }
 
     /// <summary>Starts the wait for the previous leader's lease. Call it after appending the no-op entry.</summary>
-    internal static void OnElected(RaftState state, ulong anchor)
+    internal static void OnElected(RaftState state, ulong noOp)
     {
         Invariant.Holds(state.Role == Role.Leader);
         LeaseState lease = state.Lease;
@@ -57,7 +57,7 @@ internal static class Lease
         }
 
         lease.Reset();
-        ulong before = anchor - 1;
+        ulong before = noOp - 1;
         lease.IsInherited = state.Options.LeaseNs > 0 && before > 0 && !EndsLease(state, before);
         bool isSeen = lease.SeenIndex == before && lease.SeenTerm == state.Log.TermAt(before);
         lease.InheritedFromNs = isSeen ? lease.SeenNs : LeaseState.Unknown;
@@ -80,7 +80,7 @@ internal static class Lease
     internal static bool Holds(RaftState state, long nowNs)
     {
         LeaseState lease = state.Lease;
-        if (state.Role != Role.Leader || state.Options.LeaseNs == 0 || lease.IsRenounced || !state.IsAnchored)
+        if (state.Role != Role.Leader || state.Options.LeaseNs == 0 || lease.IsRenounced || !state.HasCommittedInTerm)
         {
             return false;
         }
@@ -182,7 +182,7 @@ internal static class Lease
         RefuseAll(state, outputs);
         if (MayCommit(state))
         {
-            _ = EmptyEntry.TryAppend(state, EntryFlags.Anchor | EntryFlags.LeaseEnd, outputs);
+            _ = EmptyEntry.TryAppend(state, EntryFlags.NoOp | EntryFlags.LeaseEnd, outputs);
         }
     }
 
@@ -232,7 +232,7 @@ internal static class Lease
             || state.NowNs >= lease.FromNs + (state.Options.LeaseNs / 2);
         if (isDue)
         {
-            _ = EmptyEntry.TryAppend(state, EntryFlags.Anchor, outputs);
+            _ = EmptyEntry.TryAppend(state, EntryFlags.NoOp, outputs);
         }
     }
 

@@ -94,7 +94,7 @@ internal static class MembershipChange
 
     /// <summary>Whether the latest configuration and an entry of this term are committed.</summary>
     private static bool IsSettled(RaftState state) =>
-        state.IsAnchored && state.Configuration.Epoch <= state.CommitIndex;
+        state.HasCommittedInTerm && state.Configuration.Epoch <= state.CommitIndex;
 
     private static Refusal Validate(RaftState state, MemberChange change)
     {
@@ -105,7 +105,7 @@ internal static class MembershipChange
                 : new Refusal(RefusalCode.NotLeader, state.Leader);
         }
 
-        if (!state.IsAnchored)
+        if (!state.HasCommittedInTerm)
         {
             return new Refusal(RefusalCode.NoAnchor);
         }

@@ -347,13 +347,13 @@ internal static class Quiescence
         state.TrustsLeaderNode = false;
         state.LeaderContactNs = state.NowNs - state.Options.ElectionMinNs;
         long spread = state.Options.ElectionMaxNs - state.Options.ElectionMinNs;
-        state.ElectionDeadlineNs = state.NowNs + state.Chance.Between(0, spread);
+        state.ElectionDeadlineNs = state.NowNs + state.Random.Between(0, spread);
     }
 
     /// <summary>Leader: nothing is in flight, and every live member has the whole log and the commit index.</summary>
     private static bool IsIdle(RaftState state)
     {
-        bool isDone = state.IsAnchored
+        bool isDone = state.HasCommittedInTerm
             && state.CommitIndex == state.LastIndex
             && state.Frontiers.Durable == state.LastIndex
             && state.Reads.Count == 0

@@ -179,10 +179,10 @@ internal sealed class RaftCore : IRaftCore
             MessageType.PreVoteReply => Election.OnPreVoteReply(_state, member, message, outputs),
             MessageType.VoteRequest => Election.OnVoteRequest(_state, message, outputs),
             MessageType.VoteReply => Election.OnVoteReply(_state, member, message, outputs),
-            MessageType.AppendEntries => Following.OnAppendEntries(_state, message, outputs),
+            MessageType.AppendEntries => FollowerAppend.OnAppendEntries(_state, message, outputs),
             MessageType.AppendReply => Replication.OnAppendReply(_state, member, message, outputs),
             MessageType.Quiesce => Quiescence.OnQuiesce(_state, member, message, outputs),
-            MessageType.InstallSnapshot => Following.OnInstallSnapshot(_state, message, outputs),
+            MessageType.InstallSnapshot => FollowerAppend.OnInstallSnapshot(_state, message, outputs),
             MessageType.InstallReply => Replication.OnInstallReply(_state, member, message, outputs),
             MessageType.ReadIndexRequest => LeaderReads.OnRequest(_state, message, outputs),
             MessageType.ReadIndexReply => FollowerReads.OnReply(_state, message, outputs),
@@ -418,7 +418,7 @@ internal sealed class RaftCore : IRaftCore
         if (_state.Role == Role.Leader)
         {
             bool isFresh = _state.IsQuiescent || CheckQuorum.SilenceNs(_state) <= options.ElectionMaxNs / 2;
-            return isFresh && _state.IsAnchored ? Mode.Target : Mode.Degraded;
+            return isFresh && _state.HasCommittedInTerm ? Mode.Target : Mode.Degraded;
         }
 
         if (_state.Role == Role.Follower && _state.Leader != 0)

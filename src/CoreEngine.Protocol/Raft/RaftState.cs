@@ -16,7 +16,7 @@ internal sealed class RaftState
     internal readonly RaftOptions Options;
 
     /// <summary>Seeded from the options, so that a run is repeatable.</summary>
-    internal readonly Prng Chance;
+    internal readonly Prng Random;
 
     /// <summary>The appended, durable, applied, committed and trimmed log indexes.</summary>
     internal readonly Frontiers Frontiers = new();
@@ -203,7 +203,7 @@ internal sealed class RaftState
     {
         options.Verify();
         Options = options;
-        Chance = new Prng(options.Seed);
+        Random = new Prng(options.Seed);
         Log = recovered.Log;
         Term = recovered.Term;
         Vote = recovered.Vote;
@@ -214,7 +214,7 @@ internal sealed class RaftState
             Log.Configurations.SetBase(options.First);
         }
 
-        Request = Chance.Next() >> 1;
+        Request = Random.Next() >> 1;
 
         // Derived from Request: another draw from the main generator would change every seeded timeout.
         Repair = new RepairState(recovered.PossibleLoss, new Prng(Request).Next() >> 1);
@@ -318,7 +318,7 @@ internal sealed class RaftState
     /// <summary>
     /// Whether an entry of this term is committed. Only then is the commit index current (Raft paper, 8).
     /// </summary>
-    internal bool IsAnchored => CommitProof.IsValid && Log.TermAt(CommitIndex) == Term;
+    internal bool HasCommittedInTerm => CommitProof.IsValid && Log.TermAt(CommitIndex) == Term;
 
     /// <summary>This replica's bit in a member mask; 0 if it is not a member.</summary>
     internal ulong SelfBit => Self < 0 ? 0 : 1UL << Self;

@@ -92,7 +92,7 @@ internal static class Replication
     internal static void Pump(RaftState state, int member, Outputs outputs)
     {
         Progress peer = state.Peers[member];
-        if (peer.State != ProgressState.Snapshot && SnapshotRule.IsBelowCliff(state, peer))
+        if (peer.State != ProgressState.Snapshot && SnapshotRule.NeedsSnapshot(state, peer))
         {
             peer.BecomeSnapshot();
         }
@@ -320,7 +320,7 @@ internal static class Replication
         }
 
         peer.BecomeReplicate(peer.Next);
-        if (SnapshotRule.IsBelowCliff(state, peer))
+        if (SnapshotRule.NeedsSnapshot(state, peer))
         {
             Pump(state, member, outputs);
             return;

@@ -96,7 +96,7 @@ internal static class SnapshotRule
         {
             // Committed entries match every leader's log.
             state.Matched = ulong.Max(state.Matched, index);
-            Following.AcknowledgeDurable(state, outputs);
+            FollowerAppend.AcknowledgeDurable(state, outputs);
         }
 
         return true;
@@ -120,7 +120,7 @@ internal static class SnapshotRule
     }
 
     /// <summary>Whether the follower needs a snapshot because the next entry that it needs was trimmed.</summary>
-    internal static bool IsBelowCliff(RaftState state, Progress peer) =>
+    internal static bool NeedsSnapshot(RaftState state, Progress peer) =>
         TrimBoundary.Validate(peer.Next - 1, state.Log.BaseIndex).Code != RefusalCode.None;
 
     /// <summary>

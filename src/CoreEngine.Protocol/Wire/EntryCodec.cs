@@ -15,7 +15,7 @@ internal enum EntryFlags : ushort
     Origin = 1,
 
     /// <summary>A leader's no-op entry, at the start of its term or later. The state machine does not see it.</summary>
-    Anchor = 2,
+    NoOp = 2,
 
     /// <summary>The payload is a configuration. The state machine does not see it.</summary>
     Configuration = 4,
@@ -27,7 +27,7 @@ internal enum EntryFlags : ushort
     LeaseEnd = 64,
 
     /// <summary>Any of these: the entry belongs to the protocol, and no state machine sees it.</summary>
-    OwnMask = Anchor | Configuration | DataLoss,
+    OwnMask = NoOp | Configuration | DataLoss,
 
     /// <summary>The entry belongs to a client session. An <see cref="EntryIdentity"/> precedes the payload.</summary>
     Session = 8,

@@ -15,7 +15,7 @@ internal sealed class DocumentLoad
     private const int WaitsPercent = 30;
 
     private readonly World _world;
-    private readonly Prng _chance;
+    private readonly Prng _random;
     private readonly VersionVector[] _seen = new VersionVector[Readers];
     private readonly DocumentChange _change = new();
     private ulong _elements;
@@ -25,7 +25,7 @@ internal sealed class DocumentLoad
         _world = world;
         Operator = new DocumentOperator(world);
         Sequences = new SequenceLoad(world);
-        _chance = new Prng(unchecked((~world.Options.Seed * 3) + 1));
+        _random = new Prng(unchecked((~world.Options.Seed * 3) + 1));
         NextInstant = world.Options is { Document: not null, DocumentPeriodMs: > 0 } ? world.Now : long.MaxValue;
         for (int i = 0; i < Readers; i++)
         {
@@ -64,12 +64,12 @@ internal sealed class DocumentLoad
 
         Operator.Turn();
         Sequences.Turn();
-        NextInstant = _world.Now + _chance.Between(1, 2_000_000L * _world.Options.DocumentPeriodMs);
-        SimulatedReplica replica = _world.Replicas[(int)_chance.Between(0, _world.Replicas.Length)];
-        long burst = _chance.Chance(1, 4) ? _chance.Between(2, 12) : 1;
+        NextInstant = _world.Now + _random.Between(1, 2_000_000L * _world.Options.DocumentPeriodMs);
+        SimulatedReplica replica = _world.Replicas[(int)_random.Between(0, _world.Replicas.Length)];
+        long burst = _random.Chance(1, 4) ? _random.Between(2, 12) : 1;
         for (; burst > 0 && replica.Document is { IsOpen: true } part; burst--)
         {
-            if (_chance.Chance(1, 5))
+            if (_random.Chance(1, 5))
             {
                 Read(replica, part);
             }
@@ -85,8 +85,8 @@ internal sealed class DocumentLoad
     /// <summary>A client goes on at another replica than the last time: it must see there what it saw before.</summary>
     private void Read(SimulatedReplica replica, DocumentPart part)
     {
-        VersionVector seen = _seen[_chance.Between(0, Readers)];
-        if (_chance.Chance(1, 2))
+        VersionVector seen = _seen[_random.Between(0, Readers)];
+        if (_random.Chance(1, 2))
         {
             seen.Join(part.State.Vector);
             return;
@@ -99,7 +99,7 @@ internal sealed class DocumentLoad
     /// <summary>Objects that no sum or count is kept of.</summary>
     private void ChangeOther()
     {
-        switch (_chance.Between(0, 7))
+        switch (_random.Between(0, 7))
         {
             case 0:
                 ChangeFew(DocumentObjects.Banned);
@@ -111,8 +111,8 @@ internal sealed class DocumentLoad
                 Write(OperationCode.Assign, DocumentObjects.Notes, default, Element());
                 break;
             case 3:
-                byte[] flag = _chance.Chance(1, 2) ? DocumentObjects.Open : DocumentObjects.Closed;
-                Write(_chance.Chance(1, 2) ? OperationCode.Enable : OperationCode.Disable, flag, default, default);
+                byte[] flag = _random.Chance(1, 2) ? DocumentObjects.Open : DocumentObjects.Closed;
+                Write(_random.Chance(1, 2) ? OperationCode.Enable : OperationCode.Disable, flag, default, default);
                 break;
             case 4:
                 ChangeUnder(DocumentObjects.Scores);
@@ -125,7 +125,7 @@ internal sealed class DocumentLoad
                     OperationCode.Increment,
                     DocumentObjects.Stock,
                     default,
-                    Amount(_chance.Chance(1, 2) ? _chance.Between(1, 5) : -_chance.Between(1, 5)));
+                    Amount(_random.Chance(1, 2) ? _random.Between(1, 5) : -_random.Between(1, 5)));
                 break;
         }
     }
@@ -135,10 +135,10 @@ internal sealed class DocumentLoad
         _ = _change.Clear();
         long amount = 0;
         DotStore store = part.State.Store;
-        switch (_chance.Between(0, 14))
+        switch (_random.Between(0, 14))
         {
             case 0 or 1:
-                amount = _chance.Between(1, 10);
+                amount = _random.Between(1, 10);
                 Write(OperationCode.Increment, DocumentObjects.Left, default, Amount(amount));
                 Write(OperationCode.Increment, DocumentObjects.Right, default, Amount(amount));
                 break;
@@ -149,11 +149,11 @@ internal sealed class DocumentLoad
                 Write(
                     OperationCode.Remove,
                     DocumentObjects.Sold,
-                    DocumentObjects.Any(store, DocumentObjects.Sold, _chance.Between(0, int.MaxValue)),
+                    DocumentObjects.Any(store, DocumentObjects.Sold, _random.Between(0, int.MaxValue)),
                     default);
                 break;
             case 5:
-                Move(DocumentObjects.Any(store, DocumentObjects.Cart, _chance.Between(0, int.MaxValue)));
+                Move(DocumentObjects.Any(store, DocumentObjects.Cart, _random.Between(0, int.MaxValue)));
                 break;
             case >= 6 and <= 12:
                 ChangeOther();
@@ -169,7 +169,7 @@ internal sealed class DocumentLoad
         }
 
         PairMax += amount;
-        int copies = _chance.Chance(WaitsPercent, 100) ? (int)_chance.Between(2, _world.Options.Replicas + 1) : 1;
+        int copies = _random.Chance(WaitsPercent, 100) ? (int)_random.Between(2, _world.Options.Replicas + 1) : 1;
         _ = CommitAsync(replica, part.Document!, amount, copies);
     }
 
@@ -217,13 +217,13 @@ internal sealed class DocumentLoad
 
     /// <summary>Adds or removes one of few elements, again and again.</summary>
     private void ChangeFew(byte[] set) =>
-        Write(_chance.Chance(1, 2) ? OperationCode.Add : OperationCode.Remove, set, Element(), default);
+        Write(_random.Chance(1, 2) ? OperationCode.Add : OperationCode.Remove, set, Element(), default);
 
     /// <summary>Changes an object under one of few keys, or removes the key.</summary>
     private void ChangeUnder(byte[] map)
     {
-        string key = string.Create(CultureInfo.InvariantCulture, $"key {_chance.Between(0, 4)}");
-        switch (_chance.Between(0, 4))
+        string key = string.Create(CultureInfo.InvariantCulture, $"key {_random.Between(0, 4)}");
+        switch (_random.Between(0, 4))
         {
             case 0:
                 Write(OperationCode.Remove, map, DocumentObjects.Name(key), default);
@@ -233,12 +233,12 @@ internal sealed class DocumentLoad
                 break;
             default:
                 byte[] counter = DocumentObjects.Under(map, ObjectKind.Counter, key);
-                Write(OperationCode.Increment, counter, default, Amount(_chance.Between(-3, 10)));
+                Write(OperationCode.Increment, counter, default, Amount(_random.Between(-3, 10)));
                 break;
         }
     }
 
-    private byte[] Element() => [(byte)('a' + _chance.Between(0, 6))];
+    private byte[] Element() => [(byte)('a' + _random.Between(0, 6))];
 
     private static byte[] Amount(long amount)
     {

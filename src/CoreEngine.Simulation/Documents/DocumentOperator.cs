@@ -104,7 +104,7 @@ internal sealed class DocumentOperator(World world)
         {
             // A new directory under an old number is another replica.
             bool isAnother = row.Incarnation != 0 && row.Incarnation != world[row.Replica].Incarnation;
-            bool isGivenUp = isAnother || (IsCalm && HealedCore.IsLost(world[row.Replica], row));
+            bool isGivenUp = isAnother || (IsCalm && HealedQuorum.IsLost(world[row.Replica], row));
             if ((want.Find(row.Replica) is null || isGivenUp) && (voters > 2 || !row.IsVoter))
             {
                 return new MembershipChange { Remove = [row.Replica] };

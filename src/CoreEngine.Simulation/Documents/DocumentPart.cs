@@ -149,7 +149,7 @@ internal sealed class DocumentPart
                 mishaps.WasHarmed || mishaps.HasFailedReads,
                 $"replica {loop.Shard.Replica} discards a document on an intact disk: {corruption.Message}");
             return GroupOpening.Create(
-                loop, recovered, request with { Options = local with { BeginsAnew = true } }, membership);
+                loop, recovered, request with { Options = local with { DiscardsState = true } }, membership);
         }
     }
 }

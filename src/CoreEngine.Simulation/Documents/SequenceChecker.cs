@@ -194,7 +194,7 @@ internal sealed class SequenceChecker(World world)
             bool isTree = store.Objects[store[slot].Object].Kind == ObjectKind.Tree;
             ReadOnlySpan<byte> value = LwwRule.ValueOf(store, slot);
             return new Move(
-                LwwRule.StampOf(store.ValueOf(slot)),
+                LwwRule.TimestampOf(store.ValueOf(slot)),
                 store[slot].Dot,
                 SequenceEntries.ItemOf(store.ElementOf(slot)),
                 isTree ? SequenceEntries.ItemOf(value) : SequenceEntries.Root,

@@ -135,7 +135,7 @@ internal sealed class DiskState
         found.SetHardState(Term, Vote, Commit);
         SnapshotJoin.Join(found);
         Invariant.Holds(found.Error is null);
-        if (found.IsBehindSnapshot)
+        if (found.NeedsSnapshotMarker)
         {
             // The group's opening marks the place before anything else is written.
             _records.Clear();

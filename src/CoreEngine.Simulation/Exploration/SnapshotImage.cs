@@ -28,7 +28,7 @@ internal sealed record SnapshotImage(TrimCertificate Certificate, LogItem[] Item
         {
             Index = Index,
             Term = Certificate.SnapshotTerm,
-            Stamp = Certificate.Commit.Stamp,
+            Timestamp = Certificate.Commit.Stamp,
             Commit = Certificate.Commit,
             StateDigest = Certificate.SnapshotDigest,
         };

@@ -47,16 +47,16 @@ internal sealed class Buggify
 {
     private static readonly int Sites = Enum.GetValues<BuggifySite>().Length;
 
-    private readonly Prng _chance;
+    private readonly Prng _random;
     private readonly bool[] _armed = new bool[Sites];
 
-    internal Buggify(Prng chance)
+    internal Buggify(Prng random)
     {
-        _chance = chance;
+        _random = random;
         for (int i = 0; i < Sites; i++)
         {
             // Only operators lead there: in worlds of theirs it is always armed.
-            _armed[i] = i == (int)BuggifySite.InJoint || chance.Chance(1, 3);
+            _armed[i] = i == (int)BuggifySite.InJoint || random.Chance(1, 3);
         }
     }
 
@@ -76,7 +76,7 @@ internal sealed class Buggify
 
     internal void Visit(BuggifySite site, uint replica)
     {
-        if (_armed[(int)site] && !IsOff && _chance.Chance(1, Odds(site)))
+        if (_armed[(int)site] && !IsOff && _random.Chance(1, Odds(site)))
         {
             Fired.Enqueue((site, replica));
         }

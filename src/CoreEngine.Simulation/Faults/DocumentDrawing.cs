@@ -13,13 +13,13 @@ internal static class DocumentDrawing
 
     /// <summary>Draws one.</summary>
     /// <param name="snapshots">As the other groups of that world have them.</param>
-    internal static DocumentOptions Draw(Prng chance, SnapshotOptions snapshots) => new()
+    internal static DocumentOptions Draw(Prng random, SnapshotOptions snapshots) => new()
     {
         Number = DocumentPart.Number,
-        ClockDrift = chance.Chance(3, 4) ? AnyDrift : TimeSpan.FromMilliseconds(chance.Between(100, 3000)),
-        EventBytes = chance.Chance(1, 2) ? chance.Between(1, 32) * 1024 : 1024 * 1024,
-        ReportEvery = TimeSpan.FromMilliseconds(chance.Between(20, 2000)),
+        ClockDrift = random.Chance(3, 4) ? AnyDrift : TimeSpan.FromMilliseconds(random.Between(100, 3000)),
+        EventBytes = random.Chance(1, 2) ? random.Between(1, 32) * 1024 : 1024 * 1024,
+        ReportEvery = TimeSpan.FromMilliseconds(random.Between(20, 2000)),
         Snapshots = snapshots with { Compression = SnapshotCompression.None },
-        RightsLease = TimeSpan.FromMilliseconds(chance.Between(100, 20_000)),
+        RightsLease = TimeSpan.FromMilliseconds(random.Between(100, 20_000)),
     };
 }

@@ -152,8 +152,8 @@ internal sealed class FaultEffects
         {
             isMember |= configuration.Find(replica.Id) is not null;
             isMinority &= IsMinority(configuration, replica)
-                && (!QuorumWishes.IsWeighed(configuration)
-                    || HealedCore.GoesOn(_world, configuration, replica.Id));
+                && (!QuorumChanges.IsWeighed(configuration)
+                    || HealedQuorum.GoesOn(_world, configuration, replica.Id));
         }
 
         return isMember && (isMinority || (isSeen && _world.Options.IsBeyondContract));
@@ -168,7 +168,7 @@ internal sealed class FaultEffects
         {
             voters += row.IsVoter ? 1 : 0;
             outgoing += row.IsOutgoingVoter ? 1 : 0;
-            lost += row.Replica == next.Id || HealedCore.IsLost(_world[row.Replica], row) ? 1 : 0;
+            lost += row.Replica == next.Id || HealedQuorum.IsLost(_world[row.Replica], row) ? 1 : 0;
         }
 
         return lost <= (voters - 1) / 2 && (!configuration.IsJoint || lost <= (outgoing - 1) / 2);
@@ -238,11 +238,11 @@ internal sealed class FaultEffects
         if (fault.Kind == FaultKind.PowerCutAll)
         {
             // One after another: the amount seeds how long each stays down.
-            var chance = new Prng(unchecked((ulong)fault.Amount));
+            var random = new Prng(unchecked((ulong)fault.Amount));
             foreach (SimulatedReplica each in _world.Replicas)
             {
                 each.PowerCut();
-                End(() => Start(each), chance.Between(0, fault.DurationNs + 1));
+                End(() => Start(each), random.Between(0, fault.DurationNs + 1));
             }
 
             return;

@@ -37,12 +37,12 @@ internal sealed class LinkEffects(World world, Action<Action, long> later)
     /// <summary>Clogs in the first half of the time, frees in the second, each link at a time of its own.</summary>
     private void Swizzle(in Fault fault)
     {
-        var chance = new Prng(unchecked((ulong)fault.Amount));
+        var random = new Prng(unchecked((ulong)fault.Amount));
         long half = (fault.DurationNs / 2) + 1;
         foreach ((uint from, uint to) in LinksOf(fault.Replica))
         {
-            later(() => world.Network.Cut(from, to), chance.Between(0, half));
-            later(() => world.Network.Mend(from, to), half + chance.Between(0, half));
+            later(() => world.Network.Cut(from, to), random.Between(0, half));
+            later(() => world.Network.Mend(from, to), half + random.Between(0, half));
         }
     }
 

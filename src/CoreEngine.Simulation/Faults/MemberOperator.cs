@@ -8,7 +8,7 @@ using CoreEngine.Simulation.Monitoring;
 namespace CoreEngine.Simulation.Faults;
 
 /// <summary>What an operator wants of the members.</summary>
-internal enum MemberWish
+internal enum MemberIntent
 {
     /// <summary>Somebody who is none becomes a learner, and a voter by itself.</summary>
     Join,
@@ -46,7 +46,7 @@ internal enum MemberWish
 internal sealed class MemberOperator(World world)
 {
     private const int VotersMax = 7;
-    private static readonly int Wishes = Enum.GetValues<MemberWish>().Length;
+    private static readonly int Wishes = Enum.GetValues<MemberIntent>().Length;
 
     private readonly List<Task<MembershipOutcome>> _asked = [];
 
@@ -63,14 +63,14 @@ internal sealed class MemberOperator(World world)
             return false;
         }
 
-        var wish = (MemberWish)((fault.Amount & 15) % Wishes);
+        var wish = (MemberIntent)((fault.Amount & 15) % Wishes);
         MembershipChange? change = seen.IsJoint && !seen.IsAutomatic
             ? new MembershipChange { Leave = true }
-            : QuorumWishes.IsMeant(fault.Amount)
-                ? QuorumWishes.Plan(
+            : QuorumChanges.IsMeant(fault.Amount)
+                ? QuorumChanges.Plan(
                     seen, Find(seen, fault.Other, static row => row is { IsVoter: true }), fault.Amount >> 4)
                 : Plan(seen, wish, fault.Other, fault.Amount >> 4);
-        if (change is null || !QuorumWishes.IsReachable(world, seen, change))
+        if (change is null || !QuorumChanges.IsReachable(world, seen, change))
         {
             return false;
         }
@@ -103,16 +103,16 @@ internal sealed class MemberOperator(World world)
         }
     }
 
-    private MembershipChange? Plan(Configuration seen, MemberWish wish, uint first, long bits) => wish switch
+    private MembershipChange? Plan(Configuration seen, MemberIntent wish, uint first, long bits) => wish switch
     {
-        MemberWish.Join => Add(seen, first, bits, isPromoted: true),
-        MemberWish.Learn => Add(seen, first, bits, isPromoted: false),
-        MemberWish.Promote => Promote(seen, first, bits),
-        MemberWish.Remove => Remove(seen, Find(seen, first, static row => row is not null), bits),
-        MemberWish.RemoveLeader => Remove(seen, world.Leader?.Id ?? 0, bits),
-        MemberWish.Replace => Replace(seen, first, bits),
-        MemberWish.Witness => Appoint(seen, Find(seen, first, static row => row is { Kind: MemberKind.Voter })),
-        MemberWish.Data => Set(Find(seen, first, static row => row is { Kind: MemberKind.Witness }), MemberKind.Voter),
+        MemberIntent.Join => Add(seen, first, bits, isPromoted: true),
+        MemberIntent.Learn => Add(seen, first, bits, isPromoted: false),
+        MemberIntent.Promote => Promote(seen, first, bits),
+        MemberIntent.Remove => Remove(seen, Find(seen, first, static row => row is not null), bits),
+        MemberIntent.RemoveLeader => Remove(seen, world.Leader?.Id ?? 0, bits),
+        MemberIntent.Replace => Replace(seen, first, bits),
+        MemberIntent.Witness => Appoint(seen, Find(seen, first, static row => row is { Kind: MemberKind.Voter })),
+        MemberIntent.Data => Set(Find(seen, first, static row => row is { Kind: MemberKind.Witness }), MemberKind.Voter),
         _ => Rank(seen, Find(seen, first, static row => row is { IsVoter: true }), bits),
     };
 
@@ -211,7 +211,7 @@ internal sealed class MemberOperator(World world)
             if (row.Replica != leaver)
             {
                 voters += row.IsVoter || row.Replica == joiner ? 1 : 0;
-                lost += HealedCore.IsLost(world[row.Replica], row) ? 1 : 0;
+                lost += HealedQuorum.IsLost(world[row.Replica], row) ? 1 : 0;
             }
         }
 

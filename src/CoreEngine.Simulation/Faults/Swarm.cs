@@ -93,21 +93,21 @@ internal sealed record Swarm
     /// <summary>The newest part of a log that stays uncompressed: all of it, or little.</summary>
     internal required long UncompressedLogBytes { get; init; }
 
-    internal static Swarm Draw(Prng chance)
+    internal static Swarm Draw(Prng random)
     {
-        int burstMax = chance.Chance(1, 3) ? 1 : (int)chance.Between(2, 40);
-        long operationPeriod = chance.Between(2, 8) * Millisecond;
-        long size = chance.Between(0, 10);
-        int[] weights = DrawWeights(chance);
+        int burstMax = random.Chance(1, 3) ? 1 : (int)random.Between(2, 40);
+        long operationPeriod = random.Between(2, 8) * Millisecond;
+        long size = random.Between(0, 10);
+        int[] weights = DrawWeights(random);
         weights[(int)FaultKind.Kill]++;
 
         // Harm for good would leave every seed with the same crippled minority: seldom, and one kind at a time.
         for (int kind = (int)FaultKind.BitRot; kind <= (int)FaultKind.ReplaceDisk; kind++)
         {
-            weights[kind] = chance.Chance(1, 5) ? 1 : 0;
+            weights[kind] = random.Chance(1, 5) ? 1 : 0;
         }
 
-        bool isBeyondContract = chance.Chance(1, 8);
+        bool isBeyondContract = random.Chance(1, 8);
         weights[(int)FaultKind.BitRot] *= 2;
         weights[(int)FaultKind.BitRot] += isBeyondContract ? 20 : 0;
 
@@ -115,53 +115,53 @@ internal sealed record Swarm
         return new Swarm
         {
             Founders = founders,
-            Network = DrawNetwork(chance),
-            Disk = chance.Chance(1, 4)
-                ? new DiskTiming(WriteMinNs: Millisecond, WriteMaxNs: chance.Between(2, 40) * Millisecond)
+            Network = DrawNetwork(random),
+            Disk = random.Chance(1, 4)
+                ? new DiskTiming(WriteMinNs: Millisecond, WriteMaxNs: random.Between(2, 40) * Millisecond)
                 : new DiskTiming(),
-            ProposalTimeoutMs = (int)chance.Between(500, 5000),
-            FaultPeriodNs = chance.Between(50, 2500) * Millisecond,
-            StabilityNs = chance.Between(50, 3000) * Millisecond,
+            ProposalTimeoutMs = (int)random.Between(500, 5000),
+            FaultPeriodNs = random.Between(50, 2500) * Millisecond,
+            StabilityNs = random.Between(50, 3000) * Millisecond,
             Weights = weights,
             BurstPeriodNs = operationPeriod * (burstMax + 1) / 2,
             BurstMax = burstMax,
-            ReadPercent = (int)chance.Between(0, 60),
-            LeaderPercent = (int)chance.Between(0, 101),
-            OutstandingMax = chance.Chance(1, 3) ? 1 : (int)chance.Between(2, 200),
+            ReadPercent = (int)random.Between(0, 60),
+            LeaderPercent = (int)random.Between(0, 101),
+            OutstandingMax = random.Chance(1, 3) ? 1 : (int)random.Between(2, 200),
             IsBeyondContract = isBeyondContract,
-            WallSkewNs = chance.Chance(1, 2) ? chance.Between(1, 2000) * Millisecond : 1,
-            SubmitBytesMin = chance.Chance(1, 3) ? 64 : null,
-            IsLockstep = chance.Chance(1, 8),
-            SessionPercent = chance.Chance(1, 4) ? 0 : (int)chance.Between(1, 100),
-            Groups = (int)long.Max(1, chance.Between(-2, 5)),
-            QuiesceAfterMs = DrawQuiesceAfter(chance),
-            Snapshots = DrawSnapshots(chance),
-            ScrubBytesPerSecond = chance.Chance(1, 4) ? 0 : chance.Between(64, 1024) * 1024,
-            ScrubEveryMs = (int)chance.Between(50, 3000),
-            ChangePeriodNs = DrawChangePeriod(chance),
-            Spares = (int)long.Max(0, chance.Between(-1, SparesOf(founders) + 1)),
-            LosesQuorum = chance.Chance(1, 10),
-            GatherMicros = chance.Chance(1, 8) ? (int)chance.Between(100, 20_000) : 0,
-            UncompressedLogBytes = chance.Chance(1, 2) ? chance.Between(0, 2) * 1024 * 1024 : long.MaxValue,
+            WallSkewNs = random.Chance(1, 2) ? random.Between(1, 2000) * Millisecond : 1,
+            SubmitBytesMin = random.Chance(1, 3) ? 64 : null,
+            IsLockstep = random.Chance(1, 8),
+            SessionPercent = random.Chance(1, 4) ? 0 : (int)random.Between(1, 100),
+            Groups = (int)long.Max(1, random.Between(-2, 5)),
+            QuiesceAfterMs = DrawQuiesceAfter(random),
+            Snapshots = DrawSnapshots(random),
+            ScrubBytesPerSecond = random.Chance(1, 4) ? 0 : random.Between(64, 1024) * 1024,
+            ScrubEveryMs = (int)random.Between(50, 3000),
+            ChangePeriodNs = DrawChangePeriod(random),
+            Spares = (int)long.Max(0, random.Between(-1, SparesOf(founders) + 1)),
+            LosesQuorum = random.Chance(1, 10),
+            GatherMicros = random.Chance(1, 8) ? (int)random.Between(100, 20_000) : 0,
+            UncompressedLogBytes = random.Chance(1, 2) ? random.Between(0, 2) * 1024 * 1024 : long.MaxValue,
         };
     }
 
     /// <summary>A lease that holds against every drift that faults may cause.</summary>
-    internal static LeaseOptions LeaseOf(Prng chance) => new()
+    internal static LeaseOptions LeaseOf(Prng random) => new()
     {
-        Duration = TimeSpan.FromMilliseconds(chance.Between(100, 601)),
+        Duration = TimeSpan.FromMilliseconds(random.Between(100, 601)),
         Clock = new ClockBound(FaultDrawing.DriftMax + 1_000, 1_000),
     };
 
-    private static int[] DrawWeights(Prng chance)
+    private static int[] DrawWeights(Prng random)
     {
         int[] weights = new int[FaultDriver.Kinds];
         for (int i = 0; i < weights.Length; i++)
         {
             // Operators have chance of their own.
             bool isDrawn = (FaultKind)i is not (FaultKind.ChangeMembers or FaultKind.MisbehavingApplication)
-                && chance.Chance(2, 3);
-            weights[i] = isDrawn ? (int)chance.Between(1, 10) : 0;
+                && random.Chance(2, 3);
+            weights[i] = isDrawn ? (int)random.Between(1, 10) : 0;
         }
 
         // Application mistakes matter most where snapshots are frequent.
@@ -175,26 +175,26 @@ internal sealed record Swarm
     /// <summary>Every replica costs time: the larger the group, the fewer wait beside it.</summary>
     private static int SparesOf(int founders) => founders == 3 ? 2 : founders == 5 ? 1 : 0;
 
-    private static long DrawChangePeriod(Prng chance) =>
-        chance.Chance(1, 3) ? 0 : chance.Between(50, 1500) * Millisecond;
+    private static long DrawChangePeriod(Prng random) =>
+        random.Chance(1, 3) ? 0 : random.Between(50, 1500) * Millisecond;
 
-    private static int DrawQuiesceAfter(Prng chance) =>
-        chance.Chance(1, 4) ? 0 : (int)chance.Between(1, chance.Chance(1, 2) ? 20 : 1000);
+    private static int DrawQuiesceAfter(Prng random) =>
+        random.Chance(1, 4) ? 0 : (int)random.Between(1, random.Chance(1, 2) ? 20 : 1000);
 
     /// <summary>Small logs, so that trimming and installing are daily work; some worlds keep their logs.</summary>
-    private static SnapshotOptions DrawSnapshots(Prng chance) => new()
+    private static SnapshotOptions DrawSnapshots(Prng random) => new()
     {
-        LogBytes = chance.Chance(1, 4) ? 0 : chance.Between(1, 64) * 1024,
-        Age = chance.Chance(1, 3) ? TimeSpan.FromMilliseconds(chance.Between(200, 5000)) : TimeSpan.Zero,
-        KeptLogBytes = chance.Chance(1, 2) ? 0 : chance.Between(1, 256) * 1024,
-        SendBytesPerSecond = chance.Chance(1, 3) ? chance.Between(16, 256) * 1024 : 64L * 1024 * 1024,
+        LogBytes = random.Chance(1, 4) ? 0 : random.Between(1, 64) * 1024,
+        Age = random.Chance(1, 3) ? TimeSpan.FromMilliseconds(random.Between(200, 5000)) : TimeSpan.Zero,
+        KeptLogBytes = random.Chance(1, 2) ? 0 : random.Between(1, 256) * 1024,
+        SendBytesPerSecond = random.Chance(1, 3) ? random.Between(16, 256) * 1024 : 64L * 1024 * 1024,
     };
 
-    private static NetworkFaults DrawNetwork(Prng chance) => new(
-        LossPercent: chance.Chance(1, 2) ? (int)chance.Between(0, 25) : 0,
-        DuplicatePercent: chance.Chance(1, 2) ? (int)chance.Between(0, 30) : 0,
+    private static NetworkFaults DrawNetwork(Prng random) => new(
+        LossPercent: random.Chance(1, 2) ? (int)random.Between(0, 25) : 0,
+        DuplicatePercent: random.Chance(1, 2) ? (int)random.Between(0, 30) : 0,
         DelayMinNs: 20_000,
-        DelayMaxNs: chance.Chance(1, 3) ? chance.Between(1, 40) * Millisecond : 200_000,
-        SlowPercent: chance.Chance(1, 3) ? (int)chance.Between(1, 10) : 0,
-        SlowMaxNs: chance.Between(1, 400) * Millisecond);
+        DelayMaxNs: random.Chance(1, 3) ? random.Between(1, 40) * Millisecond : 200_000,
+        SlowPercent: random.Chance(1, 3) ? (int)random.Between(1, 10) : 0,
+        SlowMaxNs: random.Between(1, 400) * Millisecond);
 }

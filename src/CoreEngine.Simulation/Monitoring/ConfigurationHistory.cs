@@ -65,7 +65,7 @@ internal sealed class ConfigurationHistory(World world)
 
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            Configuration? givenUp = replica.IsRunning ? replica.Core.Log.Configurations.GivenUp : null;
+            Configuration? givenUp = replica.IsRunning ? replica.Core.Log.Configurations.LastTruncated : null;
             known ??= givenUp?.Epoch == epoch && replica.Core.Term > term ? givenUp : null;
         }
 

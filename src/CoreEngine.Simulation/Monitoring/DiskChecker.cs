@@ -30,7 +30,7 @@ internal sealed class DiskChecker(World world)
         SimulatedDisk disk = replica.Disk;
         long recycled = int.Max(0, log.SpareSegmentCount - 2) * log.SegmentBytes;
         long used = disk.Names.Sum(name => disk.Find(name)!.Length) - recycled;
-        long live = log.Index.Lines.Sum(line =>
+        long live = log.Index.Groups.Sum(line =>
             line.BytesAfter(line.Trimmed) + (replica.Loop.Shard.Snapshots.Newest(line.Group)?.Manifest.FileBytes ?? 0));
         long bound = (FixedSegments * log.SegmentBytes) + (4 * live);
 

@@ -14,7 +14,7 @@ namespace CoreEngine.Simulation.Monitoring;
 internal sealed class LevelChecker(World world)
 {
     /// <summary>Of each command in order: its index, and when some replica had applied it first.</summary>
-    private readonly List<(ulong Index, long AppliedNs)> _trunk = [];
+    private readonly List<(ulong Index, long AppliedNs)> _history = [];
 
     /// <summary>How far the world's clients have come, as the last receipt says.</summary>
     internal SessionToken Token { get; private set; }
@@ -29,9 +29,9 @@ internal sealed class LevelChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         IReadOnlyList<(ulong Index, ulong Value)> entries = replica.Machine.Entries;
-        for (int i = _trunk.Count; i < entries.Count; i++)
+        for (int i = _history.Count; i < entries.Count; i++)
         {
-            _trunk.Add((entries[i].Index, world.Now));
+            _history.Add((entries[i].Index, world.Now));
         }
 
         if (replica.IsLeader && replica.Core.CommitProof.Term == replica.Core.Term)
@@ -87,7 +87,7 @@ internal sealed class LevelChecker(World world)
             $"replica {replica.Id} answered a read of {read} with the age {ageNs} ns");
         world.Check(
             Monitor.Staleness,
-            count >= _trunk.Count || _trunk[count].AppliedNs >= world.Now - ageNs,
+            count >= _history.Count || _history[count].AppliedNs >= world.Now - ageNs,
             $"replica {replica.Id} says {ageNs} ns, but lacks what was applied before that");
     }
 

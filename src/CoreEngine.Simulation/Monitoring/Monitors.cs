@@ -16,7 +16,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
     private readonly (ulong Commit, int Files)[] _passed = new (ulong, int)[world.Options.Replicas + 1];
     private readonly bool[] _led = new bool[world.Options.Replicas + 1];
 
-    internal TrunkChecker Trunk { get; } = new(world);
+    internal HistoryChecker Committed { get; } = new(world);
 
     internal ElectionSafety Elections { get; } = new(world);
 
@@ -90,7 +90,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Visit(replica, isTruncated);
         Snapshots.Observe(replica);
         Disks.Observe(replica);
-        Trunk.Observe(replica);
+        Committed.Observe(replica);
         Sessions.Observe(replica);
         Repairs.Observe(replica);
         string? error = replica.Machine.Hosted?.Error;
@@ -162,7 +162,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         _passed[replica.Id] = (0, replica.Disk.Names.Count);
         Rare.Sometimes(RareState.CommittedTailTorn, replica.Report!.IsTailTorn && recovered < Prefix.Length);
         _led[replica.Id] = false;
-        Frontiers.Restarted(replica, recovered, (found.PossibleLoss & StateLoss.Log) != 0, found.IsBehindSnapshot);
+        Frontiers.Restarted(replica, recovered, (found.PossibleLoss & StateLoss.Log) != 0, found.NeedsSnapshotMarker);
         Repairs.Restarted(replica, found);
         Prefix.Restarted(replica);
         Quiescence.Restarted(replica);
@@ -175,7 +175,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
     {
         if (receipt.Outcome == Outcome.Committed)
         {
-            Trunk.Acknowledge(value, receipt);
+            Committed.Acknowledge(value, receipt);
             Levels.Acknowledged(receipt);
             CheckCommitted(replica, receipt);
             Durability.Acknowledged(receipt);

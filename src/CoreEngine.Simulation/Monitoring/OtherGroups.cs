@@ -18,7 +18,7 @@ internal sealed class OtherGroups(World world)
     /// <summary>See <see cref="WorldOptions.NeglectsGroup"/>.</summary>
     internal const uint Neglected = 4;
 
-    private readonly Dictionary<(uint Group, uint Replica), Trunk> _trunks = [];
+    private readonly Dictionary<(uint Group, uint Replica), CommittedHistory> _histories = [];
 
     /// <summary>Opens them at a replica that starts.</summary>
     internal static IEnumerable<(GroupRuntime Group, JournalMachine Machine)> Open(
@@ -82,7 +82,7 @@ internal sealed class OtherGroups(World world)
                 Observe(replica);
             }
 
-            bool stands = TrunkOf(proposer, group).Places.TryGetValue(value, out ulong index)
+            bool stands = HistoryOf(proposer, group).Indexes.TryGetValue(value, out ulong index)
                 && index == receipt.Coordinate.Index;
             world.Check(
                 Monitor.AcknowledgedStays,
@@ -94,22 +94,22 @@ internal sealed class OtherGroups(World world)
 
     private void Compare(SimulatedReplica replica, GroupRuntime group, JournalMachine machine)
     {
-        Trunk trunk = TrunkOf(replica, group);
+        CommittedHistory history = HistoryOf(replica, group);
         for (int seen = machine.Compared; seen < machine.Count; seen++)
         {
             (ulong index, ulong value) = machine.Entries[seen];
-            if (seen == trunk.Entries.Count)
+            if (seen == history.Entries.Count)
             {
-                trunk.Entries.Add((index, value));
+                history.Entries.Add((index, value));
                 world.Check(
                     Monitor.Once,
-                    trunk.Places.TryAdd(value, index),
+                    history.Indexes.TryAdd(value, index),
                     $"group {group.Id}: value {value} is applied twice");
             }
 
             world.Check(
                 Monitor.StateMachineSafety,
-                trunk.Entries[seen] == (index, value),
+                history.Entries[seen] == (index, value),
                 $"group {group.Id}: replica {replica.Id} has {value} at {index}, others differ");
         }
 
@@ -117,22 +117,22 @@ internal sealed class OtherGroups(World world)
     }
 
     /// <summary>What a replica has for itself, nobody else has.</summary>
-    private Trunk TrunkOf(SimulatedReplica replica, GroupRuntime group)
+    private CommittedHistory HistoryOf(SimulatedReplica replica, GroupRuntime group)
     {
         (uint Group, uint Replica) key = (group.Id, group.Options.IsLocal ? replica.Id : 0);
-        if (!_trunks.TryGetValue(key, out Trunk? trunk))
+        if (!_histories.TryGetValue(key, out CommittedHistory? history))
         {
-            trunk = new Trunk();
-            _trunks.Add(key, trunk);
+            history = new CommittedHistory();
+            _histories.Add(key, history);
         }
 
-        return trunk;
+        return history;
     }
 
-    private sealed class Trunk
+    private sealed class CommittedHistory
     {
         internal List<(ulong Index, ulong Value)> Entries { get; } = [];
 
-        internal Dictionary<ulong, ulong> Places { get; } = [];
+        internal Dictionary<ulong, ulong> Indexes { get; } = [];
     }
 }

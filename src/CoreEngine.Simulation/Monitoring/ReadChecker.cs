@@ -15,7 +15,7 @@ internal sealed class ReadChecker(World world)
     internal ulong ProposedByFaults { get; set; }
 
     /// <summary>The least that a read which starts now may return.</summary>
-    internal int Floor => int.Max(_highest, world.Trunk.Acknowledged.Count);
+    internal int Floor => int.Max(_highest, world.Committed.Acknowledged.Count);
 
     /// <summary>A granted read has ended.</summary>
     internal void Ended(uint replica, int floor, in QueryResult<int> result)

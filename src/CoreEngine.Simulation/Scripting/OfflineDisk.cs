@@ -20,10 +20,10 @@ internal static class OfflineDisk
     internal static SimulatedFile NewestSegment(SimulatedReplica replica) => SegmentsWithData(replica)[^1];
 
     /// <summary>Any segment that holds batches.</summary>
-    internal static SimulatedFile AnySegment(SimulatedReplica replica, Prng chance)
+    internal static SimulatedFile AnySegment(SimulatedReplica replica, Prng random)
     {
         List<SimulatedFile> segments = SegmentsWithData(replica);
-        return segments[(int)chance.Between(0, segments.Count)];
+        return segments[(int)random.Between(0, segments.Count)];
     }
 
     private static List<SimulatedFile> SegmentsWithData(SimulatedReplica replica)
@@ -73,11 +73,11 @@ internal static class OfflineDisk
 
     /// <summary>A bit of some page that holds batches.</summary>
     /// <param name="lastPage">Of the very last one.</param>
-    internal static long DrawBit(SimulatedFile segment, Prng chance, bool lastPage)
+    internal static long DrawBit(SimulatedFile segment, Prng random, bool lastPage)
     {
         int end = EndOfData(segment);
         int first = lastPage ? end - LogFormat.PageBytes : DataStart;
-        return chance.Between(first * 8L, end * 8L);
+        return random.Between(first * 8L, end * 8L);
     }
 
     /// <summary>Where a value stands among the data; negative when it is not found.</summary>

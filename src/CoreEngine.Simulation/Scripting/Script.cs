@@ -246,7 +246,7 @@ internal sealed class Script : IDisposable
         {
             if (replica.IsRunning && World.Leader!.Core.Configuration.Find(replica.Id) is not null)
             {
-                World.Trunk.CheckHolds(replica);
+                World.Committed.CheckHolds(replica);
             }
         }
     }

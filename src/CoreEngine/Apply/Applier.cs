@@ -131,7 +131,7 @@ internal sealed class Applier(
     /// durable index while a snapshot is due, since a snapshot needs its entries to be durable.
     /// </summary>
     private ulong Last => ulong.Min(
-        ulong.Min(group.Frontiers.Committed, group.Suffix.Holes.ReadableBehind(group.Frontiers.Applied)),
+        ulong.Min(group.Frontiers.Committed, group.Suffix.Holes.ReadableAfter(group.Frontiers.Applied)),
         Snapshots.IsDue ? group.Frontiers.Durable : History?.Limit ?? ulong.MaxValue);
 
     /// <summary>The group stopped: queries held by a worker are refused, since it may never return.</summary>
@@ -406,7 +406,7 @@ internal sealed class Applier(
             bool held = group.Suffix.TryRange(next, end, int.MaxValue, BatchBytesMax, out SuffixRange range);
             Invariant.Holds(held);
             _count = range.Count;
-            _plain = next >= group.Suffix.PlainFrom ? range.Count : 0;
+            _plain = next >= group.Suffix.FastPathFrom ? range.Count : 0;
             return Record(group.Suffix.Bytes(range));
         }
 

@@ -34,7 +34,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
                 waiting = proposals.Pending.Peek(last);
             }
 
-            FastPathReceipts.ExpectNoted(proposals, waiting);
+            FastPathReceipts.PrefetchTracked(proposals, waiting);
 
             if (!proposals.Pending.TryTake(last, out PendingEntry entry))
             {
@@ -73,7 +73,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         int over = 0;
         foreach (ref readonly PendingEntry entry in waiting)
         {
-            FastPathReceipts.Expect(proposals, waiting, count);
+            FastPathReceipts.PrefetchCells(proposals, waiting, count);
             if (entry.IsOver)
             {
                 count++;
@@ -115,7 +115,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         cell.Medium = group.Medium;
         cell.Index = entry.Index;
         cell.Term = entry.Term;
-        cell.Stamp = BinaryPrimitives.ReadUInt64LittleEndian(record[RecordHeader.Bytes..]);
+        cell.Timestamp = BinaryPrimitives.ReadUInt64LittleEndian(record[RecordHeader.Bytes..]);
         cell.Proof = group.CommitProof;
         ReadOnlySpan<byte> reply = _replies!.Take(entry.Index);
         cell.ReplyLength = reply.Length;
@@ -141,7 +141,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         ulong term = group.Suffix.TermAt(entry.Index);
         if (term == entry.Term)
         {
-            CompleteCommitted(source, entry.Index, term, StampOf(records, entry.Index));
+            CompleteCommitted(source, entry.Index, term, TimestampOf(records, entry.Index));
             return;
         }
 
@@ -151,7 +151,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
     }
 
     /// <summary>Looks the entry up by index if it is still cached, as most are. Otherwise scans the batch.</summary>
-    private ulong StampOf(ReadOnlySpan<byte> records, ulong index)
+    private ulong TimestampOf(ReadOnlySpan<byte> records, ulong index)
     {
         if (index >= group.Suffix.FirstCached)
         {
@@ -190,19 +190,19 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         }
     }
 
-    private void CompleteCommitted(ProposalSource source, ulong index, ulong term, ulong stamp)
+    private void CompleteCommitted(ProposalSource source, ulong index, ulong term, ulong timestamp)
     {
         if (sessions.HasResults || _replies!.HasTooLarge)
         {
-            CompleteWithSession(source, index, term, stamp);
+            CompleteWithSession(source, index, term, timestamp);
             return;
         }
 
         ReadOnlySpan<byte> reply = _replies!.Take(index);
-        proposals.Decide(source, Receipts.Committed(group, index, term, stamp, reply.Length), reply);
+        proposals.Decide(source, Receipts.Committed(group, index, term, timestamp, reply.Length), reply);
     }
 
-    private void CompleteWithSession(ProposalSource source, ulong index, ulong term, ulong stamp)
+    private void CompleteWithSession(ProposalSource source, ulong index, ulong term, ulong timestamp)
     {
         bool isOfSession = sessions.TryFind(index, out SessionResult result);
         ReadOnlySpan<byte> reply =
@@ -218,7 +218,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
             source,
             receipt with
             {
-                Stamp = originalIndex == index ? stamp : ReadProofs.StampAt(group, originalIndex),
+                Stamp = originalIndex == index ? timestamp : ReadProofs.TimestampAt(group, originalIndex),
                 ReplyLength = reply.Length,
                 IsReplyTooLarge = isTooLarge,
                 IsReplyEvicted = receipt.IsReplyEvicted || isTooLarge,

@@ -72,7 +72,7 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group)
         {
             Index = manifest.Index,
             Term = manifest.Term,
-            Stamp = manifest.Stamp,
+            Stamp = manifest.Timestamp,
             Digest = manifest.StateDigest,
         }).ConfigureAwait(false);
         ulong content = 0;

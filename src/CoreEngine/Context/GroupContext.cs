@@ -124,7 +124,7 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     }
 
     /// <summary>The group accepts no frames, because it has stopped or is local.</summary>
-    internal bool IsDeaf => Fault is not null || Options.IsLocal;
+    internal bool IgnoresPeers => Fault is not null || Options.IsLocal;
 
     /// <summary>What every replica must mean by this group's ID.</summary>
     internal GroupIdentity Identity => new(Name, Contract.Fingerprint(), Options.IsLocal);

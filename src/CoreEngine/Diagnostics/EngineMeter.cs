@@ -251,8 +251,8 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
 
     private static long Since(long thenNs) => long.Max(0, MonotonicClock.Now() - thenNs) / 1_000_000;
 
-    private static long AgeMs(ulong stamp) =>
-        long.Max(0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - (long)HybridClock.MillisecondsOf(stamp));
+    private static long AgeMs(ulong timestamp) =>
+        long.Max(0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - (long)HybridClock.MillisecondsOf(timestamp));
 
     private long Sum(Func<ProgressSample, CoreStatus, long> of)
     {

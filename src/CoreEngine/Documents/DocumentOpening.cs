@@ -104,7 +104,7 @@ internal sealed class DocumentOpening(
             loop.Shard.Options.ElectionMax.Ticks * 100)
         {
             IsReserved = document.Machine.Directory is not null,
-            WasDiscarded = log.Options.BeginsAnew,
+            WasDiscarded = log.Options.DiscardsState,
         });
         foreach (Peer peer in loop.Shard.Options.Peers)
         {
@@ -186,7 +186,7 @@ internal sealed class DocumentOpening(
             IsLocal = true,
             DigestEvery = 0,
             Snapshots = options.Snapshots,
-            BeginsAnew = options.BeginsAnew,
+            DiscardsState = options.BeginsAnew,
         };
         try
         {
@@ -199,7 +199,7 @@ internal sealed class DocumentOpening(
                 LogEvent.CorruptionFound,
                 $"{Identity} is corrupt here and will be downloaded from the other replicas: {corruption.Message}");
             return await host.OpenGroupAsync(
-                name, CreateMachine(), local with { BeginsAnew = true }, CancellationToken.None).ConfigureAwait(false);
+                name, CreateMachine(), local with { DiscardsState = true }, CancellationToken.None).ConfigureAwait(false);
         }
     }
 }

@@ -79,7 +79,7 @@ internal sealed class FeedBatch
         return DecompressedCommands.ToArray(entry.Payload);
     }
 
-    internal ulong StampOf(ulong index)
+    internal ulong TimestampOf(ulong index)
     {
         ReadOnlySpan<byte> record = _records;
         while (RecordHeader.IndexOf(record) < index)

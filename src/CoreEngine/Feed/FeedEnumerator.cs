@@ -142,7 +142,7 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
         if (isVerified && position.Index > 0 && FeedOrigin.NamesEntry(position)
             && await _feed.ReadAsync(position.Index - 1, Token).ConfigureAwait(false) is { } batch)
         {
-            if (batch.Origin.PositionOf(position.Term, position.Index, batch.StampOf(position.Index)) != position)
+            if (batch.Origin.PositionOf(position.Term, position.Index, batch.TimestampOf(position.Index)) != position)
             {
                 throw new FeedException(foreign);
             }

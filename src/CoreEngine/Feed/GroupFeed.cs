@@ -263,7 +263,7 @@ internal sealed class GroupFeed
 
     private FeedBatch? TryCopyCached(ulong after, ulong last)
     {
-        last = ulong.Min(last, _group.Suffix.Holes.ReadableBehind(after));
+        last = ulong.Min(last, _group.Suffix.Holes.ReadableAfter(after));
         return _group.Suffix.TryRange(after + 1, last, int.MaxValue, FeedBatch.BytesMax, out SuffixRange range)
             ? Copy(_group.Suffix.Bytes(range), after + (ulong)range.Count)
             : null;
@@ -309,7 +309,7 @@ internal sealed class GroupFeed
     {
         bool isLoaded = loaded?.After == after;
         batch = isLoaded ? loaded!.Result : _recent.Take(after) ?? TryCopyCached(after, _copied);
-        ulong last = ulong.Min(_copied, _group.Suffix.Holes.ReadableBehind(after));
+        ulong last = ulong.Min(_copied, _group.Suffix.Holes.ReadableAfter(after));
 
         // Recovery counts the first entry as trimmed once there is a snapshot, although it may still be on the disk.
         bool isTrimmed = after < _group.Frontiers.Trimmed && _group.Frontiers.Trimmed > 1;

@@ -43,7 +43,7 @@ internal readonly ref struct BlockMarker
     internal static bool TryRead(ReadOnlySpan<byte> record, out BlockMarker marker)
     {
         marker = default;
-        if (!EntryCodec.TryRead(RecordHeader.Read(record), record, out Entry entry) || entry.Flags != EntryFlags.Anchor)
+        if (!EntryCodec.TryRead(RecordHeader.Read(record), record, out Entry entry) || entry.Flags != EntryFlags.NoOp)
         {
             return false;
         }

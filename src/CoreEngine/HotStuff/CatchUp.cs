@@ -144,7 +144,7 @@ internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks
             }
 
             records = records[record.Length..];
-            DropReason reason = (EntryFlags)header.Flags == EntryFlags.Anchor ? ImportBlock(record)
+            DropReason reason = (EntryFlags)header.Flags == EntryFlags.NoOp ? ImportBlock(record)
                 : BlockMarker.TryAddCommand(_commands, header, record) ? DropReason.None
                 : DropReason.Malformed;
             if (reason != DropReason.None)

@@ -146,7 +146,7 @@ internal sealed class Ledger(GroupContext group, LogWrites writes, LedgerState s
         _marker.Clear();
         BlockMarker.Write(_marker, block, _encodedState.Written);
         Invariant.Holds(_marker.Length <= Limits.EntryBytesMax);
-        bool isAppended = group.Suffix.Append(term, State.Stamp, EntryFlags.Anchor, default, _marker.Written);
+        bool isAppended = group.Suffix.Append(term, State.Stamp, EntryFlags.NoOp, default, _marker.Written);
         Invariant.Holds(isAppended);
     }
 

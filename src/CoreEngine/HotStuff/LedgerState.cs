@@ -55,7 +55,7 @@ internal sealed class LedgerState(Roster roster)
         {
             TermOffset = snapshot.Term + (point.BeginsHistory ? 0 : FixedTermGap),
             _beginsHistory = point.BeginsHistory,
-            Stamp = snapshot.Stamp,
+            Stamp = snapshot.Timestamp,
         };
 
     /// <param name="known">Any ring of the same group.</param>

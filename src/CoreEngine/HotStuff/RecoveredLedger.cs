@@ -109,7 +109,7 @@ internal sealed class RecoveredLedger
     private byte[]? TakeUsableMarker(LogSuffix log, ulong snapshot)
     {
         KeepLatestMarker();
-        ulong readable = ulong.Min(log.LastIndex, log.Holes.ReadableBehind(snapshot));
+        ulong readable = ulong.Min(log.LastIndex, log.Holes.ReadableAfter(snapshot));
         return _earlier.Where(record => RecordHeader.IndexOf(record) is var at && at > snapshot && at <= readable)
             .MaxBy(static record => RecordHeader.IndexOf(record));
     }

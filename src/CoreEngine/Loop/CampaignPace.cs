@@ -28,10 +28,10 @@ internal sealed class CampaignPace
     internal const int FullRateMax = 256;
 
     private readonly long _turnNsMax;
-    private readonly long _behindNs;
-    private long _behindUntilNs;
+    private readonly long _overloadedNs;
+    private long _overloadedUntilNs;
     private long _turnBeganNs;
-    private bool _wentOn;
+    private bool _continued;
     private long _filledNs;
     private long _tokens = BurstMax;
 
@@ -39,31 +39,31 @@ internal sealed class CampaignPace
     internal CampaignPace(long heartbeatNs)
     {
         _turnNsMax = heartbeatNs;
-        _behindNs = 4 * heartbeatNs;
+        _overloadedNs = 4 * heartbeatNs;
     }
 
     /// <summary>A recent turn was long, and the next one followed without a pause.</summary>
-    internal bool IsBehind => _turnBeganNs < _behindUntilNs;
+    internal bool IsOverloaded => _turnBeganNs < _overloadedUntilNs;
 
     /// <summary>The number of elections postponed.</summary>
     internal long Held { get; private set; }
 
     internal void Begin(long nowNs)
     {
-        if (_wentOn && nowNs - _turnBeganNs > _turnNsMax)
+        if (_continued && nowNs - _turnBeganNs > _turnNsMax)
         {
-            _behindUntilNs = nowNs + _behindNs;
+            _overloadedUntilNs = nowNs + _overloadedNs;
         }
 
         _turnBeganNs = nowNs;
     }
 
-    /// <param name="goesOn">The next turn follows without a pause.</param>
-    internal void End(bool goesOn) => _wentOn = goesOn;
+    /// <param name="continues">The next turn follows without a pause.</param>
+    internal void End(bool continues) => _continued = continues;
 
     internal bool TryTake(int ledAtFullRate, long nowNs)
     {
-        bool isSlow = IsBehind || ledAtFullRate >= FullRateMax;
+        bool isSlow = IsOverloaded || ledAtFullRate >= FullRateMax;
         long period = isSlow ? SlowPeriodNs : PeriodNs;
         long burst = isSlow ? SlowBurstMax : BurstMax;
         long gained = (nowNs - _filledNs) / period;

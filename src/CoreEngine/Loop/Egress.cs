@@ -31,7 +31,7 @@ internal static class Egress
     /// <summary>Sends one message, or drops and counts it if the link is full. The protocol retries.</summary>
     internal static void Send(ShardContext shard, GroupRuntime group, in OutboundMessage message)
     {
-        ReadOnlySpan<byte> entries = Gather(group, message);
+        ReadOnlySpan<byte> entries = EntriesOf(group, message);
         MessageHeader header = message.Header;
         var frame = new FrameHeader(
             (byte)header.Type,
@@ -47,7 +47,7 @@ internal static class Egress
         _ = shard.TrySend(lane, frame, body[..message.BodyLength], entries);
     }
 
-    private static ReadOnlySpan<byte> Gather(GroupRuntime group, in OutboundMessage message)
+    private static ReadOnlySpan<byte> EntriesOf(GroupRuntime group, in OutboundMessage message)
     {
         switch (message.Source)
         {

@@ -142,7 +142,7 @@ internal sealed class EngineLoop
         Latencies?.LogMoved(Shard.Log.DurableEnd, Shard.Now);
         any |= hasLogMoved;
         bool timersDue = Shard.Now >= _timersAt;
-        Schedule.Gather(this, hasLogMoved);
+        Schedule.ActivateReady(this, hasLogMoved);
         ActivateAllIfSpaceChanged();
         List<GroupRuntime> groups = Schedule.Active;
         any |= !Stages.AreMany && Stages.Begin(groups);
@@ -163,7 +163,7 @@ internal sealed class EngineLoop
             PeerConnections.Turn();
         }
 
-        Schedule.Settle(this, groups);
+        Schedule.EndTurn(this, groups);
         any |= Shard.Completions.EndTurn(Shard.Now);
         _timersAt = timersDue ? Shard.Now + ProposalTracker.PeriodNs : _timersAt;
         if ((Shard.Log.Fault?.ToString() ?? Shard.Snapshots.Fault) is { } diskFault)

@@ -33,7 +33,7 @@ internal static class GroupCredits
     internal const long KeptBytes = 64 * 1024;
 
     /// <summary>Sets a group's limits at the start of its turn.</summary>
-    internal static void Give(EngineLoop loop, GroupRuntime group)
+    internal static void Assign(EngineLoop loop, GroupRuntime group)
     {
         GroupSchedule schedule = loop.Schedule;
         int led = schedule.LedAwake - (group.Schedule.IsLedAwake ? 1 : 0);

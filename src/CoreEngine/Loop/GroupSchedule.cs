@@ -197,7 +197,7 @@ internal sealed class GroupSchedule
     }
 
     /// <summary>Activates the groups that were signalled, are due, or waited for a write that has completed.</summary>
-    internal void Gather(EngineLoop loop, bool hasLogMoved)
+    internal void ActivateReady(EngineLoop loop, bool hasLogMoved)
     {
         TakeArrivals();
         for (int i = 0; i < DuePerTurnMax && _deadlines.TakeDue(loop.Shard.Now) is { } due; i++)
@@ -234,7 +234,7 @@ internal sealed class GroupSchedule
     }
 
     /// <summary>At the end of a turn: updates deadlines and deactivates the groups that have no work left.</summary>
-    internal void Settle(EngineLoop loop, List<GroupRuntime> groups)
+    internal void EndTurn(EngineLoop loop, List<GroupRuntime> groups)
     {
         int kept = 0;
         for (int i = 0; i < groups.Count; i++)

@@ -47,7 +47,7 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     ISnapshotTransfer? SnapshotTransfer => null;
 
     /// <summary>The group's turn is next: prefetches the protocol's state.</summary>
-    void Expect()
+    void PrefetchState()
     {
     }
 

@@ -168,7 +168,7 @@ internal static class Ingress
     /// <summary>Passes a frame to its group, if the group is open and admits it.</summary>
     internal static void Deliver(EngineLoop loop, GroupRuntime? group, in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (!loop.Identities.Admits(group?.Context, header, body) || group!.Context.IsDeaf)
+        if (!loop.Identities.Admits(group?.Context, header, body) || group!.Context.IgnoresPeers)
         {
             loop.Shard.Counters.FramesForUnknownGroup++;
             return;

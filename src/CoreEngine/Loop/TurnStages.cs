@@ -46,7 +46,7 @@ internal sealed class TurnStages(EngineLoop loop)
         for (int done = 0; done < sliced; done += _sliceGroups)
         {
             _slice.AddRange(CollectionsMarshal.AsSpan(groups).Slice(done, _sliceGroups));
-            Expect(_slice);
+            PrefetchGroups(_slice);
             any |= Begin(_slice) | Decide(_slice);
             any |= (done + _sliceGroups) % (SlicesPerFlush * _sliceGroups) == 0 ? Write(_slice) : Stage(_slice);
             any |= Complete(_slice);
@@ -56,7 +56,7 @@ internal sealed class TurnStages(EngineLoop loop)
                 group.Schedule.BegunTurn = 0;
             }
 
-            loop.Schedule.Settle(loop, _slice);
+            loop.Schedule.EndTurn(loop, _slice);
             _unfinished.AddRange(_slice);
             _slice.Clear();
         }
@@ -125,7 +125,7 @@ internal sealed class TurnStages(EngineLoop loop)
     }
 
     /// <summary>Prefetches the groups' state. Each pass follows references that the one before has fetched.</summary>
-    private void Expect(List<GroupRuntime> groups)
+    private void PrefetchGroups(List<GroupRuntime> groups)
     {
         const int SuffixBytes = 512;
         const int OptionsBytes = 128;
@@ -144,9 +144,9 @@ internal sealed class TurnStages(EngineLoop loop)
 
         foreach (GroupRuntime group in groups)
         {
-            group.Queue.Expect();
-            group.Backlog.Expect();
-            group.Driver.Expect();
+            group.Queue.PrefetchRing();
+            group.Backlog.PrefetchItems();
+            group.Driver.PrefetchState();
             Prefetch.Object(group.Options.Snapshots, 1);
         }
 
@@ -156,8 +156,8 @@ internal sealed class TurnStages(EngineLoop loop)
         {
             if (group.Schedule.FirstFrame != 0 || group.IsLeader)
             {
-                group.Pending.Expect();
-                read ^= (uint)group.Suffix.Touch() ^ loop.Shard.Log.Index.NewestPointOf(group.Id);
+                group.Pending.PrefetchHead();
+                read ^= (uint)group.Suffix.Prefetch() ^ loop.Shard.Log.Index.NewestPointOf(group.Id);
             }
         }
 
@@ -169,7 +169,7 @@ internal sealed class TurnStages(EngineLoop loop)
         group.Driver.BeginTurn();
         group.Core.Tick(loop.Shard.Now, loop.Shard.WallNs, group.Outputs);
         group.Core.ReportSpace(!loop.Shard.IsLogFull);
-        GroupCredits.Give(loop, group);
+        GroupCredits.Assign(loop, group);
         bool any = Persister.Release(loop, group);
         return group.Log.FinishLoaded() || any;
     }

@@ -18,7 +18,7 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
 
     private readonly ReclaimPolicy _policy = new(loop);
     private readonly FullDisk _fullDisk = new(loop.Shard);
-    private readonly Queue<(LogIndex.Line Line, ulong BeforeLsn)> _due = new();
+    private readonly Queue<(LogIndex.GroupIndex Line, ulong BeforeLsn)> _due = new();
     private readonly List<ReclaimJob> _jobs = [];
 
     /// <summary>The groups that were reported as stuck since the last round that made progress.</summary>
@@ -38,7 +38,7 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
             return;
         }
 
-        while (_jobs.Count < JobsMax && _due.TryDequeue(out (LogIndex.Line Line, ulong BeforeLsn) next))
+        while (_jobs.Count < JobsMax && _due.TryDequeue(out (LogIndex.GroupIndex Line, ulong BeforeLsn) next))
         {
             _jobs.Add(new ReclaimJob(loop, recovery, _policy, next.Line, next.BeforeLsn));
         }

@@ -11,7 +11,7 @@ namespace CoreEngine.Maintenance;
 /// <summary>Makes one group release the log before an LSN: by a snapshot and a trim if possible, otherwise by copying
 /// its entries forward.</summary>
 internal sealed class ReclaimJob(
-    EngineLoop loop, GroupRecovery recovery, ReclaimPolicy policy, LogIndex.Line line, ulong beforeLsn)
+    EngineLoop loop, GroupRecovery recovery, ReclaimPolicy policy, LogIndex.GroupIndex line, ulong beforeLsn)
 {
     private readonly (long Ns, ulong Lsn) _deadline = policy.NewDeadline();
     private readonly bool _skipsSnapshot = policy.SkipsSnapshot(line);
@@ -121,10 +121,10 @@ internal sealed class ReclaimJob(
             return true;
         }
 
-        if (closed.IsBehindSnapshot)
+        if (closed.NeedsSnapshotMarker)
         {
-            closed.IsBehindSnapshot = !GroupOpening.TryMark(loop, line.Group, closed.Suffix);
-            return !closed.IsBehindSnapshot;
+            closed.NeedsSnapshotMarker = !GroupOpening.TryMark(loop, line.Group, closed.Suffix);
+            return !closed.NeedsSnapshotMarker;
         }
 
         if (policy.RetainsWhileClosed(line))

@@ -19,7 +19,7 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     /// <summary>On a full disk, so few bytes are copied even if that takes a short segment.</summary>
     private const long SmallCopyBytes = 256 * 1024;
 
-    private readonly List<(ulong Lsn, LogIndex.Line Line)> _pins = new(16);
+    private readonly List<(ulong Lsn, LogIndex.GroupIndex Line)> _pins = new(16);
     private long _totalCost;
     private (long Ns, ulong Lsn) _roundDeadline;
 
@@ -31,12 +31,12 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
 
     /// <summary>Queues the groups that are due, oldest first, each with the LSN before which it must keep nothing.
     /// </summary>
-    internal void Plan(Queue<(LogIndex.Line Line, ulong BeforeLsn)> due)
+    internal void Plan(Queue<(LogIndex.GroupIndex Line, ulong BeforeLsn)> due)
     {
         _pins.Clear();
         _totalCost = 0;
         _roundDeadline = NewDeadline();
-        foreach (LogIndex.Line line in Log.Index.Lines)
+        foreach (LogIndex.GroupIndex line in Log.Index.Groups)
         {
             ulong needed = line.Needed;
             if (needed != ulong.MaxValue)
@@ -47,7 +47,7 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
         }
 
         _pins.Sort(static (a, b) => (a.Lsn, a.Line.Group).CompareTo((b.Lsn, b.Line.Group)));
-        foreach ((ulong lsn, LogIndex.Line line) in _pins)
+        foreach ((ulong lsn, LogIndex.GroupIndex line) in _pins)
         {
             long window = WindowOf(CostOf(line));
             long span = (long)(Log.StagedEnd - lsn);
@@ -64,7 +64,7 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     /// <summary>Decides whether copying a group's old entries frees enough, and fits on the disk.</summary>
     /// <param name="line">The group's entries.</param>
     /// <param name="beforeLsn">Entries before this LSN are to be copied.</param>
-    internal bool ShouldRelocate(LogIndex.Line line, out ulong beforeLsn)
+    internal bool ShouldRelocate(LogIndex.GroupIndex line, out ulong beforeLsn)
     {
         long live = line.BytesAfter(line.Trimmed);
         ulong newest = Log.Segments.Newest.Base;
@@ -84,12 +84,12 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     }
 
     /// <summary>The end of the log at which a group's relocation starts to slow the writers down.</summary>
-    internal ulong RelocationDeadline(LogIndex.Line line) =>
+    internal ulong RelocationDeadline(LogIndex.GroupIndex line) =>
         line.Needed + (ulong)(WindowOf(line.BytesAfter(line.Trimmed)) + (2 * Log.SegmentBytes));
 
     /// <summary>Once a round has taken too long, its remaining small groups are copied without trying a snapshot.
     /// </summary>
-    internal bool SkipsSnapshot(LogIndex.Line line) =>
+    internal bool SkipsSnapshot(LogIndex.GroupIndex line) =>
         HasPassed(_roundDeadline) && line.BytesAfter(line.Trimmed) <= SmallCopyBytes;
 
     /// <summary>Limits a wait for snapshots, which the application or a lost quorum can delay indefinitely.</summary>
@@ -100,14 +100,14 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
         loop.Shard.Now >= deadline.Ns || Log.StagedEnd >= deadline.Lsn;
 
     /// <summary>A trailer shows that the group had a retention, which must last until it is opened again.</summary>
-    internal bool RetainsWhileClosed(LogIndex.Line line) =>
+    internal bool RetainsWhileClosed(LogIndex.GroupIndex line) =>
         !Log.IsFull && loop.Shard.Snapshots.Newest(line.Group) is { Trailer.IsEmpty: false };
 
     private long WindowOf(long cost) => (SlackSegments * Log.SegmentBytes) + (2 * SharedCost(cost));
 
     private long SharedCost(long cost) => long.Clamp(_totalCost, cost, cost * _pins.Count);
 
-    private long CostOf(LogIndex.Line line)
+    private long CostOf(LogIndex.GroupIndex line)
     {
         GroupRuntime? group = loop.Find(line.Group);
         IO.Snapshots.SnapshotManifest snapshot = loop.Shard.Snapshots.Newest(line.Group)?.Manifest ?? default;
@@ -119,12 +119,12 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
             : line.BytesAfter(trimsToSnapshot ? ulong.Max(line.Trimmed, snapshot.Index) : line.Trimmed);
     }
 
-    private static long RetainedBytes(GroupRuntime group, LogIndex.Line line) =>
+    private static long RetainedBytes(GroupRuntime group, LogIndex.GroupIndex line) =>
         group.Snapshots.Retention is { } retention ? line.BytesAfter(ulong.Max(line.Trimmed, retention.Expired)) : 0;
 
     /// <summary>A group that wrote most of the log itself follows its own snapshot options.</summary>
     /// <remarks>Half of what a HotStuff group writes is voted blocks, which do not count as entries.</remarks>
-    private bool IsWithinOwnLimits(LogIndex.Line line, long span) =>
+    private bool IsWithinOwnLimits(LogIndex.GroupIndex line, long span) =>
         loop.Find(line.Group) is { } group
         && MaySnapshot(group)
         && line.BytesAfter(line.Trimmed) >= span / (group.Options.Byzantine is null ? 2 : 4)

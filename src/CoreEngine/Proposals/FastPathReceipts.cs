@@ -18,7 +18,7 @@ internal static class FastPathReceipts
     /// <summary>
     /// Prefetches the cell that is <see cref="CellsAhead"/> ahead; at the start of a run, all up to it.
     /// </summary>
-    internal static void Expect(GroupProposals group, ReadOnlySpan<PendingEntry> run, int position)
+    internal static void PrefetchCells(GroupProposals group, ReadOnlySpan<PendingEntry> run, int position)
     {
         for (int i = position == 0 ? 0 : position + CellsAhead; i < int.Min(position + CellsAhead + 1, run.Length); i++)
         {
@@ -27,13 +27,13 @@ internal static class FastPathReceipts
     }
 
     /// <summary>Prefetches upcoming tracked proposals in stages, since each object locates the next.</summary>
-    internal static void ExpectNoted(GroupProposals group, ReadOnlySpan<PendingEntry> run)
+    internal static void PrefetchTracked(GroupProposals group, ReadOnlySpan<PendingEntry> run)
     {
         if (run.Length > CellsAhead)
         {
             Prefetch.Value(ref group.Slots.CellOf(run[CellsAhead].Correlation));
             Prefetch.Object(group.Slots.SourceOf(run[CellsAhead].Correlation), ProposalSource.Bytes);
-            group.Slots.SourceOf(run[CellsAhead / 2].Correlation).ExpectNote();
+            group.Slots.SourceOf(run[CellsAhead / 2].Correlation).PrefetchDetails();
         }
     }
 

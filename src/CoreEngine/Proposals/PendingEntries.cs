@@ -70,7 +70,7 @@ internal sealed class PendingEntries
     internal int Undecided { get; private set; }
 
     /// <summary>Prefetches the oldest entry.</summary>
-    internal void Expect()
+    internal void PrefetchHead()
     {
         if (_ring.Length > 0)
         {
@@ -96,7 +96,7 @@ internal sealed class PendingEntries
     }
 
     /// <summary>Marks the entry added last as waiting only for this replica's fsync.</summary>
-    internal void ExpectLocal() => _local = long.Min(_local, _tail - 1);
+    internal void MarkLocal() => _local = long.Min(_local, _tail - 1);
 
     /// <summary>
     /// The next contiguous entries up to the durable index, some of which wait only for the local fsync. Call

@@ -74,7 +74,7 @@ internal struct ProposalCell
     internal ShortReply Reply;
 
     /// <summary>The entry's HLC timestamp. Set only at quorum durability.</summary>
-    internal ulong Stamp;
+    internal ulong Timestamp;
 
     /// <summary>Covers the entry. Below quorum durability it only names the group and the configuration.</summary>
     internal CommitCertificate Proof;
@@ -114,7 +114,7 @@ internal struct ProposalCell
 
     /// <summary>Builds the receipt of a fast-path proposal.</summary>
     internal readonly Receipt ToReceipt() => Level == Durability.QuorumDurable
-        ? new(Proof, Index, Term, Stamp, Medium, ReplyLength)
+        ? new(Proof, Index, Term, Timestamp, Medium, ReplyLength)
         : Receipts.Acknowledged(Level, Medium, new LineCoordinate(Proof.Group, Proof.ConfigEpoch, Term, Index));
 
     /// <summary>The caller's side: starts a new use of the slot, and returns its generation.</summary>

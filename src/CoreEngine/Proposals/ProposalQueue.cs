@@ -65,7 +65,7 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
     }
 
     /// <summary>The reader's thread: prefetches the ring.</summary>
-    internal void Expect() => Prefetch.Object(_reading, RingObjectBytes);
+    internal void PrefetchRing() => Prefetch.Object(_reading, RingObjectBytes);
 
     /// <summary>Any thread. Returns false if the queue is full.</summary>
     internal bool TryEnqueue(ulong correlation, ReadOnlySpan<byte> payload) =>

@@ -188,9 +188,9 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
     }
 
     /// <summary>The shard's side: prefetches the details.</summary>
-    internal void ExpectNote() => Prefetch.Object(_details, ProposalDetails.Bytes);
+    internal void PrefetchDetails() => Prefetch.Object(_details, ProposalDetails.Bytes);
 
-    public void Expect()
+    public void PrefetchState()
     {
         Prefetch.Value(ref Cell);
         Prefetch.Object(_waiter, Prefetch.MethodBytes);

@@ -74,14 +74,14 @@ internal static class Receipts
     }
 
     internal static Receipt Committed(
-        GroupContext group, ulong index, ulong term, ulong stamp = 0, int replyLength = 0)
+        GroupContext group, ulong index, ulong term, ulong timestamp = 0, int replyLength = 0)
     {
         Verify(group, index);
         return new Receipt
         {
             Outcome = Outcome.Committed,
             Coordinate = new LineCoordinate(group.Id, group.CommitProof.ConfigEpoch, term, index),
-            Stamp = stamp,
+            Stamp = timestamp,
             ReplyLength = replyLength,
             Certificate = group.CommitProof,
             Durability = Durability.QuorumDurable,

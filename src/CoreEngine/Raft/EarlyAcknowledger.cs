@@ -37,7 +37,7 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
         if (level == Durability.LocalDurable)
         {
             group.Pending.Add(entry);
-            group.Pending.ExpectLocal();
+            group.Pending.MarkLocal();
         }
         else if (AcknowledgeFastPath(level, entry))
         {
@@ -54,7 +54,7 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
             int completed = 0;
             for (int i = 0; i < written.Length; i++)
             {
-                FastPathReceipts.Expect(group.Proposals, written, i);
+                FastPathReceipts.PrefetchCells(group.Proposals, written, i);
                 PendingEntry entry = written[i];
                 if (entry.IsOpen
                     && group.Slots.CellOf(entry.Correlation).Level == Durability.LocalDurable

@@ -90,7 +90,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
     }
 
-    public void Expect()
+    public void PrefetchState()
     {
         // Each is followed in memory by the objects that were created with it.
         const int PeerBytes = 240;

@@ -67,7 +67,7 @@ internal sealed class RaftFactory : IProtocolFactory
             AppendEntriesMax = options.Windows.AppendEntriesMax,
             AppendBytesMax = options.Windows.AppendBytesMax,
         };
-        (ulong term, uint vote) = recovered.Promise;
+        (ulong term, uint vote) = recovered.TermAndVote;
         var found = new RaftRecovery(term, vote, recovered.Commit, recovered.Suffix, recovered.PossibleLoss)
         {
             Base = recovered.Base,

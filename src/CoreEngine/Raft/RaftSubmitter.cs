@@ -32,7 +32,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
         for (int i = 0; i < result.Accepted; i++)
         {
             ulong index = result.FirstIndex + (ulong)i;
-            if (reader.TryPassPlain(out ulong correlation, out Model.Durability level))
+            if (reader.TrySkipFastPath(out ulong correlation, out Model.Durability level))
             {
                 if (level == Model.Durability.QuorumDurable)
                 {

@@ -52,7 +52,7 @@ internal sealed class SnapshotReceiver
     /// <summary>The file was published, or the transfer was aborted and the file deleted.</summary>
     internal bool IsOver => _sink.State is SinkState.Published or SinkState.Closed;
 
-    internal void GiveUp()
+    internal void Abort()
     {
         _queue.Clear();
         _sink.Abort();
@@ -131,7 +131,7 @@ internal sealed class SnapshotReceiver
         else
         {
             _shard.Counters.SnapshotChunksCorrupt++;
-            GiveUp();
+            Abort();
         }
     }
 

@@ -74,7 +74,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
         if (_receiving is not null && _receiving.Identity != body.Identity)
         {
             // A different snapshot. The partial file must be deleted first; the leader will retry.
-            _receiving.GiveUp();
+            _receiving.Abort();
             return;
         }
 
@@ -147,7 +147,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
 
     public void Stop()
     {
-        _receiving?.GiveUp();
+        _receiving?.Abort();
         foreach (SnapshotSender sending in _sending)
         {
             sending.Close();

@@ -23,7 +23,7 @@ internal enum ReadClass : byte
     Stale,
 
     /// <summary>A barrier without reads, which refreshes the state's known age.</summary>
-    Pump,
+    Refresh,
 }
 
 /// <summary>The reads of one turn that share a request to the protocol core. Pooled.</summary>
@@ -61,7 +61,7 @@ internal sealed class ReadBatch
     internal Refusal Refusal { get; set; }
 
     /// <summary>The result is valid only for keys that no undecided entry touches.</summary>
-    internal bool IsOfKeys { get; set; }
+    internal bool IsPerKey { get; set; }
 
     internal int Count { get; private set; }
 
@@ -80,7 +80,7 @@ internal sealed class ReadBatch
         Slack = ulong.MaxValue;
         Proof = default;
         Refusal = default;
-        IsOfKeys = false;
+        IsPerKey = false;
     }
 
     internal void Add(IReadRequest request)

@@ -24,11 +24,11 @@ internal static class ReadProofs
             commit.Voters,
             proof,
             0,
-            StampAt(group, index));
+            TimestampAt(group, index));
     }
 
     /// <summary>The timestamp of an applied entry; 0 if it is no longer in memory.</summary>
-    internal static ulong StampAt(GroupContext group, ulong index) =>
+    internal static ulong TimestampAt(GroupContext group, ulong index) =>
         index == group.CommitProof.Index ? group.CommitProof.Stamp
         : index >= group.Suffix.FirstCached && index <= group.Suffix.LastIndex ? group.Suffix.StampAt(index)
         : 0;
@@ -36,7 +36,7 @@ internal static class ReadProofs
     /// <summary>The result for a batch whose read index has been applied.</summary>
     internal static ReadResult Granted(GroupContext group, ReadBatch batch, in Read read, ulong applied)
     {
-        Guarantee guarantee = batch.IsOfKeys ? Guarantee.KeyRead
+        Guarantee guarantee = batch.IsPerKey ? Guarantee.KeyRead
             : batch.Class is ReadClass.Key or ReadClass.Barrier ? Guarantee.LinearizableRead
             : read.Promise;
         return new ReadResult
@@ -75,7 +75,7 @@ internal static class ReadProofs
             {
                 Proof = ReadProof.ClosedTimestamp,
                 AgeNs = ageNs,
-                Stamp = StampAt(group, proof.Index),
+                Stamp = TimestampAt(group, proof.Index),
             },
             Age = Span(ageNs),
             Guarantee = Guarantee.StaleRead(Recency.AnyVersions, (ulong)ageNs),

@@ -124,7 +124,7 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
         return isFirst;
     }
 
-    public void Expect() => Prefetch.Object(_waiter, Prefetch.MethodBytes);
+    public void PrefetchState() => Prefetch.Object(_waiter, Prefetch.MethodBytes);
 
     public void Resume()
     {

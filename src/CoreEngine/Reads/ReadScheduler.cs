@@ -17,7 +17,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 {
     private const int BatchesMax = 64;
     private const int ImmediateMax = 32 * 1024;
-    private const int PumpHeartbeats = 20;
+    private const int RefreshHeartbeats = 20;
 
     private static readonly int Classes = Enum.GetValues<ReadClass>().Length;
 
@@ -26,9 +26,9 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     private readonly long _heartbeatNs = ShardContext.Nanoseconds(shard.Options.Heartbeat);
     private IndexedReads? _indexed;
     private ulong _nextId;
-    private long _pumpUntil = long.MinValue;
-    private long _pumpAt = long.MaxValue;
-    private bool _isPumping;
+    private long _refreshUntil = long.MinValue;
+    private long _refreshAt = long.MaxValue;
+    private bool _isRefreshing;
 
     internal ReadInbox Inbox { get; } = new();
 
@@ -36,14 +36,14 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     internal bool IsEmpty => _batches.Count == 0 && _indexed is null && _now.Count == 0;
 
     /// <summary>Whether any read is waiting.</summary>
-    internal bool IsWaiting => _batches.Count - (_isPumping ? 1 : 0) > 0 || _indexed?.Count > 0 || _now.Count > 0;
+    internal bool IsWaiting => _batches.Count - (_isRefreshing ? 1 : 0) > 0 || _indexed?.Count > 0 || _now.Count > 0;
 
     /// <summary>False while reads must stay in the queue. The loop must not poll for them, or it would spin.</summary>
     internal bool HasSpace => _batches.Count < BatchesMax && _now.Count < ImmediateMax;
 
     /// <summary>When the next turn is needed. Monotonic nanoseconds.</summary>
     internal long Deadline =>
-        long.Min(_indexed?.DeadlineNs ?? long.MaxValue, long.Min(ApplyDeadlineNs, _isPumping ? long.MaxValue : _pumpAt));
+        long.Min(_indexed?.DeadlineNs ?? long.MaxValue, long.Min(ApplyDeadlineNs, _isRefreshing ? long.MaxValue : _refreshAt));
 
     /// <summary>Whether a batch is waiting for a leader, which each turn must check for.</summary>
     internal bool IsHeld
@@ -98,7 +98,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
         while (Inbox.TryDequeue(out IReadRequest? request))
         {
-            Sort(request!);
+            Classify(request!);
         }
 
         // Only reads dequeued in the same turn share a batch: a later one may need a later round.
@@ -109,7 +109,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     /// <summary>Requests read indexes for new batches. Like proposals, batches wait for a leader.</summary>
     internal void RequestHeld()
     {
-        PumpIfDue();
+        RefreshIfDue();
         long expiredBefore = shard.Now - shard.LeaderlessTimeoutNs;
         for (int i = 0; i < _batches.Count; i++)
         {
@@ -148,9 +148,9 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
                 Freshness.Record(outcome.Proof, batch.RequestedNs);
             }
 
-            if (batch.Class == ReadClass.Pump)
+            if (batch.Class == ReadClass.Refresh)
             {
-                _isPumping = false;
+                _isRefreshing = false;
                 _batches.Remove(batch);
                 FreeBatches.Push(batch);
             }
@@ -180,7 +180,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
                 batch.Refusal = new Refusal(RefusalCode.NotReached, applied, batch.Index);
             }
 
-            bool isDue = batch.HasResult && batch.Class != ReadClass.Pump
+            bool isDue = batch.HasResult && batch.Class != ReadClass.Refresh
                 && (!batch.IsGranted || batch.Index <= applied + SlackOf(batch, applied));
             if (isDue)
             {
@@ -211,9 +211,9 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
                 break;
             case ReadProof.ClosedTimestamp:
                 long ageNs = Freshness.AgeNs(read.CurrentNs, shard.FreshNow());
-                bool isYoung = (ulong)ageNs <= read.Request.Level.Amount;
+                bool isFresh = (ulong)ageNs <= read.Request.Level.Amount;
                 read.Request.Relabel(
-                    isYoung ? ReadProofs.Aged(read.Point, ageNs) : ReadProofs.TooOld(ageNs, read.Request.Level));
+                    isFresh ? ReadProofs.Aged(read.Point, ageNs) : ReadProofs.TooOld(ageNs, read.Request.Level));
                 break;
             default:
                 break;
@@ -241,9 +241,9 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
         _batches.Clear();
         _now.Clear();
-        _isPumping = false;
-        _pumpAt = long.MaxValue;
-        _pumpUntil = long.MinValue;
+        _isRefreshing = false;
+        _refreshAt = long.MaxValue;
+        _refreshUntil = long.MinValue;
         _indexed?.Refuse(group, point, completions);
         while (Inbox.TryDequeue(out IReadRequest? request))
         {
@@ -266,7 +266,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     private bool TryHoldAgain(ReadBatch batch, RefusalCode code)
     {
         bool isHeld = code is RefusalCode.NoLeader or RefusalCode.NotLeader
-            && batch.Class is not (ReadClass.Pump or ReadClass.Lease)
+            && batch.Class is not (ReadClass.Refresh or ReadClass.Lease)
             && shard.Now - batch.WaitsSince < shard.LeaderlessTimeoutNs;
         if (isHeld)
         {
@@ -283,7 +283,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     private static ulong SlackOf(ReadBatch batch, ulong applied) =>
         batch.Class == ReadClass.Entries ? ulong.Min(batch.Slack, ulong.MaxValue - applied) : 0;
 
-    private void Sort(IReadRequest request)
+    private void Classify(IReadRequest request)
     {
         Read read = request.Level;
         switch (read.Level)
@@ -303,7 +303,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
                 break;
             case ReadLevel.Stale:
-                SortStale(request);
+                ClassifyStale(request);
                 break;
             case ReadLevel.StaleEntries:
                 ReadBatch lax = Open(ReadClass.Entries, shard.Now);
@@ -319,20 +319,20 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     /// <summary>On a leader without a lease, a single-key lease read uses the stronger quorum round.</summary>
     private ReadClass ClassOf(in Read read)
     {
-        bool isOfKey = read.HasKey && group.Machine is IKeyedMachine;
-        return read.Level != ReadLevel.Lease ? isOfKey ? ReadClass.Key : ReadClass.Barrier
-            : isOfKey && group.Core.Status.Role == Role.Leader && !group.HoldsLease(shard.Now) ? ReadClass.Key
+        bool isPerKey = read.HasKey && group.Machine is IKeyedMachine;
+        return read.Level != ReadLevel.Lease ? isPerKey ? ReadClass.Key : ReadClass.Barrier
+            : isPerKey && group.Core.Status.Role == Role.Leader && !group.HoldsLease(shard.Now) ? ReadClass.Key
             : ReadClass.Lease;
     }
 
-    private void SortStale(IReadRequest request)
+    private void ClassifyStale(IReadRequest request)
     {
-        if (_pumpUntil < shard.Now)
+        if (_refreshUntil < shard.Now)
         {
-            _pumpAt = shard.Now + _heartbeatNs;
+            _refreshAt = shard.Now + _heartbeatNs;
         }
 
-        _pumpUntil = shard.Now + (PumpHeartbeats * _heartbeatNs);
+        _refreshUntil = shard.Now + (RefreshHeartbeats * _heartbeatNs);
         if (TryStale(request, out _))
         {
             _now.Add((request, default));
@@ -368,18 +368,18 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             : null;
 
     /// <summary>Refreshes the state's known age once per heartbeat while bounded-staleness reads arrive.</summary>
-    private void PumpIfDue()
+    private void RefreshIfDue()
     {
-        if (shard.Now < _pumpAt || _isPumping)
+        if (shard.Now < _refreshAt || _isRefreshing)
         {
             return;
         }
 
-        _pumpAt = shard.Now < _pumpUntil ? shard.Now + _heartbeatNs : long.MaxValue;
-        if (_pumpAt != long.MaxValue && group.Core.Status.Leader != 0 && HasSpace)
+        _refreshAt = shard.Now < _refreshUntil ? shard.Now + _heartbeatNs : long.MaxValue;
+        if (_refreshAt != long.MaxValue && group.Core.Status.Leader != 0 && HasSpace)
         {
-            _isPumping = true;
-            _ = Make(ReadClass.Pump, shard.Now);
+            _isRefreshing = true;
+            _ = Make(ReadClass.Refresh, shard.Now);
         }
     }
 
@@ -427,7 +427,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             }
         }
 
-        batch.IsOfKeys = true;
+        batch.IsPerKey = true;
     }
 
     private ReadBatch? Find(ulong id)

@@ -35,7 +35,7 @@ internal static class FreshStart
             shard.Snapshots.Discard(snapshot);
         }
 
-        recovered.BeginAnew(term);
+        recovered.Reset(term);
         shard.Log.RequestTrim();
         return true;
     }

@@ -82,13 +82,13 @@ internal static class GroupOpening
                 CheckReachable(loop, wanted);
             }
 
-            bool hasBegun = !request.Options.BeginsAnew || FreshStart.TryStage(loop.Shard, recovered, group);
+            bool hasBegun = !request.Options.DiscardsState || FreshStart.TryStage(loop.Shard, recovered, group);
             step = hasBegun && TryStageContinuation(loop.Shard.Log, recovered, group) ? OpeningStep.Joined : step;
         }
 
         if (step == OpeningStep.Joined)
         {
-            bool isMarked = !recovered.IsBehindSnapshot || TryMark(loop, group, recovered.Suffix);
+            bool isMarked = !recovered.NeedsSnapshotMarker || TryMark(loop, group, recovered.Suffix);
             step = isMarked ? OpeningStep.Marked : step;
         }
 
@@ -168,8 +168,8 @@ internal static class GroupOpening
 
     private static void Check(RecoveredGroup recovered, GroupDescriptor wanted, GroupOptions options, bool mayChange)
     {
-        Invariant.Holds(options.IsLocal || !options.BeginsAnew);
-        if (!options.BeginsAnew)
+        Invariant.Holds(options.IsLocal || !options.DiscardsState);
+        if (!options.DiscardsState)
         {
             CheckCorruption(recovered, wanted, options);
         }

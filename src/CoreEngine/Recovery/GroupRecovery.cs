@@ -155,7 +155,7 @@ internal sealed class GroupRecovery(
         RecoveredGroup group = Of(header.Group);
         switch (header.Type)
         {
-            case RecordType.Entry when header.Flags == (ushort)EntryFlags.Anchor:
+            case RecordType.Entry when header.Flags == (ushort)EntryFlags.NoOp:
                 PassToProtocols(group, header, record);
                 AddEntry(group, header, record);
                 break;

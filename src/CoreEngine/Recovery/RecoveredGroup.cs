@@ -19,7 +19,7 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     /// The term and vote to continue with. If corruption hid the last hard state, the log may have entries of a newer
     /// term. That term was reached, and the vote in it is unknown.
     /// </summary>
-    internal (ulong Term, uint Vote) Promise => (PossibleLoss & StateLoss.Vote) != 0 && Suffix.LastTerm > Term
+    internal (ulong Term, uint Vote) TermAndVote => (PossibleLoss & StateLoss.Vote) != 0 && Suffix.LastTerm > Term
         ? (Suffix.LastTerm, 0)
         : (Term, Vote);
 
@@ -81,7 +81,7 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
         Copies = null;
         if (index == 0)
         {
-            BeginAnew(term);
+            Reset(term);
             return;
         }
 
@@ -93,12 +93,12 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
 
     /// <summary>Resets the group (<see cref="FreshStart"/>), keeping its descriptor, term and vote.</summary>
     /// <param name="term">No discarded entry or snapshot has a newer term.</param>
-    internal void BeginAnew(ulong term)
+    internal void Reset(ulong term)
     {
         IsRestarted = true;
         IsGap = false;
         IsDisconnected = false;
-        IsBehindSnapshot = false;
+        NeedsSnapshotMarker = false;
         CopiesLeft = 0;
         Suffix.Reset(0, 0);
         Suffix.Configurations.Forget();
@@ -139,7 +139,7 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     }
 
     /// <summary>The log must restart after the snapshot, and opening the group has to write that marker.</summary>
-    internal bool IsBehindSnapshot { get; set; }
+    internal bool NeedsSnapshotMarker { get; set; }
 
     /// <summary>A snapshot marker was replayed, so later entries must follow it without a gap.</summary>
     internal bool IsRestarted { get; private set; }

@@ -42,7 +42,7 @@ internal static class SnapshotJoin
         if (!isHeld)
         {
             suffix.Reset(manifest.Index, manifest.Term);
-            group.IsBehindSnapshot = true;
+            group.NeedsSnapshotMarker = true;
         }
         else
         {

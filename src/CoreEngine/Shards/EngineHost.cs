@@ -251,7 +251,7 @@ internal sealed class EngineHost : IEngineHost
                 $"{File.ReadAllText(fence)}. To keep this data instead, stop the other cluster and delete {fence}");
         }
 
-        ShardCore.Verify(options);
+        CpuAffinity.Verify(options);
         DirectoryLock directoryLock = undo.Push(DirectoryLock.Acquire(options.Directory));
         var placement = new ShardPlacement(options.Shards);
         var storages = new ShardStorage[options.Shards];
@@ -289,7 +289,7 @@ internal sealed class EngineHost : IEngineHost
 
     private static EngineHost OpenInMemory(EngineOptions options, MemoryNode node, HostLog log, UndoStack undo)
     {
-        ShardCore.Verify(options);
+        CpuAffinity.Verify(options);
         var placement = new ShardPlacement(options.Shards);
         var storages = new ShardStorage[options.Shards];
         var shards = new EngineShard[options.Shards];

@@ -168,7 +168,7 @@ internal sealed class EngineShard : IEngineShard
     {
         try
         {
-            ShardCore.Enter(Loop.Shard.Options, Number);
+            CpuAffinity.Pin(Loop.Shard.Options, Number);
             using Timer watchdog = BlockedShard.Watch(Loop.Shard);
             TurnUntilStopped();
             if (Loop.Fault is { } fault)
@@ -213,7 +213,7 @@ internal sealed class EngineShard : IEngineShard
             {
                 spin.Worked(now);
             }
-            else if (!spin.GoesOn(now))
+            else if (!spin.TrySpin(now))
             {
                 Loop.Park();
             }

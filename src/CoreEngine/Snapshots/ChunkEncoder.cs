@@ -47,8 +47,8 @@ internal sealed class ChunkEncoder(
         machine, options.Compression == SnapshotCompression.None ? SnapshotCodec.None : SnapshotCodec.Lz4, isHashed);
 
     internal SnapshotManifest Manifest(
-        ulong index, ulong term, ulong stamp, in CommitCertificate commit, ulong digest, long fileBytes) => new(
-        index, term, stamp, commit, digest, Content, fileBytes,
+        ulong index, ulong term, ulong timestamp, in CommitCertificate commit, ulong digest, long fileBytes) => new(
+        index, term, timestamp, commit, digest, Content, fileBytes,
         ConfigurationBytes, SessionsBytes, MachineBytes, Chunks);
 
     /// <summary>Queues bytes from memory. They are encoded before any more of the state machine's stream.</summary>

@@ -22,8 +22,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     private SnapshotTaking? _taking;
     private SnapshotRestoring? _restoring;
     private SnapshotFile? _arrived;
-    private bool _isFromElsewhere;
-    private bool _hasNone;
+    private bool _isFromPeer;
+    private bool _isUnsupported;
     private bool _isRequested;
     private long _bytes;
     private long _sinceNs;
@@ -42,7 +42,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     internal bool IsInstalling => _arrived is not null || _restoring is not null;
 
     /// <summary>False once the state machine has shown that it has no snapshots.</summary>
-    internal bool IsSupported => !_hasNone;
+    internal bool IsSupported => !_isUnsupported;
 
     /// <summary>The index of an unfinished <see cref="Reclaim"/> request; 0 if there is none.</summary>
     internal ulong ReclaimIndex { get; private set; }
@@ -79,7 +79,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         get
         {
             long age = group.Options.Snapshots.Age.Ticks * 100;
-            bool isAging = age > 0 && !IsDue && _sinceNs != 0 && !_hasNone && _taking is null && _restoring is null;
+            bool isAging = age > 0 && !IsDue && _sinceNs != 0 && !_isUnsupported && _taking is null && _restoring is null;
             return isAging && group.Pause is null ? _sinceNs + age : long.MaxValue;
         }
     }
@@ -190,7 +190,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     private bool IsWanted()
     {
-        if (_hasNone)
+        if (_isUnsupported)
         {
             if (_isRequested)
             {
@@ -294,7 +294,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         _retry.Record(ended.Refusal, shard.Now);
         if (ended.File is null)
         {
-            _hasNone = ended.Refusal.Code == RefusalCode.NoSnapshots;
+            _isUnsupported = ended.Refusal.Code == RefusalCode.NoSnapshots;
             Refuse(ended.Refusal);
             return true;
         }
@@ -327,7 +327,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     {
         LogHoles holes = group.Suffix.Holes;
         ulong applied = group.Frontiers.Applied;
-        if (_hasNone || holes.Count == 0 || !group.Core.Status.Repair.IsUnavailable)
+        if (_isUnsupported || holes.Count == 0 || !group.Core.Status.Repair.IsUnavailable)
         {
             return;
         }
@@ -378,7 +378,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return true;
         }
 
-        _isFromElsewhere = true;
+        _isFromPeer = true;
         _restoring = new SnapshotRestoring(shard, group, applier.Store, Waker(), file);
         return true;
     }
@@ -399,7 +399,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         Restored++;
-        Installed += _isFromElsewhere ? 1 : 0;
+        Installed += _isFromPeer ? 1 : 0;
         _bytes = 0;
         _sinceNs = 0;
         SnapshotManifest manifest = ended.File.Manifest;
@@ -446,7 +446,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
         _requests.Accept(group.Frontiers.Applied);
         _isRequested = true;
-        _hasNone &= !_requests.HasWaiters;
+        _isUnsupported &= !_requests.HasWaiters;
         return true;
     }
 
@@ -472,7 +472,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     private void End(in SnapshotResult result)
     {
-        if (result.IsTaken || _hasNone)
+        if (result.IsTaken || _isUnsupported)
         {
             group.ClearProblem(LogEvent.SnapshotFailed);
         }

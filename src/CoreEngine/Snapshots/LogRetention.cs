@@ -135,7 +135,7 @@ internal sealed class LogRetention(ShardContext shard, GroupContext group, Suppr
         _buckets.Clear();
         Expired = group.Frontiers.Trimmed;
         _bytes = shard.Log.Index.BytesBetween(group.Id, Expired, index);
-        _buckets.Add(new Bucket(index, _bytes, (long)HybridClock.MillisecondsOf(file.Manifest.Stamp)));
+        _buckets.Add(new Bucket(index, _bytes, (long)HybridClock.MillisecondsOf(file.Manifest.Timestamp)));
     }
 
     private bool HasSpace(in Bucket bucket, long ms) =>

@@ -35,7 +35,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private readonly SnapshotProducer _producer;
     private readonly ulong _index;
     private readonly ulong _term;
-    private readonly ulong _stamp;
+    private readonly ulong _timestamp;
     private readonly CommitCertificate _proof;
     private readonly ReadOnlyMemory<byte> _configuration;
     private readonly SessionStage _stage;
@@ -76,7 +76,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         Invariant.Holds(group.CommitProof.Index >= _index);
         _term = group.Suffix.TermAt(_index);
         _proof = group.CommitProof;
-        _stamp = _index >= group.Suffix.FirstCached ? group.Suffix.StampAt(_index) : _proof.Stamp;
+        _timestamp = _index >= group.Suffix.FirstCached ? group.Suffix.StampAt(_index) : _proof.Stamp;
         var scheduler = new WorkerScheduler(shard.Workers);
         _pipe = new Pipe(new PipeOptions(
             readerScheduler: PipeScheduler.Inline,
@@ -179,7 +179,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     {
         if (_error is not null || !_producer.HasView)
         {
-            return GiveUp();
+            return Abort();
         }
 
         if (_sink is null)
@@ -251,7 +251,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         if (length == 0)
         {
             long fileBytes = sink.Offset - Trailer.Length;
-            sink.Finish(_encoder.Manifest(_index, _term, _stamp, _proof, _producer.Digest, fileBytes), Trailer);
+            sink.Finish(_encoder.Manifest(_index, _term, _timestamp, _proof, _producer.Digest, fileBytes), Trailer);
             return true;
         }
 
@@ -295,7 +295,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         _mayHaveBytes = true;
     }
 
-    private bool GiveUp()
+    private bool Abort()
     {
         Refusal = new Refusal(_error is null ? RefusalCode.NoSnapshots : RefusalCode.SnapshotFailed);
         if (Refusal.Code == RefusalCode.SnapshotFailed)

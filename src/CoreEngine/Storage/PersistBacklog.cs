@@ -38,7 +38,7 @@ internal sealed class PersistBacklog
     /// <summary>The item to stage next.</summary>
     internal ref PersistItem Next => ref _items[_first];
 
-    internal void Expect()
+    internal void PrefetchItems()
     {
         const int FirstBytes = 96;
         Prefetch.Object(_items, FirstBytes);

@@ -8,7 +8,7 @@ namespace CoreEngine.Threading;
 internal interface IResumable
 {
     /// <summary>Prefetches the memory that the continuation touches first.</summary>
-    void Expect();
+    void PrefetchState();
 
     /// <summary>Any thread, once: runs the caller's continuation.</summary>
     void Resume();
@@ -339,7 +339,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
                     break;
                 }
 
-                Expect(position);
+                PrefetchAhead(position);
                 _sources[position].Source.Resume();
             }
 
@@ -354,7 +354,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         }
 
         /// <summary>Prefetches for later callers in two stages: the source, then the method that awaits it.</summary>
-        private void Expect(int position)
+        private void PrefetchAhead(int position)
         {
             if (position + Prefetch.Ahead < _count)
             {
@@ -363,7 +363,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
 
             if (position + (Prefetch.Ahead / 2) < _count)
             {
-                _sources[position + (Prefetch.Ahead / 2)].Source.Expect();
+                _sources[position + (Prefetch.Ahead / 2)].Source.PrefetchState();
             }
         }
     }

@@ -27,7 +27,7 @@ internal sealed class IdleSpin(long spinNs)
     }
 
     /// <summary>Called after an idle turn. Returns true to turn again at once, or false to sleep.</summary>
-    internal bool GoesOn(long nowNs)
+    internal bool TrySpin(long nowNs)
     {
         if (spinNs == 0)
         {

@@ -42,7 +42,7 @@ public class UringIoRingTests : DiskRingConformance
             }
 
             Assert.Equal(Batch, queues.Unsubmitted);
-            Assert.Equal((int)Batch, queues.Enter(Batch, look: true, timeoutNs: -1));
+            Assert.Equal((int)Batch, queues.Enter(Batch, runTasks: true, timeoutNs: -1));
             for (ulong i = first; i < first + Batch; i++)
             {
                 Assert.True(queues.TryPop(out ulong userData, out _, out _));

@@ -70,13 +70,13 @@ public sealed class CheckpointLedgerTests
     {
         foreach (uint replica in new uint[] { 4, 4, 4, 5, 1, 2 })
         {
-            Append(EntryFlags.Anchor, 0, []);
+            Append(EntryFlags.NoOp, 0, []);
             Order(replica, CheckpointEntries.Encode(CheckpointAction.SnapshotRequest, replica, 0));
             Assert.Null(_ledger.SnapshotRound);
         }
 
         Append(EntryFlags.None, 0, [1]);
-        Append(EntryFlags.Anchor, 0, []);
+        Append(EntryFlags.NoOp, 0, []);
         Assert.Equal(_index, _ledger.SnapshotIndex);
     }
 

@@ -216,7 +216,7 @@ public sealed class ControlStateTests
     public void A_change_from_a_clock_far_ahead_is_not_ordered()
     {
         const ulong Second = 1000UL << 16;
-        OrderedChange change = ChangeOn([]) with { Stamp = 9 * Second };
+        OrderedChange change = ChangeOn([]) with { Timestamp = 9 * Second };
         byte[] command = ControlCommand.Strict(Carts, change);
         Assert.Equal(ControlVerdict.FutureStamp, _state.Apply(_state.Index + 1, command, 8 * Second).Verdict);
         Assert.Equal(ControlVerdict.Done, _state.Apply(_state.Index + 1, command, 9 * Second).Verdict);

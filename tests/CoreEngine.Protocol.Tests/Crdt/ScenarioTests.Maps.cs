@@ -155,13 +155,13 @@ public sealed partial class ScenarioTests
         _ = _a.Do(LwwRegister, "r", Assign, "", "x");
         byte[] delta = _a.DeltasFor(_b)[0];
         Assert.True(Interval.TryRead(delta, out Interval interval));
-        Assert.Equal(5_000UL, interval.LatestStamp);
+        Assert.Equal(5_000UL, interval.MaxTimestamp);
 
         // The head is what a receiver compares with its own clock: it cannot hide a later one in the events.
         int at = delta.AsSpan().IndexOf(BitConverter.GetBytes(5_000UL));
         BinaryPrimitives.WriteUInt64LittleEndian(delta.AsSpan(at), 4_999);
         Assert.Equal(RejectReason.Malformed, _b.Take(delta).Reason);
-        Assert.True(_b.State.LatestStamp < 4_999);
+        Assert.True(_b.State.MaxTimestamp < 4_999);
     }
 
     [Fact]
@@ -201,7 +201,7 @@ public sealed partial class ScenarioTests
         _b.Pull(_a);
         _b.Pull(replica);
         Assert.Equal("after", _b.Register("r"));
-        Assert.True(replica.State.LatestStamp > last);
+        Assert.True(replica.State.MaxTimestamp > last);
     }
 
     [Fact]

@@ -29,7 +29,7 @@ public sealed class SyncScenarioTests
         foreach (SyncNode node in new[] { world[2], world[3] })
         {
             Assert.Contains((RejectReason.FutureStamp, world[1].Actor), node.Refusals);
-            long ahead = (long)HybridClock.MillisecondsOf(node.State.LatestStamp) - (world.Wall / Ms);
+            long ahead = (long)HybridClock.MillisecondsOf(node.State.MaxTimestamp) - (world.Wall / Ms);
             Assert.True(ahead <= 500);
             Assert.Equal(world[2].State.Store.Digest, node.State.Store.Digest);
         }

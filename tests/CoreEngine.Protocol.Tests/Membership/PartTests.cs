@@ -180,7 +180,7 @@ public sealed class PartTests
                 }
             }
 
-            Assert.Equal(meets, QuorumCheck.Meet(set, out DisjointQuorums witness));
+            Assert.Equal(meets, QuorumCheck.Intersect(set, out DisjointQuorums witness));
             disjoint += meets ? 0 : 1;
             bool isWitness = (witness.First & witness.Second) == 0
                 && set.WeightOf(witness.First) >= set.ElectionSize

@@ -57,7 +57,7 @@ public sealed class AlikeTests
         }
     }
 
-    /// <summary>As <see cref="Following"/> does it: one is looked at, those that are alike follow.</summary>
+    /// <summary>As <see cref="FollowerAppend"/> does it: one is looked at, those that are alike follow.</summary>
     private static long Take(LogSuffix log, ReadOnlySpan<byte> records)
     {
         long alike = 0;
@@ -66,7 +66,7 @@ public sealed class AlikeTests
             Assert.Equal(log.LastIndex + 1, header.Index);
             Assert.True(log.AppendRecord(header, record));
             records = records[record.Length..];
-            alike += EntryCodec.IsCommand(header) ? log.AppendAlike(header, ref records) : 0;
+            alike += EntryCodec.IsCommand(header) ? log.AppendRun(header, ref records) : 0;
         }
 
         return alike;
@@ -85,7 +85,7 @@ public sealed class AlikeTests
             EntryFlags flags = chance.Between(0, 40) switch
             {
                 0 => EntryFlags.Origin,
-                1 => EntryFlags.Anchor,
+                1 => EntryFlags.NoOp,
                 _ => EntryFlags.None,
             };
             byte[] payload = new byte[chance.Between(0, lengthMax + 1)];

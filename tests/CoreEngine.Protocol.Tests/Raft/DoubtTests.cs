@@ -69,7 +69,7 @@ public sealed class DoubtTests
         holes.Add(new Hole(40, 44, 1, 0, IsChecked: false));
         holes.Add(new Hole(10, 12, 1, 0, IsChecked: false));
         holes.Add(new Hole(20, 24, 1, 0, IsChecked: false));
-        Assert.Equal(readable, holes.ReadableBehind(applied));
+        Assert.Equal(readable, holes.ReadableAfter(applied));
         Assert.Equal(wanted, holes.Wanted(applied).First);
         Assert.Equal(9ul, holes.ReadableLast);
     }

@@ -145,12 +145,12 @@ public sealed class LogSuffixTests
 
             Assert.Equal(oneByOne.LastIndex, byRuns.LastIndex);
             Assert.Equal(stamp, clock.Last);
-            Assert.Equal(oneByOne.PlainFrom, byRuns.PlainFrom);
+            Assert.Equal(oneByOne.FastPathFrom, byRuns.FastPathFrom);
             for (ulong index = byRuns.LastIndex - (ulong)count + 1; index <= byRuns.LastIndex; index++)
             {
                 Assert.True(oneByOne.Record(index).SequenceEqual(byRuns.Record(index)));
                 Assert.True(RecordHeader.TryRead(byRuns.Record(index), out RecordHeader header, out _));
-                Assert.True(index < byRuns.PlainFrom || EntryCodec.IsCommand(header));
+                Assert.True(index < byRuns.FastPathFrom || EntryCodec.IsCommand(header));
             }
 
             byRuns.ReleaseThrough(byRuns.LastIndex);
@@ -186,7 +186,7 @@ public sealed class LogSuffixTests
 
         Assert.Equal(1001ul, log.FirstCached);
         Assert.False(log.TryRange(1000, 1000, 1, 1, out _));
-        Assert.True(log.Append(11, 5, EntryFlags.Anchor, default, default));
+        Assert.True(log.Append(11, 5, EntryFlags.NoOp, default, default));
         Assert.Equal(1001ul, log.FirstCached);
         for (ulong i = 1; i <= 1000; i++)
         {
@@ -221,7 +221,7 @@ public sealed class LogSuffixTests
     private static RaftCore MakeIdle(uint group)
     {
         var log = new LogSuffix(group);
-        log.Append(1, 1, EntryFlags.Anchor, default, default);
+        log.Append(1, 1, EntryFlags.NoOp, default, default);
         var options = new RaftOptions
         {
             Group = group,

@@ -25,7 +25,7 @@ public sealed class ReadTests
         Assert.Equal(Role.Leader, cluster[2].Role);
 
         // Replica 3 echoes rounds but its disk holds the anchor back: authority is confirmed, the commit index is not.
-        Assert.False(cluster[2].State.IsAnchored);
+        Assert.False(cluster[2].State.HasCommittedInTerm);
         cluster.Read(2, 50);
         cluster.Settle(persists: n => n.Id != 3);
         Assert.True(cluster[2].State.Peers[2].RoundEchoed >= 1);

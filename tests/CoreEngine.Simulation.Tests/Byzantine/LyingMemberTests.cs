@@ -119,7 +119,7 @@ public sealed class LyingMemberTests
 
     [Theory]
     [InlineData((int)EntryFlags.Packed, 32)]
-    [InlineData((int)EntryFlags.Anchor, 32)]
+    [InlineData((int)EntryFlags.NoOp, 32)]
     [InlineData((int)EntryFlags.Key, 8)]
     [InlineData((int)EntryFlags.None, 3)]
     public void Bft_T13_ACommandThatWouldThrowGetsNoVote(int flags, int length)

@@ -96,8 +96,8 @@ internal sealed class TlsWire(SocketPort port) : Stream
     {
         while (IsPending)
         {
-            ReadOnlySpan<byte> rest = _buffer.AsSpan(_bufferStart, _bufferEnd - _bufferStart);
-            int count = wait ? port.SendRawBlocking(rest) : port.SendRawNow(rest);
+            ReadOnlySpan<byte> remaining = _buffer.AsSpan(_bufferStart, _bufferEnd - _bufferStart);
+            int count = wait ? port.SendRawBlocking(remaining) : port.SendRawNow(remaining);
             if (count <= 0)
             {
                 return count;
@@ -204,8 +204,8 @@ internal sealed class TlsWire(SocketPort port) : Stream
 
     private bool WaitReadable()
     {
-        TimeSpan rest = _timeout - Stopwatch.GetElapsedTime(_start);
-        return rest > TimeSpan.Zero && port.WaitRawReadable(rest);
+        TimeSpan remaining = _timeout - Stopwatch.GetElapsedTime(_start);
+        return remaining > TimeSpan.Zero && port.WaitRawReadable(remaining);
     }
 
     /// <summary>Sends handshake bytes. They fit a new socket's buffer; a peer that keeps it full times out.</summary>
@@ -214,8 +214,8 @@ internal sealed class TlsWire(SocketPort port) : Stream
         AlertSent = byte.Max(AlertSent, AlertOf(bytes));
         while (!bytes.IsEmpty)
         {
-            TimeSpan rest = _timeout - Stopwatch.GetElapsedTime(_start);
-            int count = rest > TimeSpan.Zero ? port.SendRawBy(bytes, rest) : 0;
+            TimeSpan remaining = _timeout - Stopwatch.GetElapsedTime(_start);
+            int count = remaining > TimeSpan.Zero ? port.SendRawBy(bytes, remaining) : 0;
             if (count <= 0)
             {
                 Refusal = count < 0 ? HelloRefusal.Closed : HelloRefusal.Timeout;

@@ -9,25 +9,25 @@ namespace CoreEngine.Protocol.Crdt.Clients;
 
 /// <summary>Identifies a client's change. Sorting by it respects causality.</summary>
 /// <param name="Writer">Random for each editing session; never 0.</param>
-/// <param name="Stamp">The writer's hybrid clock, which is above that of every change it had seen.</param>
-internal readonly record struct ChangeId(ulong Writer, ulong Stamp)
+/// <param name="Timestamp">The writer's hybrid clock, which is above that of every change it had seen.</param>
+internal readonly record struct ChangeId(ulong Writer, ulong Timestamp)
 {
     internal const int BytesMin = sizeof(ulong) + 1;
 
     internal static int Compare(ChangeId one, ChangeId other) =>
-        (one.Stamp, one.Writer).CompareTo((other.Stamp, other.Writer));
+        (one.Timestamp, one.Writer).CompareTo((other.Timestamp, other.Writer));
 
     internal static bool TryRead(scoped ref ByteReader source, out ChangeId id)
     {
-        bool read = source.TryTake(sizeof(ulong), out ReadOnlySpan<byte> writer) & source.TryVarint(out ulong stamp);
-        id = read ? new ChangeId(BinaryPrimitives.ReadUInt64LittleEndian(writer), stamp) : default;
-        return id.Writer != 0 && stamp is > 0 and <= EntryRules.StampMax / 2;
+        bool read = source.TryTake(sizeof(ulong), out ReadOnlySpan<byte> writer) & source.TryVarint(out ulong timestamp);
+        id = read ? new ChangeId(BinaryPrimitives.ReadUInt64LittleEndian(writer), timestamp) : default;
+        return id.Writer != 0 && timestamp is > 0 and <= EntryRules.TimestampMax / 2;
     }
 
     internal void Write(ByteBuffer target)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), Writer);
-        target.Varint(Stamp);
+        target.Varint(Timestamp);
     }
 }
 
@@ -143,7 +143,7 @@ internal sealed class ClientChange
         ChangeId[] parents = count == 0 ? [] : new ChangeId[count];
         for (int i = 0; i < count; i++)
         {
-            if (!ChangeId.TryRead(ref reader, out parents[i]) || parents[i].Stamp >= id.Stamp)
+            if (!ChangeId.TryRead(ref reader, out parents[i]) || parents[i].Timestamp >= id.Timestamp)
             {
                 return null;
             }
@@ -283,7 +283,7 @@ internal sealed class ClientChange
         !IsCounter(kind) && kind is not (ObjectKind.BoundedCounter or ObjectKind.UpdateWinsMap or >= ObjectKind.Custom)
         && (kind != ObjectKind.Text || step.Element is [] or [Text.TextKey.Batch, ..])
         && (kind != ObjectKind.LwwMap || Utf8.IsValid(step.Element))
-        && EntryRules.IsValid(kind, 0, mark, step.Element, step.Value, Id.Stamp);
+        && EntryRules.IsValid(kind, 0, mark, step.Element, step.Value, Id.Timestamp);
 
     private static bool AreVarints(ReadOnlySpan<byte> bytes)
     {

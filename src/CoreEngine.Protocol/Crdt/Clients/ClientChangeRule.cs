@@ -156,12 +156,12 @@ internal static class ClientChangeRule
         ByteBuffer value = mutation.Scratch;
         value.Clear();
         value.Raw(step.Value);
-        if (EntryContent.IsStamped(mutation.Store.Objects[mutation.Object].Kind))
+        if (EntryContent.HasTimestamp(mutation.Store.Objects[mutation.Object].Kind))
         {
             // Other replicas would refuse a timestamp from a client whose clock is ahead.
-            ulong stamp = ulong.Min(LwwRule.StampOf(step.Value), mutation.WriteStamp);
-            BinaryPrimitives.WriteUInt64LittleEndian(value.Open(0, LwwRule.StampBytes), stamp);
-            mutation.UsedStamp = ulong.Max(mutation.UsedStamp, stamp);
+            ulong timestamp = ulong.Min(LwwRule.TimestampOf(step.Value), mutation.WriteTimestamp);
+            BinaryPrimitives.WriteUInt64LittleEndian(value.Open(0, LwwRule.TimestampBytes), timestamp);
+            mutation.UsedTimestamp = ulong.Max(mutation.UsedTimestamp, timestamp);
         }
 
         byte mark = (ClientStep)step.Code == ClientStep.PutMark ? (byte)1 : (byte)0;
@@ -203,14 +203,14 @@ internal static class ClientChangeRule
         DotStore store = mutation.Store;
         ObjectKind kind = store.Objects[mutation.Object].Kind;
         ulong hash = BinaryPrimitives.ReadUInt64LittleEndian(step.Value);
-        ulong stamp = BinaryPrimitives.ReadUInt64LittleEndian(step.Value[sizeof(ulong)..]);
+        ulong timestamp = BinaryPrimitives.ReadUInt64LittleEndian(step.Value[sizeof(ulong)..]);
         List<ulong> dots = mutation.Dots;
         dots.Clear();
         int slot = IsCounted(kind) ? -1 : store.First(mutation.Object, step.Element);
         for (; slot >= 0; slot = store.Next(slot))
         {
             if (!change.HasSeen(store[slot].Dot) && EntryContent.HashOf(store, slot) == hash
-                && EntryContent.StampOf(store, slot) <= stamp)
+                && EntryContent.TimestampOf(store, slot) <= timestamp)
             {
                 dots.Add(store[slot].Dot);
             }

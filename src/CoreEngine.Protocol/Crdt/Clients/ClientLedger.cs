@@ -75,19 +75,19 @@ internal static class ClientLedger
     }
 
     private static ChangeStatus StatusOf(ChangeId id, ulong last, ulong forgotten) =>
-        id.Stamp <= last ? ChangeStatus.Applied : id.Stamp <= forgotten ? ChangeStatus.Expired : ChangeStatus.New;
+        id.Timestamp <= last ? ChangeStatus.Applied : id.Timestamp <= forgotten ? ChangeStatus.Expired : ChangeStatus.New;
 
     private static void Sweep(Mutation mutation, int ledger)
     {
         DotStore store = mutation.Store;
-        ulong now = HybridClock.MillisecondsOf(mutation.WriteStamp);
+        ulong now = HybridClock.MillisecondsOf(mutation.WriteTimestamp);
         var old = new List<(ulong Stamp, ulong Dot)>();
         for (int slot = store.FirstOf(ledger); slot >= 0; slot = store[slot].NextInObject)
         {
-            ulong stamp = NumberIn(store.ValueOf(slot));
-            if (NumberIn(store.ElementOf(slot)) != 0 && HybridClock.MillisecondsOf(stamp) + RetentionMs < now)
+            ulong timestamp = NumberIn(store.ValueOf(slot));
+            if (NumberIn(store.ElementOf(slot)) != 0 && HybridClock.MillisecondsOf(timestamp) + RetentionMs < now)
             {
-                old.Add((stamp, store[slot].Dot));
+                old.Add((timestamp, store[slot].Dot));
             }
         }
 
@@ -108,7 +108,7 @@ internal static class ClientLedger
     {
         Span<byte> entry = stackalloc byte[2 * sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(entry, id.Writer);
-        BinaryPrimitives.WriteUInt64LittleEndian(entry[sizeof(ulong)..], id.Stamp);
+        BinaryPrimitives.WriteUInt64LittleEndian(entry[sizeof(ulong)..], id.Timestamp);
         mutation.RemoveAll(ledger, entry[..sizeof(ulong)]);
         mutation.Add(ledger, entry[..sizeof(ulong)], entry[sizeof(ulong)..], mark: 1);
     }

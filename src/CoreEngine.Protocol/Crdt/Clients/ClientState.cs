@@ -27,7 +27,7 @@ internal sealed class ClientState
     private readonly Dictionary<ulong, ulong> _writers = [];
     private List<HashedRange> _ranges = [];
     private ulong _writer;
-    private ulong _confirmedStamp;
+    private ulong _confirmedTimestamp;
     private ulong _clock;
 
     /// <param name="writer">Random and not 0.</param>
@@ -61,7 +61,7 @@ internal sealed class ClientState
         _change.Clear();
         ClientChange.WriteHead(_change, id, _heads, State.Vector);
         int headBytes = _change.Length;
-        _mutation.Begin(0, _pending.NextSequence, id.Stamp);
+        _mutation.Begin(0, _pending.NextSequence, id.Timestamp);
 
         // Above every actor ID, and different for clients that write at the same time.
         _mutation.WriterTag = unchecked((uint)_writer) | 0x8000_0000;
@@ -97,7 +97,7 @@ internal sealed class ClientState
         var changes = new List<ClientChange>();
         for (int i = 0; i < _pending.Count; i++)
         {
-            if (_pending[i].Id.Stamp > since.Pending.GetValueOrDefault(_pending[i].Id.Writer))
+            if (_pending[i].Id.Timestamp > since.Pending.GetValueOrDefault(_pending[i].Id.Writer))
             {
                 changes.Add(_pending[i]);
             }
@@ -105,7 +105,7 @@ internal sealed class ClientState
 
         ByteBuffer target = ClientDelta.Begin(Subject, changes);
         List<ClientChange> undone = since.Vector.Includes(State.Vector) ? [] : _pending.PopAfter(default);
-        StateDelta.Write(target, State, 0, since, _confirmedStamp);
+        StateDelta.Write(target, State, 0, since, _confirmedTimestamp);
         for (int i = undone.Count - 1; i >= 0; i--)
         {
             _pending.Push(undone[i]);
@@ -213,8 +213,8 @@ internal sealed class ClientState
             State.Store.Marked.Clear();
             State.ReleaseMemory();
             _ranges = ClientVersion.RangesOf(State.Store);
-            _confirmedStamp = ulong.Max(_confirmedStamp, confirmed.Stamp);
-            _clock = ulong.Max(_clock, _confirmedStamp);
+            _confirmedTimestamp = ulong.Max(_confirmedTimestamp, confirmed.Timestamp);
+            _clock = ulong.Max(_clock, _confirmedTimestamp);
             _ = changes.RemoveAll(change => StatusIn(State.Store, change.Id) == ChangeStatus.Applied);
             _heads.Clear();
             _writers.Clear();
@@ -230,7 +230,7 @@ internal sealed class ClientState
         _pending.Push(change);
         _heads.ExceptWith(change.Parents);
         _ = _heads.Add(change.Id);
-        _writers[change.Id.Writer] = change.Id.Stamp;
-        _clock = ulong.Max(_clock, change.Id.Stamp);
+        _writers[change.Id.Writer] = change.Id.Timestamp;
+        _clock = ulong.Max(_clock, change.Id.Timestamp);
     }
 }

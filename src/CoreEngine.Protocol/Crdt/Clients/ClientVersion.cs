@@ -88,9 +88,9 @@ internal sealed class ClientVersion
         }
 
         target.Varint((ulong)Pending.Count);
-        foreach ((ulong writer, ulong stamp) in Pending)
+        foreach ((ulong writer, ulong timestamp) in Pending)
         {
-            new ChangeId(writer, stamp).Write(target);
+            new ChangeId(writer, timestamp).Write(target);
         }
 
         return DeltaEnvelope.End(target);
@@ -119,7 +119,7 @@ internal sealed class ClientVersion
         bool read = source.TryCount(int.MaxValue, ChangeId.BytesMin, out int count);
         for (int i = 0; i < count && read; i++)
         {
-            read = ChangeId.TryRead(ref source, out ChangeId id) && Pending.TryAdd(id.Writer, id.Stamp);
+            read = ChangeId.TryRead(ref source, out ChangeId id) && Pending.TryAdd(id.Writer, id.Timestamp);
         }
 
         return read;

@@ -8,7 +8,7 @@ namespace CoreEngine.Protocol.Crdt.Clients;
 internal static class EntryContent
 {
     /// <summary>Values of this kind begin with a timestamp, which a replica may lower.</summary>
-    internal static bool IsStamped(ObjectKind kind) =>
+    internal static bool HasTimestamp(ObjectKind kind) =>
         kind is ObjectKind.LwwRegister or ObjectKind.LwwMap or ObjectKind.List or ObjectKind.Tree;
 
     /// <summary>Whether entries of this kind have no value. Clients tag them, so that equal additions differ.</summary>
@@ -16,8 +16,8 @@ internal static class EntryContent
         and <= ObjectKind.RemoveWinsSet;
 
     /// <summary>The entry's timestamp, or 0 if its kind has none.</summary>
-    internal static ulong StampOf(DotStore store, int slot) =>
-        IsStamped(store.Objects[store[slot].Object].Kind) ? LwwRule.StampOf(store.ValueOf(slot)) : 0;
+    internal static ulong TimestampOf(DotStore store, int slot) =>
+        HasTimestamp(store.Objects[store[slot].Object].Kind) ? LwwRule.TimestampOf(store.ValueOf(slot)) : 0;
 
     /// <summary>A hash of what stays the same when the entry is imported.</summary>
     /// <param name="tag">The tag that an untagged entry of a set or flag is about to get.</param>
@@ -27,7 +27,7 @@ internal static class EntryContent
         ObjectKind kind = store.Objects[row].Kind;
         ReadOnlySpan<byte> value = store.ValueOf(slot);
         value = kind == ObjectKind.UpdateWinsMap ? default
-            : IsStamped(kind) ? value[LwwRule.StampBytes..]
+            : HasTimestamp(kind) ? value[LwwRule.TimestampBytes..]
             : IsTagged(kind) && value.IsEmpty ? tag
             : value;
         ulong seed = StateHash.Of(store.Objects.NameOf(row), ((ulong)kind << 8) | store[slot].Mark);

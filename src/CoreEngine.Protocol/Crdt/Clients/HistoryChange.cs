@@ -86,7 +86,7 @@ internal sealed class HistoryChange
             && SequenceEntries.IsPlacement(step.Element) && HasParent(_before, step) && !HasParent(_after, step))
         {
             // Under a lost parent the node would be collected, so it goes to the root.
-            value.AsSpan(LwwRule.StampBytes, sizeof(long)).Clear();
+            value.AsSpan(LwwRule.TimestampBytes, sizeof(long)).Clear();
         }
 
         Operation.Write(target, step.Code, step.Path, step.Element, value);
@@ -94,7 +94,7 @@ internal sealed class HistoryChange
     }
 
     private static bool HasParent(DotStore store, in Operation move) => SequenceEntries.Find(
-        store, store.Objects.Find(move.Path), SequenceEntries.ItemOf(move.Value[LwwRule.StampBytes..]), false) >= 0;
+        store, store.Objects.Find(move.Path), SequenceEntries.ItemOf(move.Value[LwwRule.TimestampBytes..]), false) >= 0;
 
     private bool IsShared(ulong dot) => _before.Find(dot) is >= 0 and int mine
         && _after.Find(dot) is >= 0 and int theirs && _before[mine].Weight == _after[theirs].Weight;

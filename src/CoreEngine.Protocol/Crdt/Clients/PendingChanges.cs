@@ -79,7 +79,7 @@ internal sealed class PendingChanges(DocumentState state, Mutation mutation)
         ObjectTable objects = state.Store.Objects;
         int ledger = objects.Open(LedgerPath);
         objects.Hold(ledger);
-        mutation.Begin(0, first, change.Id.Stamp);
+        mutation.Begin(0, first, change.Id.Timestamp);
         bool isApplied = ClientChangeRule.Apply(mutation, state.Types, change, ledger) == OperationRefusal.None;
         if (!isApplied)
         {

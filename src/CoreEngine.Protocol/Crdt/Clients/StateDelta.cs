@@ -28,7 +28,7 @@ internal sealed class StateDelta
     internal ulong Succeeds { get; private set; }
 
     /// <summary>No entry has a later timestamp.</summary>
-    internal ulong Stamp { get; private set; }
+    internal ulong Timestamp { get; private set; }
 
     /// <summary>New entries, and counters' entries that may have been rewritten.</summary>
     internal DotStore Entries { get; } = new();
@@ -68,7 +68,7 @@ internal sealed class StateDelta
     /// <param name="root">The document's row; -1 if it is empty.</param>
     /// <param name="succeeds">See <see cref="Succeeds"/>.</param>
     internal static void Write(
-        ByteBuffer target, DocumentState state, int root, ClientVersion since, ulong stamp, ulong succeeds = 0)
+        ByteBuffer target, DocumentState state, int root, ClientVersion since, ulong timestamp, ulong succeeds = 0)
     {
         int lostActor = succeeds == 0 ? 0 : 1;
         foreach ((int actor, ActorEnd end) in state.Ends)
@@ -87,7 +87,7 @@ internal sealed class StateDelta
         since = lostActor == 0 ? since : new ClientVersion();
         (succeeds == 0 ? since.Vector : new VersionVector { [0] = succeeds }).Write(target);
         state.Vector.Write(target);
-        target.Varint(stamp);
+        target.Varint(timestamp);
         target.Varint((ulong)lostActor);
         DotStore store = state.Store;
         List<int> sent = WriteAbsent(target, store, SlotsByDot(store, root), since);
@@ -104,13 +104,13 @@ internal sealed class StateDelta
     {
         var delta = new StateDelta();
         if (!delta.From.TryRead(ref source) || !delta.To.TryRead(ref source) || delta.To[0] > Dot.SequenceMax / 2
-            || !source.TryVarint(out ulong stamp) || stamp > EntryRules.StampMax / 4
+            || !source.TryVarint(out ulong timestamp) || timestamp > EntryRules.TimestampMax / 4
             || !source.TryVarint(out ulong lostActor) || lostActor > CrdtLimits.ActorsMax)
         {
             return null;
         }
 
-        (delta.Stamp, delta._lostActor) = (stamp, (int)lostActor);
+        (delta.Timestamp, delta._lostActor) = (timestamp, (int)lostActor);
         if (lostActor != 0 && delta.From[0] != 0)
         {
             (delta.Succeeds, delta._lostActor) = (delta.From[0], 0);
@@ -260,6 +260,6 @@ internal sealed class StateDelta
 
         reader.End();
         return read && SlotsByDot(Entries, 0).TrueForAll(
-            slot => To.Covers(Entries[slot].Dot) && EntryContent.StampOf(Entries, slot) <= Stamp);
+            slot => To.Covers(Entries[slot].Dot) && EntryContent.TimestampOf(Entries, slot) <= Timestamp);
     }
 }

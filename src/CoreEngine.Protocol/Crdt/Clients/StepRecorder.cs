@@ -23,7 +23,7 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
     /// <param name="results">Receives a zig-zag varint for each operation.</param>
     internal OperationRefusal Record(ReadOnlySpan<byte> operations, ChangeId id, ByteBuffer steps, ByteBuffer results)
     {
-        BinaryPrimitives.WriteUInt64LittleEndian(_tag, StateHash.Mix(id.Writer, id.Stamp));
+        BinaryPrimitives.WriteUInt64LittleEndian(_tag, StateHash.Mix(id.Writer, id.Timestamp));
         _recorded = 0;
         var reader = new ByteReader(operations);
         OperationRefusal refusal = OperationRefusal.None;
@@ -135,7 +135,7 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
 
         Span<byte> match = stackalloc byte[2 * sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(match, EntryContent.HashOf(Store, slot, _tag));
-        BinaryPrimitives.WriteUInt64LittleEndian(match[sizeof(ulong)..], EntryContent.StampOf(Store, slot));
+        BinaryPrimitives.WriteUInt64LittleEndian(match[sizeof(ulong)..], EntryContent.TimestampOf(Store, slot));
         Write(ClientStep.DropMatch, slot, match, steps);
     }
 

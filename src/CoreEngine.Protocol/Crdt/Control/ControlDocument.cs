@@ -128,7 +128,7 @@ internal sealed class ControlDocument(uint id, string name)
         }
 
         ChangedAt = index;
-        LastOrder = Strict.Add(index, change.Base, change.Count, change.Stamp, change.Events);
+        LastOrder = Strict.Add(index, change.Base, change.Count, change.Timestamp, change.Events);
         return new ControlReply(ControlVerdict.Done, LastOrder);
     }
 

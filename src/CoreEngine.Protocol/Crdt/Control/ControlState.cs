@@ -76,8 +76,8 @@ internal sealed class ControlState
     internal uint IdOf(string name) => _idsByName.GetValueOrDefault(name);
 
     /// <summary>Applies a command. A malformed one changes only the index and the digest.</summary>
-    /// <param name="stamp">The command's HLC timestamp in the log.</param>
-    internal ControlReply Apply(ulong index, ReadOnlySpan<byte> command, ulong stamp = ulong.MaxValue)
+    /// <param name="timestamp">The command's HLC timestamp in the log.</param>
+    internal ControlReply Apply(ulong index, ReadOnlySpan<byte> command, ulong timestamp = ulong.MaxValue)
     {
         Invariant.Holds(index > Index);
         Index = index;
@@ -89,7 +89,7 @@ internal sealed class ControlState
             ControlKind.Retire => Retire(ref reader),
             ControlKind.Document => Register(ref reader),
             ControlKind.Report => Report(ref reader),
-            ControlKind.Strict => Order(ref reader, stamp),
+            ControlKind.Strict => Order(ref reader, timestamp),
             ControlKind.Reopen => Reopen(ref reader),
             _ => new ControlReply(ControlVerdict.Malformed),
         };
@@ -303,7 +303,7 @@ internal sealed class ControlState
         return reply;
     }
 
-    private ControlReply Order(ref ControlReader reader, ulong stamp)
+    private ControlReply Order(ref ControlReader reader, ulong timestamp)
     {
         uint id = reader.NextId();
         OrderedChange change = OrderedChange.Read(ref reader, Actors.Count + 1);
@@ -313,10 +313,10 @@ internal sealed class ControlState
         }
 
         // Replicas cannot refuse an ordered change, so stop a wrong clock here from winning registers for years.
-        ulong latestMs = HybridClock.MillisecondsOf(stamp) + (HybridClock.DriftNsDefault / 1_000_000);
-        if (HybridClock.MillisecondsOf(change.Stamp) > latestMs)
+        ulong latestMs = HybridClock.MillisecondsOf(timestamp) + (HybridClock.DriftNsDefault / 1_000_000);
+        if (HybridClock.MillisecondsOf(change.Timestamp) > latestMs)
         {
-            return new ControlReply(ControlVerdict.FutureStamp, change.Stamp);
+            return new ControlReply(ControlVerdict.FutureStamp, change.Timestamp);
         }
 
         return Find(id) is { } document

@@ -129,7 +129,7 @@ internal static class ControlUpdates
                 StrictOperation operation = document.Strict.Kept[item.Position];
                 target.Varint(operation.Sequence);
                 target.Varint((ulong)operation.Count);
-                target.Varint(operation.Stamp);
+                target.Varint(operation.Timestamp);
                 Vectors.Write(target, operation.Depends);
                 target.Bytes(operation.Events);
                 break;
@@ -188,7 +188,7 @@ internal ref struct ControlUpdateReader
     internal int Count { get; private set; }
 
     /// <summary>For Strict: an upper bound on their timestamps.</summary>
-    internal ulong Stamp { get; private set; }
+    internal ulong Timestamp { get; private set; }
 
     /// <summary>For Strict: their causal dependencies.</summary>
     internal ulong[] Vector { get; private set; }
@@ -224,7 +224,7 @@ internal ref struct ControlUpdateReader
             case UpdateKind.Strict:
                 Sequence = _reader.Next(Dot.SequenceMax);
                 Count = (int)_reader.Next(StrictOperations.EventBytesMax);
-                Stamp = _reader.Next(EntryRules.StampMax);
+                Timestamp = _reader.Next(EntryRules.TimestampMax);
                 Vector = _reader.NextVector(ControlActors.Max + 1);
                 Events = _reader.NextBytes(StrictOperations.EventBytesMax);
                 break;

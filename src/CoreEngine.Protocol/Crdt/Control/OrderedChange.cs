@@ -10,9 +10,9 @@ namespace CoreEngine.Protocol.Crdt.Control;
 /// <param name="Base">That state's version vector. Every replica applies the change after those events.</param>
 /// <param name="RemovesOwnDots">It removes entries that it added, so it must get exactly the predicted dots.</param>
 /// <param name="Count">The number of events.</param>
-/// <param name="Stamp">An upper bound on their timestamps.</param>
+/// <param name="Timestamp">An upper bound on their timestamps.</param>
 /// <param name="Events">The length-prefixed events.</param>
-internal sealed record OrderedChange(ulong[] Base, bool RemovesOwnDots, int Count, ulong Stamp, byte[] Events)
+internal sealed record OrderedChange(ulong[] Base, bool RemovesOwnDots, int Count, ulong Timestamp, byte[] Events)
 {
     /// <summary>The size limit of the events.</summary>
     internal const int BytesMax = 256 * 1024;
@@ -22,7 +22,7 @@ internal sealed record OrderedChange(ulong[] Base, bool RemovesOwnDots, int Coun
         Vectors.Write(target, Base);
         target.Varint(RemovesOwnDots ? 1UL : 0);
         target.Varint((ulong)Count);
-        target.Varint(Stamp);
+        target.Varint(Timestamp);
         target.Bytes(Events);
     }
 
@@ -30,14 +30,14 @@ internal sealed record OrderedChange(ulong[] Base, bool RemovesOwnDots, int Coun
         reader.NextVector(actorsMax),
         reader.Next(1) != 0,
         (int)reader.Next(BytesMax),
-        reader.Next(EntryRules.StampMax),
+        reader.Next(EntryRules.TimestampMax),
         reader.NextBytes(BytesMax).ToArray());
 
     /// <summary>Whether the events are valid and form one transaction without cuts or boots.</summary>
     internal bool IsValid()
     {
         var bytes = new ByteBuffer(Events.Length + 40);
-        Interval.WriteHead(bytes, 0, 1, Count, 0, Stamp);
+        Interval.WriteHead(bytes, 0, 1, Count, 0, Timestamp);
         bytes.Raw(Events);
         bool isValid = Interval.TryRead(bytes.Written, out Interval interval);
         var reader = new ByteReader(interval.Events);

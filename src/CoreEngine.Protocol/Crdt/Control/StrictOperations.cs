@@ -7,11 +7,11 @@ namespace CoreEngine.Protocol.Crdt.Control;
 /// <summary>An operation that the control group has ordered: events of actor 0 in one document.</summary>
 /// <param name="Index">The log index of the command that produced it.</param>
 /// <param name="Sequence">The first event's sequence. Those of actor 0 start at 1 and have no gaps.</param>
-/// <param name="Stamp">An upper bound on the events' timestamps.</param>
+/// <param name="Timestamp">An upper bound on the events' timestamps.</param>
 /// <param name="Depends">The causal dependencies: a cut's stable vector, or a change's base.</param>
 /// <param name="Events">The length-prefixed events.</param>
 internal sealed record StrictOperation(
-    ulong Index, ulong Sequence, int Count, ulong Stamp, ulong[] Depends, byte[] Events)
+    ulong Index, ulong Sequence, int Count, ulong Timestamp, ulong[] Depends, byte[] Events)
 {
     internal ulong Last => Sequence + (ulong)Count - 1;
 }
@@ -55,10 +55,10 @@ internal sealed class StrictOperations(ulong last = 0)
 
     /// <summary>Appends an operation.</summary>
     /// <returns>The sequence of its last event.</returns>
-    internal ulong Add(ulong index, ulong[] depends, int count, ulong stamp, byte[] events)
+    internal ulong Add(ulong index, ulong[] depends, int count, ulong timestamp, byte[] events)
     {
         Invariant.Holds(count > 0);
-        _kept.Add(new StrictOperation(index, Last + 1, count, stamp, depends, events));
+        _kept.Add(new StrictOperation(index, Last + 1, count, timestamp, depends, events));
         _bytes += events.Length;
         Last += (ulong)count;
         return Last;
@@ -86,7 +86,7 @@ internal sealed class StrictOperations(ulong last = 0)
             target.Varint(operation.Index);
             target.Varint(operation.Sequence);
             target.Varint((ulong)operation.Count);
-            target.Varint(operation.Stamp);
+            target.Varint(operation.Timestamp);
             Vectors.Write(target, operation.Depends);
             target.Bytes(operation.Events);
         }
@@ -101,7 +101,7 @@ internal sealed class StrictOperations(ulong last = 0)
                 reader.Next(),
                 reader.Next(Dot.SequenceMax),
                 (int)reader.Next(EventBytesMax),
-                reader.Next(EntryRules.StampMax),
+                reader.Next(EntryRules.TimestampMax),
                 reader.NextVector(actorsMax),
                 reader.NextBytes(EventBytesMax).ToArray());
             _bytes += operation.Events.Length;

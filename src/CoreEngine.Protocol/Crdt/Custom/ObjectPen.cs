@@ -26,8 +26,8 @@ public readonly ref struct ObjectPen
         get
         {
             // The type may store the timestamp in an entry, so the interval must declare it.
-            _mutation.UsedStamp = _mutation.Stamp;
-            return _mutation.Stamp;
+            _mutation.UsedTimestamp = _mutation.Timestamp;
+            return _mutation.Timestamp;
         }
     }
 

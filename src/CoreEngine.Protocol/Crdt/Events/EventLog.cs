@@ -30,8 +30,8 @@ internal sealed class EventLog(long bytesMax)
 
     /// <summary>Appends an actor's events. If they do not follow its retained events, those are dropped.</summary>
     /// <param name="events">Whole transactions of length-prefixed events.</param>
-    /// <param name="stamp">The highest timestamp in them; 0 if there is none.</param>
-    internal void Append(int actor, ulong first, int count, ReadOnlySpan<byte> events, ulong stamp)
+    /// <param name="timestamp">The highest timestamp in them; 0 if there is none.</param>
+    internal void Append(int actor, ulong first, int count, ReadOnlySpan<byte> events, ulong timestamp)
     {
         Queue<Chunk> chunks = Of(actor);
         Chunk? last = null;
@@ -57,18 +57,18 @@ internal sealed class EventLog(long bytesMax)
         events.CopyTo(last.Bytes.AsSpan(last.Length));
         last.Length += events.Length;
         last.Count += count;
-        last.Stamp = ulong.Max(last.Stamp, stamp);
+        last.Timestamp = ulong.Max(last.Timestamp, timestamp);
         Bytes += events.Length;
         Shrink();
     }
 
     /// <summary>Copies an actor's events from a sequence on: as many whole transactions as fit, at least one.</summary>
     /// <param name="first">Must be retained and start a transaction.</param>
-    /// <param name="stamp">An upper bound on their timestamps.</param>
+    /// <param name="timestamp">An upper bound on their timestamps.</param>
     /// <returns>The number of events copied.</returns>
-    internal int Read(int actor, ulong first, int lengthMax, ByteBuffer target, out ulong stamp)
+    internal int Read(int actor, ulong first, int lengthMax, ByteBuffer target, out ulong timestamp)
     {
-        stamp = 0;
+        timestamp = 0;
         Invariant.Holds(OldestOf(actor) != 0);
         Invariant.Holds(first >= OldestOf(actor));
         int start = target.Length;
@@ -82,7 +82,7 @@ internal sealed class EventLog(long bytesMax)
 
             var reader = new ByteReader(chunk.Bytes.AsSpan(0, chunk.Length));
             Skip(ref reader, first + (ulong)count - chunk.First);
-            stamp = ulong.Max(stamp, chunk.Stamp);
+            timestamp = ulong.Max(timestamp, chunk.Timestamp);
             while (!reader.IsAtEnd)
             {
                 ReadOnlySpan<byte> rest = reader.Rest;
@@ -116,7 +116,7 @@ internal sealed class EventLog(long bytesMax)
                 foreach (Chunk chunk in chunks)
                 {
                     target.Add(new KeptEvents(
-                        actor, chunk.First, chunk.Count, chunk.Stamp, chunk.Bytes.AsMemory(0, chunk.Length)));
+                        actor, chunk.First, chunk.Count, chunk.Timestamp, chunk.Bytes.AsMemory(0, chunk.Length)));
                 }
             }
         }
@@ -221,7 +221,7 @@ internal sealed class EventLog(long bytesMax)
         Bytes -= dropped.Length;
         dropped.Length = 0;
         dropped.Count = 0;
-        dropped.Stamp = 0;
+        dropped.Timestamp = 0;
         if (dropped.Bytes.Length == _chunkBytes && _captures == 0 && _spare.Count < 16)
         {
             _spare.Push(dropped);
@@ -246,10 +246,10 @@ internal sealed class EventLog(long bytesMax)
         internal int Length { get; set; }
 
         /// <summary>The highest timestamp in the chunk.</summary>
-        internal ulong Stamp { get; set; }
+        internal ulong Timestamp { get; set; }
     }
 }
 
 /// <summary>One chunk of an <see cref="EventLog"/>: length-prefixed events and their highest timestamp.</summary>
 internal readonly record struct KeptEvents(
-    int Actor, ulong First, int Count, ulong Stamp, ReadOnlyMemory<byte> Events);
+    int Actor, ulong First, int Count, ulong Timestamp, ReadOnlyMemory<byte> Events);

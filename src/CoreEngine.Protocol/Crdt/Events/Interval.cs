@@ -30,21 +30,21 @@ internal readonly ref struct Interval
     public ulong BootId { get; private init; }
 
     /// <summary>An upper bound on the timestamps in the entries; 0 if they have none.</summary>
-    public ulong LatestStamp { get; private init; }
+    public ulong MaxTimestamp { get; private init; }
 
     /// <summary>The length-prefixed events.</summary>
     public ReadOnlySpan<byte> Events { get; private init; }
 
     /// <summary>Writes the header that precedes the events.</summary>
     internal static void WriteHead(
-        ByteBuffer target, int actor, ulong first, int count, ulong bootId, ulong latestStamp)
+        ByteBuffer target, int actor, ulong first, int count, ulong bootId, ulong maxTimestamp)
     {
         target.Byte(Version);
         target.Varint((ulong)actor);
         target.Varint(first);
         target.Varint((ulong)count);
         BinaryPrimitives.WriteUInt64LittleEndian(target.Take(8), bootId);
-        BinaryPrimitives.WriteUInt64LittleEndian(target.Take(8), latestStamp);
+        BinaryPrimitives.WriteUInt64LittleEndian(target.Take(8), maxTimestamp);
     }
 
     /// <summary>Parses an interval and validates every event in it.</summary>
@@ -72,7 +72,7 @@ internal readonly ref struct Interval
 
         ReadOnlySpan<byte> events = reader.Rest;
         ulong latest = BinaryPrimitives.ReadUInt64LittleEndian(stamps[8..]);
-        if (latest > EntryRules.StampMax || !AreValid(events, count, (int)actor, latest, out last))
+        if (latest > EntryRules.TimestampMax || !AreValid(events, count, (int)actor, latest, out last))
         {
             return false;
         }
@@ -83,14 +83,14 @@ internal readonly ref struct Interval
             First = first,
             Count = count,
             BootId = BinaryPrimitives.ReadUInt64LittleEndian(stamps),
-            LatestStamp = latest,
+            MaxTimestamp = latest,
             Events = events,
         };
         return true;
     }
 
     private static bool AreValid(
-        ReadOnlySpan<byte> events, int count, int actor, ulong latestStamp, out EventView view)
+        ReadOnlySpan<byte> events, int count, int actor, ulong maxTimestamp, out EventView view)
     {
         view = default;
         var reader = new ByteReader(events);
@@ -99,7 +99,7 @@ internal readonly ref struct Interval
         {
             if (!reader.TryBytes(CrdtLimits.EventBytesMax, out ReadOnlySpan<byte> bytes)
                 || !EventCodec.TryRead(bytes, out view)
-                || !EntryRules.IsValid(view, actor, latestStamp)
+                || !EntryRules.IsValid(view, actor, maxTimestamp)
                 || ((view.Flags & EventFlags.Orders) != 0 && actor != 0))
             {
                 return false;

@@ -30,14 +30,14 @@ internal sealed class Mutation(DocumentState state)
     internal IReadOnlyList<int> Ended { get; set; } = [];
 
     /// <summary>The transaction's HLC timestamp, above every one that this replica has seen.</summary>
-    internal ulong Stamp { get; private set; }
+    internal ulong Timestamp { get; private set; }
 
-    /// <summary>The timestamp of last-writer-wins entries: <see cref="Stamp"/>, or the wall clock while a clock jump
+    /// <summary>The timestamp of last-writer-wins entries: <see cref="Timestamp"/>, or the wall clock while a clock jump
     /// has left that in the future. It only orders concurrent writes: a write removes those it has seen.</summary>
-    internal ulong WriteStamp { get; private set; }
+    internal ulong WriteTimestamp { get; private set; }
 
     /// <summary>The highest timestamp that a rule has written into a value; 0 if none has.</summary>
-    internal ulong UsedStamp { get; set; }
+    internal ulong UsedTimestamp { get; set; }
 
     /// <summary>Distinguishes the positions that concurrent writers choose in a list or tree.</summary>
     internal long WriterTag { get; set; }
@@ -89,13 +89,13 @@ internal sealed class Mutation(DocumentState state)
     internal void BeginReset() => _events.MayDiscard = AllowsAnyReset;
 
     /// <summary>Starts a transaction.</summary>
-    internal void Begin(int actor, ulong first, ulong stamp, ulong wallStamp = 0)
+    internal void Begin(int actor, ulong first, ulong timestamp, ulong wallTimestamp = 0)
     {
         Actor = actor;
         WriterTag = actor;
-        Stamp = stamp;
-        WriteStamp = wallStamp == 0 ? stamp : wallStamp;
-        UsedStamp = 0;
+        Timestamp = timestamp;
+        WriteTimestamp = wallTimestamp == 0 ? timestamp : wallTimestamp;
+        UsedTimestamp = 0;
         IsOverLimit = false;
         AllowsAnyReset = false;
         _next = first;

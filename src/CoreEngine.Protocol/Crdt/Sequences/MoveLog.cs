@@ -8,13 +8,13 @@ namespace CoreEngine.Protocol.Crdt.Sequences;
 internal sealed class TreeMove(DotStore store, int slot)
 {
     internal static Comparer<TreeMove> Order { get; } = Comparer<TreeMove>.Create(
-        static (one, other) => (one.Stamp, one.Dot).CompareTo((other.Stamp, other.Dot)));
+        static (one, other) => (one.Timestamp, one.Dot).CompareTo((other.Timestamp, other.Dot)));
 
     internal ulong Dot { get; } = store[slot].Dot;
 
     internal UInt128 Weight { get; } = store[slot].Weight;
 
-    internal ulong Stamp { get; } = LwwRule.StampOf(store.ValueOf(slot));
+    internal ulong Timestamp { get; } = LwwRule.TimestampOf(store.ValueOf(slot));
 
     internal long Item { get; } = SequenceEntries.ItemOf(store.ElementOf(slot));
 

@@ -25,12 +25,12 @@ internal static class SequenceEntries
 
     internal static bool IsValid(ObjectKind kind, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value)
     {
-        if (element.Length < ElementBytes || value.Length < LwwRule.StampBytes || ItemOf(element) <= Trash)
+        if (element.Length < ElementBytes || value.Length < LwwRule.TimestampBytes || ItemOf(element) <= Trash)
         {
             return false;
         }
 
-        value = value[LwwRule.StampBytes..];
+        value = value[LwwRule.TimestampBytes..];
         if (!IsPlacement(element) || kind == ObjectKind.List)
         {
             return element.Length == ElementBytes && (!IsPlacement(element) || PositionKey.IsValid(value));
@@ -60,11 +60,11 @@ internal static class SequenceEntries
     }
 
     /// <summary>Replaces an item's value, or its placement in a list.</summary>
-    internal static void Replace(Mutation mutation, long item, bool isPlacement, ulong stamp, ReadOnlySpan<byte> bytes)
+    internal static void Replace(Mutation mutation, long item, bool isPlacement, ulong timestamp, ReadOnlySpan<byte> bytes)
     {
         Span<byte> element = stackalloc byte[ElementBytes];
         WriteElement(element, item, isPlacement);
-        ByteBuffer value = BeginValue(mutation, stamp);
+        ByteBuffer value = BeginValue(mutation, timestamp);
         value.Raw(bytes);
         mutation.RemoveAll(mutation.Object, element);
         mutation.Add(mutation.Object, element, value.Written);
@@ -72,22 +72,22 @@ internal static class SequenceEntries
 
     /// <summary>Adds a move to a tree. The timestamp in the element spreads a node's moves over the store's buckets.
     /// </summary>
-    internal static void AddMove(Mutation mutation, long item, long parent, ulong stamp, ReadOnlySpan<byte> key)
+    internal static void AddMove(Mutation mutation, long item, long parent, ulong timestamp, ReadOnlySpan<byte> key)
     {
         Span<byte> element = stackalloc byte[ElementBytes + sizeof(ulong)];
         WriteElement(element, item, isPlacement: true);
-        BinaryPrimitives.WriteUInt64LittleEndian(element[ElementBytes..], stamp);
-        ByteBuffer value = BeginValue(mutation, stamp);
+        BinaryPrimitives.WriteUInt64LittleEndian(element[ElementBytes..], timestamp);
+        ByteBuffer value = BeginValue(mutation, timestamp);
         BinaryPrimitives.WriteInt64LittleEndian(value.Take(sizeof(long)), parent);
         value.Raw(key);
         mutation.Add(mutation.Object, element, value.Written);
     }
 
-    private static ByteBuffer BeginValue(Mutation mutation, ulong stamp)
+    private static ByteBuffer BeginValue(Mutation mutation, ulong timestamp)
     {
-        mutation.UsedStamp = ulong.Max(mutation.UsedStamp, stamp);
+        mutation.UsedTimestamp = ulong.Max(mutation.UsedTimestamp, timestamp);
         mutation.Scratch.Clear();
-        BinaryPrimitives.WriteUInt64LittleEndian(mutation.Scratch.Take(LwwRule.StampBytes), stamp);
+        BinaryPrimitives.WriteUInt64LittleEndian(mutation.Scratch.Take(LwwRule.TimestampBytes), timestamp);
         return mutation.Scratch;
     }
 

@@ -89,7 +89,7 @@ internal static class SequenceRule
         OperationRefusal refusal = Place(mutation, index, target);
         if (refusal == OperationRefusal.None)
         {
-            SequenceEntries.Replace(mutation, target.Item, isPlacement: false, mutation.WriteStamp, value);
+            SequenceEntries.Replace(mutation, target.Item, isPlacement: false, mutation.WriteTimestamp, value);
         }
 
         return refusal;
@@ -112,7 +112,7 @@ internal static class SequenceRule
     private static OperationRefusal Assign(
         Mutation mutation, SequenceIndex index, SequenceNode item, ReadOnlySpan<byte> value)
     {
-        SequenceEntries.Replace(mutation, item.Id, isPlacement: false, mutation.WriteStamp, value);
+        SequenceEntries.Replace(mutation, item.Id, isPlacement: false, mutation.WriteTimestamp, value);
 
         // The item outlives a concurrent removal from a list, so its placement must too.
         return index.Moves is null && item.Key.Length > 0
@@ -198,15 +198,15 @@ internal static class SequenceRule
         {
             // A move must sort after all that it has seen, even if the wall clock is behind them.
             ulong after = moves.Last is not { } last ? 0
-                : last.Stamp + (new Dot(last.Dot).Actor == mutation.Actor ? 0UL : 1);
-            SequenceEntries.AddMove(mutation, item, parent.Id, ulong.Max(mutation.WriteStamp, after), key);
+                : last.Timestamp + (new Dot(last.Dot).Actor == mutation.Actor ? 0UL : 1);
+            SequenceEntries.AddMove(mutation, item, parent.Id, ulong.Max(mutation.WriteTimestamp, after), key);
             return OperationRefusal.None;
         }
 
         int slot = SequenceEntries.Find(mutation.Store, mutation.Object, item, isPlacement: true);
-        ulong stamp = slot < 0 ? 0 : LwwRule.StampOf(mutation.Store.ValueOf(slot));
-        stamp = isMove ? ulong.Max(mutation.WriteStamp, stamp) : stamp;
-        SequenceEntries.Replace(mutation, item, isPlacement: true, stamp, key);
+        ulong timestamp = slot < 0 ? 0 : LwwRule.TimestampOf(mutation.Store.ValueOf(slot));
+        timestamp = isMove ? ulong.Max(mutation.WriteTimestamp, timestamp) : timestamp;
+        SequenceEntries.Replace(mutation, item, isPlacement: true, timestamp, key);
         return OperationRefusal.None;
     }
 

@@ -9,12 +9,12 @@ namespace CoreEngine.Protocol.Crdt;
 internal static class EntryRules
 {
     /// <summary>The highest valid timestamp, low enough that incrementing it cannot overflow.</summary>
-    internal const ulong StampMax = ulong.MaxValue >> 2;
+    internal const ulong TimestampMax = ulong.MaxValue >> 2;
 
     /// <summary>
     /// Whether an event's entry is well formed and has no timestamp later than its interval declares.
     /// </summary>
-    internal static bool IsValid(in EventView view, int actor, ulong latestStamp)
+    internal static bool IsValid(in EventView view, int actor, ulong maxTimestamp)
     {
         if ((view.Flags & EventFlags.Begins) != 0)
         {
@@ -22,7 +22,7 @@ internal static class EntryRules
         }
 
         return (view.Flags & EventFlags.Adds) == 0
-            || IsValid(ObjectPath.KindOf(view.Path), actor, view.Mark, view.Element, view.Value, latestStamp);
+            || IsValid(ObjectPath.KindOf(view.Path), actor, view.Mark, view.Element, view.Value, maxTimestamp);
     }
 
     /// <summary>Whether an entry is well formed for its kind and has no timestamp above the given one.</summary>
@@ -33,7 +33,7 @@ internal static class EntryRules
         byte mark,
         ReadOnlySpan<byte> element,
         ReadOnlySpan<byte> value,
-        ulong latestStamp)
+        ulong maxTimestamp)
     {
         if (mark > (HasMarks(kind) ? 1 : 0))
         {
@@ -49,9 +49,9 @@ internal static class EntryRules
                 return IsHolder(element, actor) && BoundedCounterRule.IsRow(value);
             case ObjectKind.LwwRegister:
             case ObjectKind.LwwMap:
-                return IsStamped(value, latestStamp);
+                return HasTimestamp(value, maxTimestamp);
             case ObjectKind.List or ObjectKind.Tree:
-                return IsStamped(value, latestStamp) && Sequences.SequenceEntries.IsValid(kind, element, value);
+                return HasTimestamp(value, maxTimestamp) && Sequences.SequenceEntries.IsValid(kind, element, value);
             case ObjectKind.UpdateWinsMap:
                 return mark != 0 && UpdateWinsRule.IsRemoval(element, value);
             case ObjectKind.Text:
@@ -74,8 +74,8 @@ internal static class EntryRules
             : numbers > 0 && numbers % 3 == 0 && element.IsEmpty;
     }
 
-    private static bool IsStamped(ReadOnlySpan<byte> value, ulong latestStamp) =>
-        value.Length >= LwwRule.StampBytes && LwwRule.StampOf(value) <= latestStamp;
+    private static bool HasTimestamp(ReadOnlySpan<byte> value, ulong maxTimestamp) =>
+        value.Length >= LwwRule.TimestampBytes && LwwRule.TimestampOf(value) <= maxTimestamp;
 
     private static bool IsActor(ReadOnlySpan<byte> element, int actor)
     {

@@ -23,7 +23,7 @@ internal static class StateHash
             bytes = bytes[8..];
         }
 
-        return Mix(hash ^ Rest(bytes), Third);
+        return Mix(hash ^ Tail(bytes), Third);
     }
 
     /// <summary>The same hash for up to eight bytes in a zero-padded little-endian word.</summary>
@@ -34,7 +34,7 @@ internal static class StateHash
     }
 
     /// <summary>Loads fewer than eight bytes as one word, with overlapping reads from both ends.</summary>
-    private static ulong Rest(ReadOnlySpan<byte> bytes)
+    private static ulong Tail(ReadOnlySpan<byte> bytes)
     {
         int length = bytes.Length;
         if (length >= 4)

@@ -109,7 +109,7 @@ internal sealed class StateReader(DotStore store, bool isReplacing = false)
                 mark,
                 element,
                 value,
-                EntryRules.StampMax))
+                EntryRules.TimestampMax))
         {
             return false;
         }

@@ -15,29 +15,29 @@ internal static class ClockCheck
     private const long NsPerMs = 1_000_000;
 
     /// <summary>Whether a timestamp from this peer is acceptable now. If not, starts polling its clock.</summary>
-    internal static bool Accepts(SyncState sync, SyncPeer peer, ulong stamp)
+    internal static bool Accepts(SyncState sync, SyncPeer peer, ulong timestamp)
     {
-        if (IsAcceptable(sync, peer, stamp))
+        if (IsAcceptable(sync, peer, timestamp))
         {
             return true;
         }
 
-        peer.RefusedStamp = stamp;
+        peer.RefusedTimestamp = timestamp;
         return false;
     }
 
     /// <summary>Polls a peer whose events are held back, and fetches them as soon as they are acceptable.</summary>
     internal static void Poll(SyncState sync, SyncPeer peer)
     {
-        if (peer.RefusedStamp == 0)
+        if (peer.RefusedTimestamp == 0)
         {
             return;
         }
 
-        if (IsAcceptable(sync, peer, peer.RefusedStamp))
+        if (IsAcceptable(sync, peer, peer.RefusedTimestamp))
         {
             // The retry timers may have backed off to half a minute.
-            peer.RefusedStamp = 0;
+            peer.RefusedTimestamp = 0;
             peer.EqualAt = ulong.MaxValue;
             (peer.DigestAtNs, peer.PullAtNs, peer.PullNs) = (sync.NowNs, sync.NowNs, 0);
             return;
@@ -57,7 +57,7 @@ internal static class ClockCheck
     {
         sync.Body.Clear();
         sync.Body.Varint(WallMs(sync));
-        sync.Body.Varint(sync.Document.LatestStamp);
+        sync.Body.Varint(sync.Document.MaxTimestamp);
         _ = sync.TrySend(peer, SyncMessage.ClockReply);
     }
 
@@ -65,23 +65,23 @@ internal static class ClockCheck
     {
         // Half of the range stays free, so that the document's clock can always advance.
         var reader = new ByteReader(body);
-        if (!reader.TryVarint(out ulong wallMs) || !reader.TryVarint(out ulong stamp) || !reader.IsAtEnd
-            || stamp > EntryRules.StampMax / 2)
+        if (!reader.TryVarint(out ulong wallMs) || !reader.TryVarint(out ulong timestamp) || !reader.IsAtEnd
+            || timestamp > EntryRules.TimestampMax / 2)
         {
             sync.Counters.Malformed++;
         }
         else if (wallMs <= WallMs(sync) + (ulong)sync.Options.DriftMs)
         {
             // A lead rather than a timestamp, because the hybrid clock keeps running.
-            peer.AcceptedLeadMs = ulong.Max(HybridClock.MillisecondsOf(stamp), WallMs(sync)) - WallMs(sync);
+            peer.AcceptedLeadMs = ulong.Max(HybridClock.MillisecondsOf(timestamp), WallMs(sync)) - WallMs(sync);
 
             // The peer may have discarded the refused events: ask again for whatever it has now.
-            peer.RefusedStamp = ulong.Min(peer.RefusedStamp, stamp);
+            peer.RefusedTimestamp = ulong.Min(peer.RefusedTimestamp, timestamp);
         }
     }
 
-    private static bool IsAcceptable(SyncState sync, SyncPeer peer, ulong stamp) =>
-        HybridClock.MillisecondsOf(stamp) <= WallMs(sync) + (ulong)sync.Options.DriftMs + peer.AcceptedLeadMs;
+    private static bool IsAcceptable(SyncState sync, SyncPeer peer, ulong timestamp) =>
+        HybridClock.MillisecondsOf(timestamp) <= WallMs(sync) + (ulong)sync.Options.DriftMs + peer.AcceptedLeadMs;
 
     private static ulong WallMs(SyncState sync) => (ulong)long.Max(sync.WallNs, 0) / NsPerMs;
 }

@@ -33,7 +33,7 @@ internal sealed class FetchState(SyncOptions options)
     internal bool HasEntries { get; set; }
 
     /// <summary>The highest timestamp in the peer's state.</summary>
-    internal ulong LatestStamp { get; set; }
+    internal ulong MaxTimestamp { get; set; }
 
     /// <summary>The peer's header has arrived and was proposed to the local log.</summary>
     internal bool IsOpen { get; set; }

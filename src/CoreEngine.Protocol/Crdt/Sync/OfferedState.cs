@@ -5,17 +5,17 @@ namespace CoreEngine.Protocol.Crdt.Sync;
 /// <summary>The header that a peer sends before the entries of its state.</summary>
 /// <param name="View">The events that the state reflects.</param>
 /// <param name="Boots">The boots that wrote them.</param>
-/// <param name="LatestStamp">An upper bound on its timestamps.</param>
+/// <param name="MaxTimestamp">An upper bound on its timestamps.</param>
 /// <param name="Writer">The peer's actor ID.</param>
-internal readonly record struct OfferedState(VersionVector View, ActorBoots Boots, ulong LatestStamp, int Writer)
+internal readonly record struct OfferedState(VersionVector View, ActorBoots Boots, ulong MaxTimestamp, int Writer)
 {
     /// <param name="head">The output of <see cref="StagedState.WriteHead"/>.</param>
     internal static bool TryRead(ReadOnlySpan<byte> head, out OfferedState offered)
     {
         var view = new VersionVector();
         var boots = new ActorBoots();
-        bool isRead = StagedState.TryReadHead(head, view, boots, out ulong stamp, out int writer, out _);
-        offered = new OfferedState(view, boots, stamp, writer);
+        bool isRead = StagedState.TryReadHead(head, view, boots, out ulong timestamp, out int writer, out _);
+        offered = new OfferedState(view, boots, timestamp, writer);
         return isRead;
     }
 
@@ -41,7 +41,7 @@ internal readonly record struct OfferedState(VersionVector View, ActorBoots Boot
         }
 
         int forked = isReplacing ? 0 : document.IsCopied(View) ? document.Actor : document.FindForked(View, Boots);
-        bool isFuture = !ClockCheck.Accepts(sync, peer, LatestStamp);
+        bool isFuture = !ClockCheck.Accepts(sync, peer, MaxTimestamp);
         if (forked != 0 || isFuture)
         {
             sync.Counters.Refused++;

@@ -94,7 +94,7 @@ internal static class Receiving
             return RejectReason.Fenced;
         }
 
-        if (!ClockCheck.Accepts(sync, peer, interval.LatestStamp))
+        if (!ClockCheck.Accepts(sync, peer, interval.MaxTimestamp))
         {
             return RejectReason.FutureStamp;
         }
@@ -130,7 +130,7 @@ internal static class Receiving
         else
         {
             Interval.WriteHead(
-                command, interval.Actor, interval.First, count, interval.BootId, interval.LatestStamp);
+                command, interval.Actor, interval.First, count, interval.BootId, interval.MaxTimestamp);
             command.Raw(interval.Events[..length]);
         }
 

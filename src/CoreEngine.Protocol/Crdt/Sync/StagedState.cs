@@ -59,7 +59,7 @@ internal sealed class StagedState
     internal ActorBoots Boots { get; } = new();
 
     /// <summary>The highest timestamp in the peer's state.</summary>
-    internal ulong LatestStamp { get; private set; }
+    internal ulong MaxTimestamp { get; private set; }
 
     /// <summary>The peer's actor ID; 0 if it has none.</summary>
     internal int Writer { get; private set; }
@@ -78,7 +78,7 @@ internal sealed class StagedState
     {
         Transfer = 0;
         Position = 0;
-        LatestStamp = 0;
+        MaxTimestamp = 0;
         Writer = 0;
         Store = new DotStore();
         View.Clear();
@@ -118,7 +118,7 @@ internal sealed class StagedState
     {
         state.Vector.Write(target);
         state.Boots.Write(target);
-        target.Varint(state.LatestStamp);
+        target.Varint(state.MaxTimestamp);
         target.Varint((ulong)state.Actor);
         state.WriteCuts(target);
     }
@@ -128,7 +128,7 @@ internal sealed class StagedState
         ReadOnlySpan<byte> head,
         VersionVector view,
         ActorBoots boots,
-        out ulong stamp,
+        out ulong timestamp,
         out int writer,
         out ReadOnlySpan<byte> cuts)
     {
@@ -136,7 +136,7 @@ internal sealed class StagedState
         cuts = default;
         bool read = view.TryRead(ref reader);
         read = boots.TryRead(ref reader) && read;
-        read = reader.TryVarint(out stamp) && stamp <= EntryRules.StampMax && read;
+        read = reader.TryVarint(out timestamp) && timestamp <= EntryRules.TimestampMax && read;
         read = reader.TryVarint(out ulong actor) && actor <= CrdtLimits.ActorsMax && read;
         writer = read ? (int)actor : 0;
         if (!read)
@@ -154,7 +154,7 @@ internal sealed class StagedState
         BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), Transfer);
         BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), Joined);
         target.Varint(Position);
-        target.Varint(LatestStamp);
+        target.Varint(MaxTimestamp);
         target.Varint((ulong)Writer);
         View.Write(target);
         Base.Write(target);
@@ -173,7 +173,7 @@ internal sealed class StagedState
     {
         Clear();
         if (!source.TryTake(2 * sizeof(ulong), out ReadOnlySpan<byte> ids)
-            || !source.TryVarint(out ulong position) || !source.TryVarint(out ulong stamp)
+            || !source.TryVarint(out ulong position) || !source.TryVarint(out ulong timestamp)
             || !source.TryVarint(out ulong writer) || writer > CrdtLimits.ActorsMax
             || !View.TryRead(ref source) || !Base.TryRead(ref source) || !Covered.TryRead(ref source)
             || !Boots.TryRead(ref source) || !source.TryBytes(int.MaxValue, out ReadOnlySpan<byte> cuts)
@@ -188,7 +188,7 @@ internal sealed class StagedState
         Transfer = BinaryPrimitives.ReadUInt64LittleEndian(ids);
         Joined = BinaryPrimitives.ReadUInt64LittleEndian(ids[sizeof(ulong)..]);
         Position = position;
-        LatestStamp = stamp;
+        MaxTimestamp = timestamp;
         Writer = (int)writer;
         for (int i = 0; i < count; i++)
         {
@@ -252,13 +252,13 @@ internal sealed class StagedState
 
         DropUncovered();
         if (!read || !TryReadHead(
-            reader.Rest, View, Boots, out ulong stamp, out int writer, out ReadOnlySpan<byte> cuts))
+            reader.Rest, View, Boots, out ulong timestamp, out int writer, out ReadOnlySpan<byte> cuts))
         {
             Clear();
             return false;
         }
 
-        LatestStamp = stamp;
+        MaxTimestamp = timestamp;
         Writer = writer;
         _cuts.Clear();
         _cuts.Raw(cuts);

@@ -43,7 +43,7 @@ internal static class StateChunk
     }
 
     /// <summary>Whether every entry is valid for its kind, and the dots ascend within the bounds.</summary>
-    internal static bool AreValid(ReadOnlySpan<byte> entries, ulong from, ulong to, ulong latestStamp)
+    internal static bool AreValid(ReadOnlySpan<byte> entries, ulong from, ulong to, ulong maxTimestamp)
     {
         var reader = new ByteReader(entries);
         var paths = new List<(int At, int Length)>();
@@ -78,7 +78,7 @@ internal static class StateChunk
             last = dot;
             ReadOnlySpan<byte> owner = entries.Slice(paths[(int)number].At, paths[(int)number].Length);
             int actor = (int)(dot >> Dot.SequenceBits);
-            if (!EntryRules.IsValid(ObjectPath.KindOf(owner), actor, mark, element, value, latestStamp))
+            if (!EntryRules.IsValid(ObjectPath.KindOf(owner), actor, mark, element, value, maxTimestamp))
             {
                 return false;
             }

@@ -104,7 +104,7 @@ internal static class StateFetching
             fetch.Begun = transferId;
             fetch.IsOpen = true;
             fetch.IsFresh = false;
-            fetch.LatestStamp = offered.LatestStamp;
+            fetch.MaxTimestamp = offered.MaxTimestamp;
             fetch.HasRemoved = !fetch.HasEntries;
             if (!fetch.HasRemoved)
             {
@@ -135,7 +135,7 @@ internal static class StateFetching
             return;
         }
 
-        if (!StateChunk.AreValid(reader.Rest, from, to, fetch.LatestStamp))
+        if (!StateChunk.AreValid(reader.Rest, from, to, fetch.MaxTimestamp))
         {
             sync.Counters.Malformed++;
             return;

@@ -90,7 +90,7 @@ internal sealed class SyncPeer(uint id)
     internal int PullFrom { get; set; }
 
     /// <summary>The future timestamp for which its events are held back; 0 if none are.</summary>
-    internal ulong RefusedStamp { get; set; }
+    internal ulong RefusedTimestamp { get; set; }
 
     /// <summary>How far its hybrid clock was ahead of our wall clock when its own wall clock was last correct.
     /// </summary>

@@ -141,7 +141,7 @@ internal sealed class RunTree
     {
         for (; !target.IsEmpty; spot = spot.Next)
         {
-            ReadOnlySpan<char> content = ContentOf(spot, spot.Rest);
+            ReadOnlySpan<char> content = ContentOf(spot, spot.Remaining);
             content = content[..int.Min(content.Length, target.Length)];
             content.CopyTo(target);
             target = target[content.Length..];
@@ -151,7 +151,7 @@ internal sealed class RunTree
     /// <summary>The gap right after a character. Splits its run if necessary.</summary>
     internal RunSpot GapAfter(RunSpot spot)
     {
-        if (spot.Rest > 1)
+        if (spot.Remaining > 1)
         {
             spot = MakeSpace(spot);
             Split(spot.Leaf, spot.Index, spot.Offset + 1);

@@ -101,7 +101,7 @@ public sealed class SharedText
         while (count > 0)
         {
             RunSpot spot = Tree.Seek(point);
-            int deleted = int.Min(count, spot.Rest);
+            int deleted = int.Min(count, spot.Remaining);
             DeleteAt(spot, deleted);
             count -= deleted;
         }

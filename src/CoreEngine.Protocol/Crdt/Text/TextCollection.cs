@@ -17,11 +17,11 @@ internal static class TextCollection
         var target = new TextSequence(source.Editors, new RunTree(tree.Units));
         for (RunSpot spot = tree.First; !spot.IsNone;)
         {
-            (int count, int editor) = (spot.Rest, CharId.EditorOf(spot.Id));
+            (int count, int editor) = (spot.Remaining, CharId.EditorOf(spot.Id));
             long below = long.Max(
                 source.CollectedBelow.GetValueOrDefault(editor), target.CollectedBelow.GetValueOrDefault(editor));
             RunSpot before = spot.Run.IsDeleted ? earlier.Find(spot.Id, out count) : default;
-            count = int.Min(count, spot.Rest);
+            count = int.Min(count, spot.Remaining);
             if (!before.IsNone && before.Run.IsDeleted)
             {
                 below = long.Max(below, CharId.CounterOf(spot.Id) + count);

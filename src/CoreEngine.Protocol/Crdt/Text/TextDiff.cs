@@ -15,7 +15,7 @@ internal static class TextDiff
             if (!old.IsNone && !now.IsNone && old.Id == now.Id)
             {
                 Emit();
-                int count = int.Min(old.Rest, now.Rest);
+                int count = int.Min(old.Remaining, now.Remaining);
                 offset += after.ContentOf(now, count).Length;
                 (old, now) = (Visible(old.Skip(count)), Visible(now.Skip(count)));
             }
@@ -51,11 +51,11 @@ internal static class TextDiff
     {
         if (rest.IsNone)
         {
-            return run.Rest;
+            return run.Remaining;
         }
 
         RunSpot found = other.Find(run.Id, out int count);
-        return found.IsNone || found.Run.IsDeleted ? int.Min(count, run.Rest) : found.CompareTo(rest) < 0 ? 1 : 0;
+        return found.IsNone || found.Run.IsDeleted ? int.Min(count, run.Remaining) : found.CompareTo(rest) < 0 ? 1 : 0;
     }
 
     private static RunSpot Visible(RunSpot spot)

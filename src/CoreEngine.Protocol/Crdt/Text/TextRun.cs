@@ -79,7 +79,7 @@ internal readonly record struct RunSpot(RunNode Leaf, int Index, int Offset = 0)
     internal ulong Id => Run.Id + (ulong)Offset;
 
     /// <summary>The code points from here to the end of the run.</summary>
-    internal int Rest => Run.Length - Offset;
+    internal int Remaining => Run.Length - Offset;
 
     /// <summary>The run that follows this gap.</summary>
     internal RunSpot Following => Index < Leaf.Count ? this : new(Leaf.Next!, 0);
@@ -88,7 +88,7 @@ internal readonly record struct RunSpot(RunNode Leaf, int Index, int Offset = 0)
     internal RunSpot Next => new RunSpot(Leaf, Index + 1).Following;
 
     /// <summary>The character that lies some code points further, at most at the start of the next run.</summary>
-    internal RunSpot Skip(int count) => count == Rest ? Next : this with { Offset = Offset + count };
+    internal RunSpot Skip(int count) => count == Remaining ? Next : this with { Offset = Offset + count };
 
     /// <summary>Compares document order. A missing character comes first.</summary>
     internal int CompareTo(RunSpot other)

@@ -10,7 +10,7 @@ namespace CoreEngine.Protocol.Crdt.Types;
 /// <remarks>There are no further ties: each write removes its actor's previous one.</remarks>
 internal static class LwwRule
 {
-    internal const int StampBytes = 8;
+    internal const int TimestampBytes = 8;
     private const byte RemovedMark = 1;
 
     /// <summary>Writes or removes a value. The result is 1 if there was one before.</summary>
@@ -34,9 +34,9 @@ internal static class LwwRule
         }
 
         mutation.RemoveAll(row, operation.Element);
-        mutation.UsedStamp = ulong.Max(mutation.UsedStamp, mutation.WriteStamp);
+        mutation.UsedTimestamp = ulong.Max(mutation.UsedTimestamp, mutation.WriteTimestamp);
         mutation.Scratch.Clear();
-        BinaryPrimitives.WriteUInt64LittleEndian(mutation.Scratch.Take(StampBytes), mutation.WriteStamp);
+        BinaryPrimitives.WriteUInt64LittleEndian(mutation.Scratch.Take(TimestampBytes), mutation.WriteTimestamp);
         mutation.Scratch.Raw(isRemoval ? default : operation.Value);
         mutation.Add(row, operation.Element, mutation.Scratch.Written, isRemoval ? RemovedMark : (byte)0);
         return OperationRefusal.None;
@@ -50,9 +50,9 @@ internal static class LwwRule
     }
 
     /// <summary>The value of an entry, without its timestamp.</summary>
-    internal static ReadOnlySpan<byte> ValueOf(DotStore store, int slot) => store.ValueOf(slot)[StampBytes..];
+    internal static ReadOnlySpan<byte> ValueOf(DotStore store, int slot) => store.ValueOf(slot)[TimestampBytes..];
 
-    internal static ulong StampOf(ReadOnlySpan<byte> value) => BinaryPrimitives.ReadUInt64LittleEndian(value);
+    internal static ulong TimestampOf(ReadOnlySpan<byte> value) => BinaryPrimitives.ReadUInt64LittleEndian(value);
 
     /// <summary>Drops a closed tombstone. If it is the winner, also drops the entries that it beat.</summary>
     internal static void Fold(DotStore store, int slot)
@@ -93,7 +93,7 @@ internal static class LwwRule
     {
         ReadOnlySpan<byte> value = store.ValueOf(slot);
         ReadOnlySpan<byte> held = store.ValueOf(other);
-        int order = StampOf(value).CompareTo(StampOf(held));
+        int order = TimestampOf(value).CompareTo(TimestampOf(held));
         order = order != 0 ? order : store[slot].Dot.CompareTo(store[other].Dot);
         return order > 0;
     }

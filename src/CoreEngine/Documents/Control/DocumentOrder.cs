@@ -219,7 +219,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
             }
 
             var results = new ByteBuffer(64);
-            var clock = new HybridClock(state.LatestStamp);
+            var clock = new HybridClock(state.MaxTimestamp);
 
             // The change is applied and then rolled back, which no reader may see.
             document.Machine.Gate.EnterWrite();

@@ -65,7 +65,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             {
                 DeltaSubject subject = Subject;
                 ByteBuffer target = ClientDelta.Begin(subject, []);
-                StateDelta.Write(target, State, root, since, State.LatestStamp, subject.Succeeds(since.Subject));
+                StateDelta.Write(target, State, root, since, State.MaxTimestamp, subject.Succeeds(since.Subject));
                 return target;
             },
             read,

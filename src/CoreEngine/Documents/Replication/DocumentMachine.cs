@@ -115,7 +115,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
             DocumentLog.Apply(State, entry.Command, entry.Stamp, _reply);
             Directory?.AfterCommand();
             bool threw = ReplayGuard.Observe(State.Types, entry.Index, isReplay: Moved is null);
-            Volatile.Write(ref _latestTimestamp, ulong.Max(entry.Stamp, State.LatestStamp));
+            Volatile.Write(ref _latestTimestamp, ulong.Max(entry.Stamp, State.MaxTimestamp));
             bool isChange = kind is DocumentCommand.Operations or DocumentCommand.TimedOperations;
             if (isChange && _reply.Written[0] == (byte)OperationRefusal.TypeMissing)
             {

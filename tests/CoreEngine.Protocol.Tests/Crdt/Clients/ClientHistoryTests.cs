@@ -198,7 +198,7 @@ public sealed class ClientHistoryTests
     /// <summary>Another client saw it confirmed, lost it in a restore, and has delivered its writer's next change.
     /// </summary>
     private bool IsOvertaken(ChangeId id, HashSet<ChangeId> applied) =>
-        _confirmed.Contains(id) && applied.Any(other => other.Writer == id.Writer && other.Stamp > id.Stamp);
+        _confirmed.Contains(id) && applied.Any(other => other.Writer == id.Writer && other.Timestamp > id.Timestamp);
 
     private void FetchAndCheck(ClientState client, ulong seed, HashSet<ChangeId> applied)
     {

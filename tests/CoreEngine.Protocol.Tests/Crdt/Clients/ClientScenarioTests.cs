@@ -78,7 +78,7 @@ public sealed class ClientScenarioTests
         _client.Sync(_replica);
         DotStore store = _replica.State.Store;
         Assert.Equal("2", _replica.Register("owner"));
-        Assert.InRange(EntryContent.StampOf(store, store.FirstOf(store.Objects.Find(owner))), 1UL, 10UL);
+        Assert.InRange(EntryContent.TimestampOf(store, store.FirstOf(store.Objects.Find(owner))), 1UL, 10UL);
         Assert.Equal(1, store.Objects[store.Objects.Find(owner)].Entries);
     }
 

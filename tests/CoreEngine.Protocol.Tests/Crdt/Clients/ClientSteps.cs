@@ -37,7 +37,7 @@ internal static class ClientSteps
     {
         (DeltaSubject subject, ClientVersion since) = (Subject.In(history), client.SentVersion());
         ByteBuffer target = ClientDelta.Begin(subject, []);
-        StateDelta.Write(target, replica.State, 0, since, replica.State.LatestStamp, subject.Succeeds(since.Subject));
+        StateDelta.Write(target, replica.State, 0, since, replica.State.MaxTimestamp, subject.Succeeds(since.Subject));
         return DeltaEnvelope.End(target);
     }
 
@@ -76,7 +76,7 @@ internal static class ClientSteps
             replica.State.PrepareOrdered(operation, replica.Clock, new ByteBuffer(), out OrderedChange? ordered);
         if (ordered is not null)
         {
-            Cuts.Order(all, ordered.Count, ordered.Stamp, ordered.Events);
+            Cuts.Order(all, ordered.Count, ordered.Timestamp, ordered.Events);
         }
 
         return refusal;

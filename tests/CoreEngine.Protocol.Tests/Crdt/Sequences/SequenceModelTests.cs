@@ -90,7 +90,7 @@ public sealed class SequenceModelTests
 
             parent = code == OperationCode.Remove ? SequenceEntries.Trash : parent;
             ulong dot = new Dot(state.Actor, steps.Replica.Sequence).Value;
-            _edits.Add(new Edit(code, item, parent, $"{newItem}", state.LatestStamp, dot, seen));
+            _edits.Add(new Edit(code, item, parent, $"{newItem}", state.MaxTimestamp, dot, seen));
             if (code is OperationCode.Insert or OperationCode.Move)
             {
                 expected.Insert(index, item);

@@ -6,7 +6,7 @@ namespace CoreEngine.Simulation.Faults;
 
 /// <summary>What an operator wants of the quorums: votes that count more, sizes other than more than half, failure
 /// domains. What makes no sense the engine is to refuse.</summary>
-internal static class QuorumWishes
+internal static class QuorumChanges
 {
     private const uint WeightMax = 3;
     private const uint Domains = 3;
@@ -64,7 +64,7 @@ internal static class QuorumWishes
         }
 
         Configuration next = After(seen, change);
-        return (!IsWeighed(seen) && !IsWeighed(next)) || HealedCore.GoesOn(world, next, without: 0);
+        return (!IsWeighed(seen) && !IsWeighed(next)) || HealedQuorum.GoesOn(world, next, without: 0);
     }
 
     /// <summary>Elections meet elections and commits: the smaller the one, the larger the other. Now and then back to

@@ -7,7 +7,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>The follower's side of AppendEntries and InstallSnapshot (Raft paper, 5.3).</summary>
-internal static class Following
+internal static class FollowerAppend
 {
     internal static ReceiveResult OnAppendEntries(RaftState state, in Message message, Outputs outputs)
     {
@@ -47,7 +47,7 @@ internal static class Following
 
         ulong written = state.NextTicket;
         ulong firstNew = state.LastIndex + 1;
-        ReceiveResult result = Take(state, header.Term, body, records, ref firstNew, outputs);
+        ReceiveResult result = AppendRecords(state, header.Term, body, records, ref firstNew, outputs);
         if (firstNew <= state.LastIndex)
         {
             Durability.WriteEntries(state, firstNew, outputs);
@@ -104,7 +104,7 @@ internal static class Following
     internal static void AcknowledgeDurable(RaftState state, Outputs outputs)
     {
         bool isFollowing = state.Role == Role.Follower && state.Leader != 0;
-        if (isFollowing && Claim(state) > state.Acknowledged)
+        if (isFollowing && AckIndex(state) > state.Acknowledged)
         {
             Reply(state, state.Leader, AppendVerdict.Fits, 0, outputs);
         }
@@ -135,7 +135,7 @@ internal static class Following
     }
 
     /// <summary>Skips records already in the log, truncates at the first conflict and appends the rest.</summary>
-    private static ReceiveResult Take(
+    private static ReceiveResult AppendRecords(
         RaftState state,
         ulong leaderTerm,
         in AppendEntriesBody body,
@@ -190,7 +190,7 @@ internal static class Following
             term = header.Term;
             stamp = entry.Stamp;
             records = records[record.Length..];
-            count += isNew ? TakeAlike(log, header, ref records, ref index, ref stamp) : 0;
+            count += isNew ? AppendRun(log, header, ref records, ref index, ref stamp) : 0;
         }
 
         state.Clock.Observe(stamp);
@@ -200,10 +200,10 @@ internal static class Following
     }
 
     /// <summary>Fast path: appends in bulk the commands of the same kind that follow the first.</summary>
-    private static int TakeAlike(
+    private static int AppendRun(
         LogSuffix log, in RecordHeader first, ref ReadOnlySpan<byte> records, ref ulong index, ref ulong stamp)
     {
-        int count = EntryCodec.IsCommand(first) ? log.AppendAlike(first, ref records) : 0;
+        int count = EntryCodec.IsCommand(first) ? log.AppendRun(first, ref records) : 0;
         if (count > 0)
         {
             index = log.LastIndex;
@@ -266,7 +266,7 @@ internal static class Following
         ulong.Max(ulong.Max(state.CommitIndex, state.CommitFloor), state.Matched);
 
     // The index that may be acknowledged: fsynced, readable and matching the leader's log.
-    private static ulong Claim(RaftState state) =>
+    private static ulong AckIndex(RaftState state) =>
         ulong.Min(ulong.Min(state.Frontiers.Durable, state.Matched), CorruptionRules.Readable(state));
 
     private static void Reply(
@@ -278,7 +278,7 @@ internal static class Following
         ulong rejectedTerm = 0)
     {
         ulong hint = 0;
-        ulong claim = 0;
+        ulong ackIndex = 0;
         ulong received = 0;
         if (verdict == AppendVerdict.Rejected)
         {
@@ -287,9 +287,9 @@ internal static class Following
 
         if (verdict != AppendVerdict.OldTerm)
         {
-            claim = Claim(state);
+            ackIndex = AckIndex(state);
             received = state.Matched;
-            state.Acknowledged = claim;
+            state.Acknowledged = ackIndex;
         }
 
         ref OutboundMessage message = ref Durability.Reply(state, outputs);
@@ -300,7 +300,7 @@ internal static class Following
             Flags = state.TrustsLeaderNode ? SlowHeartbeats.Flag : default,
         };
         uint flush = state.Flush.MedianMicros;
-        new AppendReplyBody(state.Incarnation, claim, received, verdict, rejectedPrev, hint, hintTerm, flush)
+        new AppendReplyBody(state.Incarnation, ackIndex, received, verdict, rejectedPrev, hint, hintTerm, flush)
             .Write(message.Body);
         message.BodyLength = AppendReplyBody.Bytes;
     }

@@ -12,7 +12,7 @@ using CoreEngine.Simulation.Monitoring;
 namespace CoreEngine.Simulation.Documents;
 
 /// <summary>What must come about when nobody changes the document any more and all who are left can talk.</summary>
-internal static class DocumentCalm
+internal static class DocumentConvergence
 {
     /// <summary>Longer than replicas wait between two looks at each other while something may differ.</summary>
     private const long SilenceNs = 5_000_000_000;
@@ -66,7 +66,7 @@ internal static class DocumentCalm
     {
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            bool isFit = members.Find(replica.Id) is { } row && !HealedCore.IsLost(replica, row);
+            bool isFit = members.Find(replica.Id) is { } row && !HealedQuorum.IsLost(replica, row);
             core[replica.Id] |= isFit;
             BootstrapPhase.Prepare(replica, core[replica.Id]);
         }
@@ -95,7 +95,7 @@ internal static class DocumentCalm
         for (int place = 0; place < members.Members.Length; place++)
         {
             ConfigurationMember row = members.Members[place];
-            bool isThere = core[row.Replica] && !HealedCore.IsLost(world[row.Replica], row) && !IsInDoubt(world, row);
+            bool isThere = core[row.Replica] && !HealedQuorum.IsLost(world[row.Replica], row) && !IsInDoubt(world, row);
             places |= isThere ? 1UL << place : 0;
         }
 
@@ -115,7 +115,7 @@ internal static class DocumentCalm
         for (uint replica = 1; replica < core.Length; replica++)
         {
             members[replica] = core[replica] && newest?.Find(replica) is { } row
-                && !HealedCore.IsLost(world[replica], row);
+                && !HealedQuorum.IsLost(world[replica], row);
         }
 
         return members;

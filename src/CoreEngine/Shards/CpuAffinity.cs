@@ -5,7 +5,7 @@ using CoreEngine.IO.Ring;
 namespace CoreEngine.Shards;
 
 /// <summary>Pins shard threads to the configured CPU cores.</summary>
-internal static class ShardCore
+internal static class CpuAffinity
 {
     /// <summary>Tests the cores on a temporary thread, so that opening fails instead of a shard.</summary>
     /// <exception cref="IOException">A core is unavailable.</exception>
@@ -21,7 +21,7 @@ internal static class ShardCore
         {
             for (int shard = 0; shard < cores.Count && refusal is null; shard++)
             {
-                refusal = TryEnter(shard, cores[shard]);
+                refusal = TryPin(shard, cores[shard]);
             }
         });
         trial.Start();
@@ -34,15 +34,15 @@ internal static class ShardCore
 
     /// <summary>Pins the calling thread to the shard's core, if one is configured.</summary>
     /// <exception cref="IOException">The core has become unavailable since the engine opened.</exception>
-    internal static void Enter(EngineOptions options, int shard)
+    internal static void Pin(EngineOptions options, int shard)
     {
-        if (options.ShardCores is { } cores && TryEnter(shard, cores[shard]) is { } refusal)
+        if (options.ShardCores is { } cores && TryPin(shard, cores[shard]) is { } refusal)
         {
             throw refusal;
         }
     }
 
-    private static IOException? TryEnter(int shard, int core)
+    private static IOException? TryPin(int shard, int core)
     {
         if (!System.OperatingSystem.IsLinux())
         {

@@ -12,7 +12,7 @@ namespace CoreEngine.Simulation;
 /// Who is healed after the faults: a random set of sound members that decides in every configuration by which somebody
 /// may count, and in which somebody can be elected.
 /// </summary>
-internal sealed class HealedCore
+internal sealed class HealedQuorum
 {
     /// <summary>Orders in which it is tried: who was taken first may not hear the others.</summary>
     private const int TriesMax = 16;
@@ -25,7 +25,7 @@ internal sealed class HealedCore
     private readonly Configuration?[] _agreed;
     private readonly Dictionary<uint, Recovery.RecoveredGroup> _disks = [];
 
-    private HealedCore(World world)
+    private HealedQuorum(World world)
     {
         _world = world;
         _inPlay = world.Monitors.Configurations.InPlay();
@@ -73,7 +73,7 @@ internal sealed class HealedCore
     /// <summary>All who vote or may soon, when none of them is lost; null when one is.</summary>
     internal static bool[]? All(World world)
     {
-        var all = new HealedCore(world);
+        var all = new HealedQuorum(world);
         foreach (Configuration configuration in all._inPlay)
         {
             foreach (ConfigurationMember row in configuration.Members)
@@ -91,14 +91,14 @@ internal sealed class HealedCore
     }
 
     /// <summary>Draws one.</summary>
-    /// <param name="chance">Decides.</param>
+    /// <param name="random">Decides.</param>
     /// <param name="leftOut">Stays out when the others are enough; 0: nobody.</param>
     /// <param name="planned">Are in it.</param>
     /// <returns>By number; null when no such set is sound: the contract has been left, the group may
     /// stop.</returns>
-    internal static bool[]? Draw(World world, Prng chance, uint leftOut, IReadOnlyList<uint> planned)
+    internal static bool[]? Draw(World world, Prng random, uint leftOut, IReadOnlyList<uint> planned)
     {
-        var drawn = new HealedCore(world);
+        var drawn = new HealedQuorum(world);
         foreach (uint replica in planned)
         {
             drawn._core[replica] = drawn._candidates[replica];
@@ -119,17 +119,17 @@ internal sealed class HealedCore
             }
 
             begun.CopyTo(drawn._core, 0);
-            drawn.Fill(chance);
+            drawn.Fill(random);
         }
 
         return drawn.IsEnough() ? drawn._core : null;
     }
 
-    private void Fill(Prng chance)
+    private void Fill(Prng random)
     {
         while (!IsEnough() && !IsExhausted())
         {
-            long replica = chance.Between(1, _core.Length);
+            long replica = random.Between(1, _core.Length);
             _core[replica] |= _candidates[replica] && HearsAll((uint)replica);
         }
     }
@@ -274,7 +274,7 @@ internal sealed class HealedCore
     /// <returns>The new one; 0 when they are enough, or nobody is left who would help.</returns>
     internal static uint Grow(World world, bool[] core)
     {
-        var grown = new HealedCore(world);
+        var grown = new HealedQuorum(world);
         core.CopyTo(grown._core, 0);
         for (uint replica = 1; replica < core.Length && !grown.IsEnough(); replica++)
         {
@@ -291,7 +291,7 @@ internal sealed class HealedCore
     /// <summary>They can elect nobody, and whoever could help is lost: the contract has been left.</summary>
     internal static bool IsBeyondHelp(World world, bool[] core)
     {
-        var drawn = new HealedCore(world);
+        var drawn = new HealedQuorum(world);
         core.CopyTo(drawn._core, 0);
         bool isAnyLost = false;
         foreach (Configuration configuration in drawn._inPlay)

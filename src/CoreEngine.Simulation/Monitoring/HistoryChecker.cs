@@ -6,9 +6,9 @@ namespace CoreEngine.Simulation.Monitoring;
 /// Watches the trunk: what one replica has applied at an index, every replica applies there, through all crashes, with
 /// the same state afterwards; what was acknowledged stays; nothing is applied twice.
 /// </summary>
-internal sealed class TrunkChecker(World world)
+internal sealed class HistoryChecker(World world)
 {
-    private readonly Dictionary<ulong, (ulong Value, ulong Before)> _trunk = [];
+    private readonly Dictionary<ulong, (ulong Value, ulong Before)> _history = [];
     private readonly Dictionary<ulong, ulong> _placed = [];
     private readonly Dictionary<ulong, ulong> _digests = [];
     private readonly (int Life, int Count)[] _seen = new (int, int)[world.Options.Replicas + 1];
@@ -17,7 +17,7 @@ internal sealed class TrunkChecker(World world)
     internal Dictionary<ulong, ulong> Acknowledged { get; } = [];
 
     /// <summary>Commands that anybody has applied.</summary>
-    internal int Applied => _trunk.Count;
+    internal int Applied => _history.Count;
 
     /// <summary>Compares a replica with what is known.</summary>
     internal void Observe(SimulatedReplica replica)
@@ -61,7 +61,7 @@ internal sealed class TrunkChecker(World world)
             $"the certificate of {value} does not cover it");
         world.Check(
             Monitor.ReceiptEvidence,
-            !_trunk.TryGetValue(receipt.Coordinate.Index, out (ulong Value, ulong Before) at) || at.Value == value,
+            !_history.TryGetValue(receipt.Coordinate.Index, out (ulong Value, ulong Before) at) || at.Value == value,
             $"value {value} was acknowledged at index {receipt.Coordinate.Index}, where {at.Value} is stored");
         world.Check(
             Monitor.Once,
@@ -98,7 +98,7 @@ internal sealed class TrunkChecker(World world)
             Monitor.Once,
             index > before,
             $"replica {replica.Id} applied index {index} again, after {before}");
-        if (_trunk.TryAdd(index, (value, before)))
+        if (_history.TryAdd(index, (value, before)))
         {
             world.Check(
                 Monitor.Once,
@@ -107,7 +107,7 @@ internal sealed class TrunkChecker(World world)
             return;
         }
 
-        (ulong known, ulong knownBefore) = _trunk[index];
+        (ulong known, ulong knownBefore) = _history[index];
         world.Check(
             Monitor.StateMachineSafety,
             known == value,

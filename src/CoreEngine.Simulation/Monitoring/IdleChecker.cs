@@ -9,7 +9,7 @@ namespace CoreEngine.Simulation.Monitoring;
 /// Pending entries may be left: those of a tail that was truncated after their proposals had ended wait for their index
 /// to be applied, at most as many as there are places.
 /// </remarks>
-internal static class CalmChecker
+internal static class IdleChecker
 {
     internal static void Check(World world, SimulatedReplica replica)
     {

@@ -37,7 +37,8 @@ public class PageBenchmarks
     public uint SealPage() => Page.Seal(_page, new SegmentGeneration(Salt), LogFormat.FirstLsn);
 
     [Benchmark]
-    public bool CheckPage() => Page.Check(_sealed, new SegmentGeneration(Salt), LogFormat.FirstLsn) == PageFinding.Sound;
+    public bool CheckPage() =>
+        Page.Check(_sealed, new SegmentGeneration(Salt), LogFormat.FirstLsn) == PageFinding.Sound;
 
     /// <summary>A command of 16 bytes as disk and followers take it.</summary>
     [Benchmark]

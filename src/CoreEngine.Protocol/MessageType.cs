@@ -25,7 +25,9 @@ internal enum MessageType : byte
     /// <summary>Tells a replica the epoch of the configuration that removed it.</summary>
     Removed = 42,
 
-    /// <summary>Tells a follower that it has lost acknowledged entries; see <see cref="Raft.RollbackDetection"/>.</summary>
+    /// <summary>
+    /// Tells a follower that it has lost acknowledged entries; see <see cref="Raft.RollbackDetection"/>.
+    /// </summary>
     Forgotten = 53,
 
     /// <summary>The sender means something else by this group ID; the body is its identity.</summary>

@@ -180,7 +180,8 @@ internal static class DamageScenarios
             script.UntilEqual();
         }
 
-        Rot(script, rotten, OfflineDisk.EndOfData(OfflineDisk.NewestSegment(rotten)) / LogFormat.PageBytes - 1, pages: 1);
+        Rot(script, rotten, OfflineDisk.EndOfData(
+            OfflineDisk.NewestSegment(rotten)) / LogFormat.PageBytes - 1, pages: 1);
         script.Until(() => !rotten.IsCorrupt, "a leader has confirmed what there is");
         _ = script.Commit(1);
         script.UntilEqual();
@@ -205,7 +206,8 @@ internal static class DamageScenarios
         LogOpenResult opened = rotten.Recover();
         script.Holds(opened.Log is not null, $"the damaged log is refused: {opened.Message}");
         script.Holds(
-            (rotten.Core.Repair.PossibleLoss & StateLoss.Log) != 0, $"page {first} rots, and replica 2 opens without a doubt");
+            (rotten.Core.Repair.PossibleLoss & StateLoss.Log) != 0,
+            $"page {first} rots, and replica 2 opens without a doubt");
     }
 
     /// <summary>The last entries reach replicas 1 and 2 only, and stand in one batch of several pages at 2: everything

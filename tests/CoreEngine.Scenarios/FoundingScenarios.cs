@@ -13,7 +13,8 @@ internal static class FoundingScenarios
         using var script = new Script(new WorldOptions { Seed = seed, Replicas = 3 });
         script[1].Start();
         script[2].Start();
-        script.Until(() => script[2].PeersMet.AcceptedIncarnation(1) == script[1].Incarnation, "the second has met the first");
+        script.Until(
+            () => script[2].PeersMet.AcceptedIncarnation(1) == script[1].Incarnation, "the second has met the first");
         script.World.RunFor(Script.Second);
         script[1].Kill();
         script[1].Reformat();

@@ -67,7 +67,8 @@ internal static class LostStateScenarios
         script.Holds((rotten.Core.Repair.PossibleLoss & StateLoss.Log) != 0, $"replica 2 opens without a doubt");
         GiveUpASegment(script, rotten, leader: 3);
 
-        script.Holds((rotten.Core.Repair.PossibleLoss & StateLoss.Log) != 0, $"the doubt has ended without a leader's word");
+        script.Holds(
+            (rotten.Core.Repair.PossibleLoss & StateLoss.Log) != 0, $"the doubt has ended without a leader's word");
         script.Restart(2);
         script.Holds((rotten.Core.Repair.PossibleLoss & StateLoss.Log) != 0, $"the doubt went with the segment");
         script.Lift(noHelp);

@@ -169,7 +169,8 @@ public sealed class DiskUseTests
                 replica.Start();
                 Assert.All(
                     replica.Others.Zip(durable), one => Assert.True(one.First.Group.Suffix.LastIndex >= one.Second));
-                Assert.All(replica.Others, static other => Assert.Equal(default, other.Group.Core.Status.Repair.PossibleLoss));
+                Assert.All(
+                    replica.Others, static other => Assert.Equal(default, other.Group.Core.Status.Repair.PossibleLoss));
             }
             while (replica.Loop!.Find(OtherGroups.Neglected) is null);
         }

@@ -57,7 +57,8 @@ public sealed class DocumentWorldTests
         }
 
         world.CalmOthers();
-        script.Until(() => DocumentConvergence.AreEqual(world, DocumentConvergence.All(world)), "the documents are equal");
+        script.Until(
+            () => DocumentConvergence.AreEqual(world, DocumentConvergence.All(world)), "the documents are equal");
         DocumentConvergence.CheckEqual(world, DocumentConvergence.All(world));
         script.Until(
             () => DocumentConvergence.IsSilent(world, DocumentConvergence.All(world)), "equal documents fall silent",

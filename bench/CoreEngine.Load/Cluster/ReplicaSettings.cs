@@ -49,7 +49,8 @@ internal sealed record ReplicaSettings(uint Replica, string Directory, int[] Por
     };
 
     /// <summary>The authority and certificates of a cluster whose directories stand beside each other.</summary>
-    internal static TestCertificateFiles FilesBeside(string directory) => new(Path.Combine(directory, "..", "certificates"));
+    internal static TestCertificateFiles FilesBeside(string directory) =>
+        new(Path.Combine(directory, "..", "certificates"));
 
     private TransportSecurity Security()
     {

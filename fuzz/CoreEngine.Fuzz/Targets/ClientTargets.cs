@@ -30,7 +30,8 @@ internal static class ClientTargets
         var operation = new ByteBuffer();
         Operation.Write(operation, OperationCode.Import, ClientLedger.PathUnder([]), default, bytes);
         UInt128 before = replica.Store.Digest;
-        _ = replica.PrepareOrdered(operation.Written, 2, new ByteBuffer(), out Protocol.Crdt.Control.OrderedChange? ordered);
+        _ = replica.PrepareOrdered(
+            operation.Written, 2, new ByteBuffer(), out Protocol.Crdt.Control.OrderedChange? ordered);
         Invariant.Holds(ordered?.IsValid() != false);
         bool isApplied = replica.Execute(operation.Written, 2, new ByteBuffer()) == OperationRefusal.None;
         UInt128 after = replica.Store.Digest;

@@ -87,7 +87,8 @@ internal static class CertificatesCommand
         }
     }
 
-    private static int Issue(TestCertificateFiles files, ClusterId cluster, int replicas, string directory, TimeSpan life)
+    private static int Issue(
+        TestCertificateFiles files, ClusterId cluster, int replicas, string directory, TimeSpan life)
     {
         bool isNew = files.EnsureAuthority(cluster);
         for (uint replica = 1; replica <= replicas; replica++)

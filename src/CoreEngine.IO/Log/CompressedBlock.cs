@@ -63,7 +63,8 @@ internal static class CompressedBlock
     }
 
     /// <summary>Whether a compressed block starts at this page.</summary>
-    internal static bool IsCompressed(ReadOnlySpan<byte> page) => BinaryPrimitives.ReadUInt64LittleEndian(page) == Magic;
+    internal static bool IsCompressed(ReadOnlySpan<byte> page) =>
+        BinaryPrimitives.ReadUInt64LittleEndian(page) == Magic;
 
     private static void Restore(Span<byte> block, Span<byte> scratch)
     {

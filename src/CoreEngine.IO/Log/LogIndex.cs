@@ -160,10 +160,13 @@ internal sealed partial class LogIndex
 
     /// <summary>The approximate record bytes of a group's entries after one index and up to another.</summary>
     internal long BytesBetween(uint group, ulong after, ulong last) =>
-        _groups.TryGetValue(group, out GroupIndex? groupIndex) ? long.Max(0, groupIndex.BytesAfter(after) - groupIndex.BytesAfter(last)) : 0;
+        _groups.TryGetValue(group, out GroupIndex? groupIndex)
+            ? long.Max(0, groupIndex.BytesAfter(after) - groupIndex.BytesAfter(last))
+            : 0;
 
     /// <summary>The LSN of the group's newest point; 0 if it has none.</summary>
-    internal ulong NewestPointOf(uint group) => _groups.TryGetValue(group, out GroupIndex? groupIndex) ? groupIndex.NewestPoint : 0;
+    internal ulong NewestPointOf(uint group) =>
+        _groups.TryGetValue(group, out GroupIndex? groupIndex) ? groupIndex.NewestPoint : 0;
 
     /// <summary>The group's last log index; 0 if it has none.</summary>
     internal ulong LastOf(uint group) => _groups.TryGetValue(group, out GroupIndex? groupIndex) ? groupIndex.Last : 0;
@@ -212,7 +215,8 @@ internal sealed partial class LogIndex
     }
 
     /// <summary>Changes whenever some of a group's entries are repaired.</summary>
-    internal int RepairsOf(uint group) => _groups.TryGetValue(group, out GroupIndex? groupIndex) ? groupIndex.Repairs : 0;
+    internal int RepairsOf(uint group) =>
+        _groups.TryGetValue(group, out GroupIndex? groupIndex) ? groupIndex.Repairs : 0;
 
     private void Remove(uint group)
     {

@@ -74,7 +74,8 @@ internal static class LogInspector
             + string.Create(CultureInfo.InvariantCulture, $"previous batch {header.PreviousBatch}")
             + (generation.Distance == 0
                 ? string.Empty
-                : string.Create(CultureInfo.InvariantCulture, $", file used before with salt {generation.PreviousSalt:x8}"))
+                : string.Create(
+                    CultureInfo.InvariantCulture, $", file used before with salt {generation.PreviousSalt:x8}"))
             + (header.IsCompressed ? ", compressed" : string.Empty));
 
         public void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs)

@@ -11,7 +11,8 @@ namespace CoreEngine.IO.Log;
 /// <param name="End">The next segment's base; <see cref="ulong.MaxValue"/> for the newest segment.</param>
 /// <param name="Generation">The generation that its pages are sealed with.</param>
 /// <param name="IsRecyclable">The file is known to be full-size and uncompressed, so it may be recycled.</param>
-internal readonly record struct SegmentEntry(ulong Sequence, ulong Base, ulong End, SegmentGeneration Generation, bool IsRecyclable)
+internal readonly record struct SegmentEntry(
+    ulong Sequence, ulong Base, ulong End, SegmentGeneration Generation, bool IsRecyclable)
 {
     /// <summary>The LSN range to read for one page: whole compressed blocks, except in the newest segment.</summary>
     /// <param name="bytes">The size limit, a multiple of 4 KiB; an older segment gets at least one block.</param>

@@ -92,7 +92,9 @@ internal sealed class SnapshotSink : ISnapshotIo
     internal AlignedSlab? TryTake(out int buffer)
     {
         buffer = _isTaken[0] ? 1 : 0;
-        return State == SinkState.Writing && _file != NoFile && !_isTaken[buffer] && !_isSyncing ? SlabAt(buffer) : null;
+        return State == SinkState.Writing && _file != NoFile && !_isTaken[buffer] && !_isSyncing
+            ? SlabAt(buffer)
+            : null;
     }
 
     /// <summary>Appends a buffer's contents to the file.</summary>

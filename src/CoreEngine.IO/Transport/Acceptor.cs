@@ -7,7 +7,9 @@ using CoreEngine.IO.Transport.Tls;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>Accepts connections, reads each hello, and passes the port to its shard's <see cref="InboundConnections"/>.</summary>
+/// <summary>
+/// Accepts connections, reads each hello, and passes the port to its shard's <see cref="InboundConnections"/>.
+/// </summary>
 /// <remarks>
 /// Handshakes are limited in number and duration. Stopping one shard does not affect the others. Accepting on a thread
 /// or on io_uring costs about the same (30.6 and 32.1 us of CPU, of 1,547 us with the hello), and a shard's ring could

@@ -34,7 +34,8 @@ internal static class Bootstrap
     {
         bool isEmpty = state is { ConfigEpoch: 0, Term: 0, LastIndex: 0, Repair.PossibleLoss: StateLoss.None };
         if (state.Options.InitialMembers is { } plan
-            ? IsPending(state) && !state.HasPeerBootstrapped && IdDigest(plan) != IdDigest(Configuration.OfVoters(voters))
+            ? IsPending(state) && !state.HasPeerBootstrapped
+                && IdDigest(plan) != IdDigest(Configuration.OfVoters(voters))
             : mayBegin && isEmpty)
         {
             state.Options.InitialMembers = Configuration.OfVoters(voters, level);
@@ -138,7 +139,8 @@ internal static class Bootstrap
         Configuration plan = state.Options.InitialMembers ?? Configuration.None;
         int index = plan.IndexOf(body.Replica);
         bool isAuthoritative = body.Epoch != 0 || body.Replica == message.Header.From;
-        if (!IsPending(state) || plan.IndexOf(message.Header.From) < 0 || !isAuthoritative || body.Plan != PlanDigest(state))
+        if (!IsPending(state) || plan.IndexOf(message.Header.From) < 0 || !isAuthoritative
+            || body.Plan != PlanDigest(state))
         {
             return ReceiveResult.Stale;
         }

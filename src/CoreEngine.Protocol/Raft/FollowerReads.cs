@@ -22,7 +22,8 @@ internal static class FollowerReads
 
         bool isShared = state.ForwardedReads.Count > 0 && state.RequestTurn == state.Turn;
         ulong request = isShared ? state.Request : state.Request + 1;
-        var read = new PendingRead(readId, LeaderReads.LocalCaller, request, 0, 0, state.NowNs + state.Options.ElectionMaxNs);
+        var read = new PendingRead(
+            readId, LeaderReads.LocalCaller, request, 0, 0, state.NowNs + state.Options.ElectionMaxNs);
         if (!state.ForwardedReads.TryAdd(read))
         {
             Refuse(readId, new Refusal(RefusalCode.QueueFull, (ulong)state.ForwardedReads.Count), outputs);

@@ -150,7 +150,8 @@ internal sealed class RaftCore : IRaftCore
         }
 
         // Before bootstrap completes, a replica makes no promises.
-        if (Bootstrap.IsPending(_state) && message.Header.Type is not (MessageType.FoundRequest or MessageType.FoundReply))
+        if (Bootstrap.IsPending(_state)
+            && message.Header.Type is not (MessageType.FoundRequest or MessageType.FoundReply))
         {
             return ReceiveResult.Stranger;
         }

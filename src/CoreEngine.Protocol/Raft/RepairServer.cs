@@ -19,7 +19,9 @@ internal static class RepairServer
             state.Peers[member].ForgetAbove(body.Last, state.NowNs);
         }
 
-        RepairVerdict verdict = body.First == 0 ? RepairVerdict.None : Classify(state, body.First, body.Last, body.Term);
+        RepairVerdict verdict = body.First == 0
+            ? RepairVerdict.None
+            : Classify(state, body.First, body.Last, body.Term);
         ulong round = message.Header.Sequence;
         if (verdict == RepairVerdict.Trimmed)
         {
@@ -121,7 +123,9 @@ internal static class RepairServer
         if (verdict != RepairVerdict.Have)
         {
             status |= state.Role == Role.Leader ? RepairPeerStatus.Leads : RepairPeerStatus.None;
-            status |= (state.Repair.PossibleLoss & StateLoss.Vote) == 0 ? RepairPeerStatus.KnowsItsTerm : RepairPeerStatus.None;
+            status |= (state.Repair.PossibleLoss & StateLoss.Vote) == 0
+                ? RepairPeerStatus.KnowsItsTerm
+                : RepairPeerStatus.None;
         }
 
         message.Header = RepairClient.HeaderTo(state, MessageType.RepairReply, member, round);

@@ -9,9 +9,9 @@ namespace CoreEngine.Protocol.Raft;
 /// replica cannot notice this itself, so its leader notifies it.
 /// </summary>
 /// <remarks>
-/// The replica then assumes state loss (see <see cref="CorruptionRules"/>): it does not vote until it has learned the other
-/// members' terms and caught up with a leader. If the leader has changed since the rollback, the replica merely appears
-/// to lag. So never restore one replica's directory from a copy; add a new replica instead.
+/// The replica then assumes state loss (see <see cref="CorruptionRules"/>): it does not vote until it has learned the
+/// other members' terms and caught up with a leader. If the leader has changed since the rollback, the replica merely
+/// appears to lag. So never restore one replica's directory from a copy; add a new replica instead.
 /// </remarks>
 internal static class RollbackDetection
 {

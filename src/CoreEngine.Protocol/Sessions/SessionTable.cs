@@ -30,8 +30,8 @@ internal readonly record struct SessionEntry(
 /// The same log gives the same table, byte for byte, on every replica. Sessions expire by log entries and their
 /// timestamps, never by a local clock. Not thread-safe.
 /// A batch is first classified (<see cref="Take"/>), then its fresh entries are applied and their replies recorded
-/// (<see cref="RecordReply"/>), each in log order. Classification does not depend on replies, and a control entry ends a
-/// batch, so batch boundaries do not affect the result.
+/// (<see cref="RecordReply"/>), each in log order. Classification does not depend on replies, and a control entry ends
+/// a batch, so batch boundaries do not affect the result.
 /// </remarks>
 internal sealed class SessionTable
 {

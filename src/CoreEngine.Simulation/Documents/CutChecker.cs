@@ -30,7 +30,8 @@ internal sealed class CutChecker(World world, HeldChecker held)
         foreach (ControlMember member in part.Control.Members)
         {
             SimulatedReplica other = world[member.Replica];
-            bool isExcused = other.Disk.Faults.WasHarmed || (member.Incarnation != 0 && other.Incarnation != member.Incarnation);
+            bool isExcused = other.Disk.Faults.WasHarmed
+                || (member.Incarnation != 0 && other.Incarnation != member.Incarnation);
             world.Check(
                 Monitor.StableCut,
                 isExcused || Includes(held.Of(member.Replica), stable),

@@ -105,7 +105,8 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
         return lists;
     }
 
-    private readonly record struct Copies(int BootId, Dot Dot, VersionVector Before, int Count, DocumentWaits.Wait Wait);
+    private readonly record struct Copies(
+        int BootId, Dot Dot, VersionVector Before, int Count, DocumentWaits.Wait Wait);
 
     private readonly record struct Session(int BootId, VersionVector Seen, DocumentWaits.Wait Wait);
 }

@@ -93,7 +93,8 @@ internal sealed class DocumentOpening(
             Rights = new RightsLease(
                 loop.Shard, new Group(control), (DocumentMachine)log.Machine, options.RightsLease, clock),
         };
-        document.ControlClient = new ControlClient(new ControlClientPort(loop, control, document), new ControlClientOptions(
+        document.ControlClient = new ControlClient(
+            new ControlClientPort(loop, control, document), new ControlClientOptions(
             document.Id,
             document.Name,
             loop.Shard.Replica,
@@ -199,7 +200,8 @@ internal sealed class DocumentOpening(
                 LogEvent.CorruptionFound,
                 $"{Identity} is corrupt here and will be downloaded from the other replicas: {corruption.Message}");
             return await host.OpenGroupAsync(
-                name, CreateMachine(), local with { DiscardsState = true }, CancellationToken.None).ConfigureAwait(false);
+                name, CreateMachine(), local with { DiscardsState = true },
+                CancellationToken.None).ConfigureAwait(false);
         }
     }
 }

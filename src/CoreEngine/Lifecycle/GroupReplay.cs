@@ -72,7 +72,8 @@ internal sealed class GroupReplay(
             log.Replay(ring, found, snapshots.ContainsKey, _stop.Token);
             using var window = new AlignedSlab(SnapshotVerifier.WindowBytes);
             var verifier = new SnapshotVerifier(new BlockingIo(ring), window);
-            errors = snapshots.ToDictionary(static pair => pair.Key, pair => Verify(found, pair.Key, pair.Value, verifier));
+            errors = snapshots.ToDictionary(
+                static pair => pair.Key, pair => Verify(found, pair.Key, pair.Value, verifier));
         }
         catch (Exception error)
         {
@@ -91,7 +92,8 @@ internal sealed class GroupReplay(
 
         // The open log's index does not reflect corruption that appeared after startup.
         bool isKnown = found.Corruptions.TrueForAll(
-            corruption => recovery.Corruptions.Exists(known => (known.Lsn, known.EndLsn) == (corruption.Lsn, corruption.EndLsn)));
+            corruption => recovery.Corruptions.Exists(
+                known => (known.Lsn, known.EndLsn) == (corruption.Lsn, corruption.EndLsn)));
         if (found.Peek(id) is not { } group || (!isKnown && (group.IsCorrupt || group.Copies is not null)))
         {
             return "its log is corrupt";

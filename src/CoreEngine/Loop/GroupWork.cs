@@ -12,7 +12,8 @@ internal sealed class GroupWork(EngineLoop loop)
     {
         long bytes = group.Queue.Bytes;
         return bytes > 0 && group.QueueHeldSince == 0
-            && (bytes >= loop.Shard.Log.Options.SubmitBytesMin || group.Inbox.SkipsBatchDelay || loop.Shard.Log.IsWriteBlocked
+            && (bytes >= loop.Shard.Log.Options.SubmitBytesMin || group.Inbox.SkipsBatchDelay
+                || loop.Shard.Log.IsWriteBlocked
                 || ((loop.Shard.Log.InFlight == 0 || IsOnlyBehindOthers(group)) && !loop.BatchDelay.Holds(group)));
     }
 
@@ -40,7 +41,8 @@ internal sealed class GroupWork(EngineLoop loop)
 
     /// <summary>Whether the group has work left at the end of a turn, and must stay active.</summary>
     internal bool HasUnfinished(GroupRuntime group) => group.Fault is null
-        && (HasWork(group) || group.QueueHeldSince != 0 || IsDelayed(group) || group.Reads.IsHeld || group.Applier.HasMore
+        && (HasWork(
+            group) || group.QueueHeldSince != 0 || IsDelayed(group) || group.Reads.IsHeld || group.Applier.HasMore
             || group.Log.IsLoading || group.Snapshots.IsBusy || !group.Outputs.IsEmpty
             || group.Checkpoints is { Proofs.IsBusy: true } || group.Feed is { IsBusy: true });
 

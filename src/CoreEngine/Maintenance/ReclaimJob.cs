@@ -165,7 +165,8 @@ internal sealed class ReclaimJob(
             || (IsIntact(group.Suffix) && !group.Driver.IsRewriting && !IsPersisting(group));
 
     private bool IsIntact(RecoveredGroup? closed) =>
-        closed is { Error: null, IsDisconnected: false } && (loop.Shard.Log.Corrupt.Count == 0 || IsIntact(closed.Suffix));
+        closed is { Error: null, IsDisconnected: false }
+            && (loop.Shard.Log.Corrupt.Count == 0 || IsIntact(closed.Suffix));
 
     private bool IsIntact(LogSuffix suffix) =>
         suffix.Holes.Count == 0 && suffix.LastIndex == line.Last && suffix.BaseIndex <= line.Trimmed;

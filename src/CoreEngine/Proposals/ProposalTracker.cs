@@ -38,7 +38,9 @@ internal sealed class ProposalTracker(ShardContext shard)
         Invariant.Holds(stage is ProposalStage.InLog or ProposalStage.Forwarded);
         source.Stage = stage;
         AddTrackedInLog(source, stage == ProposalStage.InLog ? 1 : 0);
-        source.Details.Deadline = source.Details.IsReturned ? source.Details.Deadline : shard.Now + shard.ProposalTimeoutNs;
+        source.Details.Deadline = source.Details.IsReturned
+            ? source.Details.Deadline
+            : shard.Now + shard.ProposalTimeoutNs;
         source.Details.IsReturned = false;
         source.Details.SuspectedSince = 0;
         Undecided.Add(source);

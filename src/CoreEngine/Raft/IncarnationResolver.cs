@@ -169,7 +169,8 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             bool isNamed = agreed.Find(body.Replica) is { } row && row.Incarnation == body.Incarnation;
             if (isNamed && agreed.Epoch != 0 && agreed.ForcedEpoch == 0)
             {
-                bool namesRequester = agreed.Find(requester) is { } own && own.Incarnation == loop.Peers.LinkedIncarnation(requester);
+                bool namesRequester = agreed.Find(requester) is { } own
+                    && own.Incarnation == loop.Peers.LinkedIncarnation(requester);
                 ushort flags = namesRequester ? NamesRequester : (ushort)0;
                 Send(MessageType.LifeReply, flags, group.Id, requester, agreed.Epoch, body);
                 return ReceiveResult.Accepted;

@@ -43,7 +43,8 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
     /// <summary>When the next turn is needed. Monotonic nanoseconds.</summary>
     internal long Deadline =>
-        long.Min(_indexed?.DeadlineNs ?? long.MaxValue, long.Min(ApplyDeadlineNs, _isRefreshing ? long.MaxValue : _refreshAt));
+        long.Min(_indexed?.DeadlineNs ?? long.MaxValue, long.Min(
+            ApplyDeadlineNs, _isRefreshing ? long.MaxValue : _refreshAt));
 
     /// <summary>Whether a batch is waiting for a leader, which each turn must check for.</summary>
     internal bool IsHeld
@@ -271,7 +272,8 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         if (isHeld)
         {
             // The same leader may become reachable again, unless it has reported that it no longer leads.
-            (batch.IsRequested, batch.RequestedTerm) = (false, code == RefusalCode.NotLeader ? batch.RequestedTerm : null);
+            (batch.IsRequested, batch.RequestedTerm) =
+                (false, code == RefusalCode.NotLeader ? batch.RequestedTerm : null);
         }
 
         return isHeld;

@@ -166,7 +166,8 @@ internal sealed class GroupRecovery(
                 Truncate(group, header.Index);
                 break;
             case RecordType.Repair when header.Flags == RepairFlags.Settled:
-                LostRecords.OnRepairComplete(group, UnknownRanges.AreAllIn(record.Slice(RecordHeader.Bytes, header.BodyLength)));
+                LostRecords.OnRepairComplete(
+                    group, UnknownRanges.AreAllIn(record.Slice(RecordHeader.Bytes, header.BodyLength)));
                 break;
             case RecordType.Repair:
                 LostRecords.OnRepair(group, header.Flags, header.Index, header.Term);

@@ -44,7 +44,8 @@ internal static class TlsHandshake
         return Authenticate(port, own, validator, timeout, stream => stream.AuthenticateAsServer(options));
     }
 
-    internal static SslClientAuthenticationOptions ClientOptions(Credentials own, PeerCertificateValidator validator, string host) => new()
+    internal static SslClientAuthenticationOptions ClientOptions(
+        Credentials own, PeerCertificateValidator validator, string host) => new()
     {
         TargetHost = host,
         ClientCertificateContext = own.Context,
@@ -56,7 +57,8 @@ internal static class TlsHandshake
         AllowRenegotiation = false,
     };
 
-    internal static SslServerAuthenticationOptions ServerOptions(Credentials own, PeerCertificateValidator validator) => new()
+    internal static SslServerAuthenticationOptions ServerOptions(
+        Credentials own, PeerCertificateValidator validator) => new()
     {
         ServerCertificateContext = own.Context,
         ClientCertificateRequired = true,
@@ -72,7 +74,8 @@ internal static class TlsHandshake
 
     [SuppressMessage("Reliability", "CA2000", Justification = "stream and wire go with the session")]
     private static TlsSession Authenticate(
-        SocketPort port, Credentials own, PeerCertificateValidator validator, TimeSpan timeout, Action<SslStream> authenticate)
+        SocketPort port, Credentials own, PeerCertificateValidator validator, TimeSpan timeout,
+        Action<SslStream> authenticate)
     {
         var wire = new TlsWire(port);
         var stream = new SslStream(wire, leaveInnerStreamOpen: true);

@@ -45,7 +45,8 @@ internal static class ControlUpdates
 
     private readonly record struct Item(ulong Index, UpdateKind Kind, int Position) : IComparable<Item>
     {
-        public int CompareTo(Item other) => (Index, Kind, Position).CompareTo((other.Index, other.Kind, other.Position));
+        public int CompareTo(Item other) =>
+            (Index, Kind, Position).CompareTo((other.Index, other.Kind, other.Position));
     }
 
     /// <summary>Encodes the next batch of updates; null if there are none.</summary>

@@ -16,7 +16,8 @@ internal static class OfflineStart
 
     /// <param name="vetted">An actor ID whose reports are known to come from this process; 0 if there is none.</param>
     /// <returns>The actor ID to write under; 0 if the control group must be asked.</returns>
-    internal static ushort ActorOf(ControlState control, DocumentState state, ControlClientOptions options, ulong vetted)
+    internal static ushort ActorOf(
+        ControlState control, DocumentState state, ControlClientOptions options, ulong vetted)
     {
         ushort actor = control.Actors.LiveOf(options.Replica);
         if (actor == 0 || options.WasDiscarded || state.Vector[actor] != 0 || state.Ends.ContainsKey(actor)

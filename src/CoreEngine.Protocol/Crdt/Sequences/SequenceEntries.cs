@@ -60,7 +60,8 @@ internal static class SequenceEntries
     }
 
     /// <summary>Replaces an item's value, or its placement in a list.</summary>
-    internal static void Replace(Mutation mutation, long item, bool isPlacement, ulong timestamp, ReadOnlySpan<byte> bytes)
+    internal static void Replace(
+        Mutation mutation, long item, bool isPlacement, ulong timestamp, ReadOnlySpan<byte> bytes)
     {
         Span<byte> element = stackalloc byte[ElementBytes];
         WriteElement(element, item, isPlacement);

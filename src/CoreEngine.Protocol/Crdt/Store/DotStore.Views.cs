@@ -7,7 +7,9 @@ namespace CoreEngine.Protocol.Crdt;
 /// <summary>Rollback of uncommitted changes, and point-in-time views.</summary>
 internal sealed partial class DotStore
 {
-    /// <summary>The undo log since <see cref="Commit"/>: an added entry's slot, or a removed one's complement.</summary>
+    /// <summary>
+    /// The undo log since <see cref="Commit"/>: an added entry's slot, or a removed one's complement.
+    /// </summary>
     private readonly List<int> _changes = [];
 
     /// <summary>The slots of removed entries that are kept for views, oldest removal first.</summary>

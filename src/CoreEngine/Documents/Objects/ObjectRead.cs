@@ -33,8 +33,8 @@ internal readonly record struct ObjectRead<TArgument, T>(
     private bool IsLocal => Level.Replicas <= 1 && !CancellationToken.IsCancellationRequested
         && (!Level.Token.IsValid || Level.Token.Document == Log.Number);
 
-    /// <summary>Reads on the caller's thread, unless changes are being applied. <see cref="Reader"/> must be short, must
-    /// change nothing and must run no application code.</summary>
+    /// <summary>Reads on the caller's thread, unless changes are being applied. <see cref="Reader"/> must be short,
+    /// must change nothing and must run no application code.</summary>
     internal ValueTask<Reading<T>> PeekAsync()
     {
         DocumentMachine machine = Document.Machine;
@@ -107,7 +107,8 @@ internal readonly record struct ObjectRead<TArgument, T>(
                 default)
             : Refused(new Refusal(RefusalCode.Behind));
 
-    private T ValueIn(DotStore store) => Reader(store, Path.Length == 0 ? 0 : DocumentView.RowOf(store, Path), Argument);
+    private T ValueIn(DotStore store) =>
+        Reader(store, Path.Length == 0 ? 0 : DocumentView.RowOf(store, Path), Argument);
 
     private ValueTask<Reading<T>> WaitAsync() => CancellationToken.IsCancellationRequested
         ? ValueTask.FromCanceled<Reading<T>>(CancellationToken)

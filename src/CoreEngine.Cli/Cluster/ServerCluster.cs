@@ -182,7 +182,7 @@ internal sealed class ServerCluster : IDisposable
         };
         if (_options.CertificateLifetime is TimeSpan lifetime)
         {
-            var files = new TrialFiles(Path.Combine(_directory, CertificateFolder));
+            var files = new TestCertificateFiles(Path.Combine(_directory, CertificateFolder));
             files.EnsureAuthority(Id);
             files.Issue(Id, replica.Replica, lifetime);
             CredentialFiles own = files.Of(replica.Replica);

@@ -12,7 +12,6 @@ using CoreEngine.Load.Fabric;
 using CoreEngine.Load.Gates;
 using CoreEngine.Load.Hosts;
 using CoreEngine.Load.Peers;
-using CoreEngine.Load.Raw;
 using Spectre.Console;
 
 namespace CoreEngine.Load;
@@ -29,7 +28,6 @@ internal static class Program
         root.Subcommands.Add(HostsCommand.Create());
         root.Subcommands.Add(Features.LocksCommand.Create());
         root.Subcommands.Add(FabricCommand.Create());
-        root.Subcommands.Add(SocketsCommand.Create());
         foreach (Command feature in FeatureCommands.Create())
         {
             root.Subcommands.Add(feature);

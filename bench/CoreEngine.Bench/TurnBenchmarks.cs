@@ -5,6 +5,7 @@ using BenchmarkDotNet.Attributes;
 using CoreEngine.Load.Cluster;
 using CoreEngine.Load.Raw;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Tests.Harness;
 
 namespace CoreEngine.Bench;
 
@@ -14,23 +15,22 @@ namespace CoreEngine.Bench;
 /// </summary>
 public class CoreTurnBenchmarks
 {
-    private const int Proposals = 64;
-
-    private readonly CoreTrio _trio = new(Proposals);
+    private readonly LeanCluster _cluster = new() { WithReads = false };
 
     [GlobalSetup]
     public void WarmUp()
     {
-        _trio.WarmUp();
-        Invariant.Holds(_trio.Committed > 0);
+        // Until there is a leader and its memory has been reused.
+        _cluster.Run(6_000);
+        Invariant.Holds(_cluster.Committed > 0);
     }
 
     /// <summary>Per proposal, of 64 in each turn.</summary>
-    [Benchmark(OperationsPerInvoke = Proposals)]
+    [Benchmark(OperationsPerInvoke = LeanCluster.BatchSize)]
     public ulong ReplicateAndCommit()
     {
-        _trio.Turn();
-        return _trio.Committed;
+        _cluster.Run(1);
+        return _cluster.Committed;
     }
 }
 

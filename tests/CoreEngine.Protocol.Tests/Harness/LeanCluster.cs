@@ -9,7 +9,10 @@ namespace CoreEngine.Protocol.Tests.Harness;
 /// <summary>Three cores that pass messages through buffers made beforehand: what allocates here is the core.</summary>
 internal sealed class LeanCluster
 {
-    private const int BatchSize = 64;
+    /// <summary>Proposals of 16 bytes in each turn of the leader.</summary>
+    internal const int BatchSize = 64;
+
+    private const uint Group = 7;
     private const int Slots = 512;
     private const int SlotBytes = 64 * 1024;
 
@@ -38,10 +41,16 @@ internal sealed class LeanCluster
             _bodies[i] = new byte[SlotBytes];
         }
 
-        string[] commands = new string[BatchSize];
-        Array.Fill(commands, "sixteen bytes...");
-        _batch = Node.Batch(commands);
+        int size = ProposalReader.SizeOf(16);
+        _batch = new byte[BatchSize * size];
+        for (int i = 0; i < BatchSize; i++)
+        {
+            ProposalReader.Write(_batch.AsSpan(i * size, size), default, "sixteen bytes..."u8);
+        }
     }
+
+    /// <summary>Whether every core also starts a read in each turn.</summary>
+    internal bool WithReads { get; init; } = true;
 
     internal ulong Committed => _cores[0].Frontiers.Committed;
 
@@ -53,14 +62,14 @@ internal sealed class LeanCluster
     {
         var options = new RaftOptions
         {
-            Group = Cluster.Group,
+            Group = Group,
             Replica = id,
             First = Configuration.OfVoters([1, 2, 3]),
             Seed = id,
             Contract = 1,
             Incarnation = id,
         };
-        var log = new LogSuffix(Cluster.Group, capacityBytes, chunkBytes);
+        var log = new LogSuffix(Group, capacityBytes, chunkBytes);
         return new RaftCore(options, new RaftRecovery(0, 0, 0, log));
     }
 
@@ -71,12 +80,12 @@ internal sealed class LeanCluster
             _now += 1_000_000;
             for (int at = 0; at < 3; at++)
             {
-                Turn(at, i);
+                Turn(at);
             }
         }
     }
 
-    private void Turn(int at, int turn)
+    private void Turn(int at)
     {
         RaftCore core = _cores[at];
         Outputs outputs = _outputs[at];
@@ -108,9 +117,12 @@ internal sealed class LeanCluster
             core.Propose(new ProposalReader(_batch), outputs);
         }
 
-        core.Read(++_readId, outputs);
+        if (WithReads)
+        {
+            core.Read(++_readId, outputs);
+        }
+
         Drain(at, core, outputs);
-        Invariant.Holds(turn >= 0);
     }
 
     private void Drain(int at, RaftCore core, Outputs outputs)

@@ -1,9 +1,9 @@
 using System;
-using System.Diagnostics;
 using System.Linq;
 using System.Runtime;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.CrdtBench;
 
@@ -26,26 +26,17 @@ internal readonly record struct Cost(double PerSecond, double CpuNs, double Byte
         CancellationToken token = stop.Token;
         Task callers = Task.WhenAll(Enumerable.Range(0, inFlight).Select(_ => Task.Run(CallAsync)));
         await WarmUpAsync();
-        (long count, long time, TimeSpan cpu, long bytes) = Sample();
+        (Counters before, long count) = (Counters.AtStart(), Volatile.Read(ref completed));
         do
         {
             await Task.Delay(Duration);
         }
         while (Volatile.Read(ref completed) == count && !callers.IsCompleted);
-        (long endCount, long endTime, TimeSpan endCpu, long endBytes) = Sample();
+        double operations = Volatile.Read(ref completed) - count;
+        Usage usage = Counters.AtEnd().Since(before);
         await stop.CancelAsync();
         await callers;
-        double operations = endCount - count;
-        return new Cost(
-            operations / Stopwatch.GetElapsedTime(time, endTime).TotalSeconds,
-            (endCpu - cpu).TotalNanoseconds / operations,
-            (endBytes - bytes) / operations);
-
-        (long, long, TimeSpan, long) Sample() => (
-            Volatile.Read(ref completed),
-            Stopwatch.GetTimestamp(),
-            Environment.CpuUsage.TotalTime,
-            GC.GetTotalAllocatedBytes(precise: true));
+        return new Cost(operations / usage.Seconds, usage.CpuUs * 1000 / operations, usage.AllocatedBytes / operations);
 
         async Task CallAsync()
         {

@@ -1,7 +1,5 @@
 using System;
-using System.IO;
 using System.Linq;
-using System.Net;
 using System.Threading.Tasks;
 using CoreEngine.Load.Cluster;
 using CoreEngine.Model;
@@ -16,20 +14,8 @@ internal sealed class Replicas(Engine[] engines, Document[] documents) : IAsyncD
 
     internal static async Task<Replicas> OpenAsync(string home, int count)
     {
-        IPEndPoint[] addresses = LoopbackPorts.Take(count);
-        Peer[] all = [.. addresses.Select(static (address, index) => new Peer((uint)index + 1, address))];
-        Engine[] engines = await Task.WhenAll(all.Select(async self =>
-        {
-            string directory = Path.Combine(home, $"replica-{self.Replica}");
-            Engine.Format(directory, new ClusterId(1, 2), self.Replica);
-            return await Engine.OpenAsync(new EngineOptions
-            {
-                Replica = self.Replica,
-                Directory = directory,
-                Listen = addresses[self.Replica - 1],
-                Peers = [.. all.Where(peer => peer != self)],
-            });
-        }));
+        Engine[] engines = await Task.WhenAll(
+            LocalCluster.Format(home, count).Select(static async settings => await Engine.OpenAsync(settings)));
         var options = new DocumentOptions { Number = 7, OpenTimeout = TimeSpan.FromMinutes(1) };
         return new Replicas(
             engines, await Task.WhenAll(engines.Select(engine => engine.OpenDocumentAsync("bench", options).AsTask())));

@@ -6,6 +6,8 @@ using System.IO;
 using System.Linq;
 using System.Text.Json;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Traces;
 
 namespace CoreEngine.CrdtBench;
@@ -68,16 +70,8 @@ internal static class TextRows
     {
         string packages = Environment.GetEnvironmentVariable("COREENGINE_NPM_PEERS")
             ?? throw new InvalidOperationException("Run ./build.sh bench crdt-peers, which installs Yjs and Loro.");
-        var start = new ProcessStartInfo("node", [Path.Combine(packages, "text.mjs"), folder])
-        {
-            RedirectStandardOutput = true,
-        };
-        using Process node = Process.Start(start)!;
-        string output = await node.StandardOutput.ReadToEndAsync();
-        await node.WaitForExitAsync();
-        return node.ExitCode == 0
-            ? JsonSerializer.Deserialize<Dictionary<string, double>>(output)!
-            : throw new InvalidOperationException($"text.mjs ended with exit code {node.ExitCode}.");
+        ChildResult node = await ChildProcess.RunAsync(["node", Path.Combine(packages, "text.mjs"), folder]);
+        return JsonSerializer.Deserialize<Dictionary<string, double>>(node.RequireSuccess())!;
     }
 
     private static SharedText Edit(TracePatch[] patches, bool updatePerEdit)
@@ -112,8 +106,7 @@ internal static class TextRows
             }
         }
 
-        double[] late = [.. times.Skip(times.Count / 2).Order()];
-        return late[late.Length / 2];
+        return new Series(times.Skip(times.Count / 2)).Median;
     }
 
     private static double MemoryOf(byte[] saved)

@@ -1,7 +1,9 @@
 using System;
 using System.Diagnostics;
-using System.Linq;
+using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
+using CoreEngine.Load;
 
 namespace CoreEngine.CrdtBench;
 
@@ -16,7 +18,7 @@ internal static class TextScaleRows
         report.Heading("Cost of a text edit by length", "1,000,000", "100,000");
         foreach ((string name, int burst) in new[] { ("20 keys at each random position", 20), ("1 key at each", 1) })
         {
-            (double large, double small) = NsPerEdit(burst);
+            (double large, double small) = await NsPerEditAsync(burst);
             report.Ratio(name, large, small, "ns", large / small, atMost: 2);
         }
 
@@ -31,15 +33,15 @@ internal static class TextScaleRows
 
     /// <summary>The median cost at each length. Rounds alternate between the texts, so that noise affects both.
     /// </summary>
-    private static (double Large, double Small) NsPerEdit(int burst)
+    private static async Task<(double Large, double Small)> NsPerEditAsync(int burst)
     {
         var random = new Random(1);
         (SharedText large, SharedText small) = (Type(1_000_000), Type(100_000));
-        (double Large, double Small)[] rounds =
-            [.. Enumerable.Range(0, Rounds).Select(_ => (Time(large), Time(small)))];
-        return (
-            rounds.Select(static round => round.Large).Order().ElementAt(Rounds / 2),
-            rounds.Select(static round => round.Small).Order().ElementAt(Rounds / 2));
+        var runner = new Runner<double>(Rounds) { IsOrderFixed = true };
+        runner.Add("large", () => Task.FromResult(Time(large)));
+        runner.Add("small", () => Task.FromResult(Time(small)));
+        await runner.RunAsync(CancellationToken.None);
+        return (new Series(runner["large"]).Median, new Series(runner["small"]).Median);
 
         SharedText Type(int length)
         {

@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using CoreEngine.Cli.Bench;
 
@@ -18,10 +17,9 @@ internal static class Bars
         if (byKey.TryGetValue(new RowKey("cluster", 16, 1024), out Row? loaded))
         {
             (double min, double max) = loaded.RateRange;
-            yield return string.Create(
-                CultureInfo.InvariantCulture,
+            yield return
                 $"bar 1 {Verdict(loaded.Rate >= RateMin)}: 16 B awaited at 1,024 outstanding: {loaded.Rate:N0}/s "
-                + $"({min:N0}-{max:N0}), wanted {RateMin:N0}/s ({loaded.Rate / RateMin:N2} of it)");
+                + $"({min:N0}-{max:N0}), wanted {RateMin:N0}/s ({loaded.Rate / RateMin:N2} of it)";
         }
 
         if (byKey.TryGetValue(new RowKey("cluster", 16, 1), out Row? single)
@@ -30,12 +28,10 @@ internal static class Bars
         {
             double floor = trip.P50Us + disk.P50Us;
             double ratio = single.P50Us / floor;
-            yield return string.Create(
-                CultureInfo.InvariantCulture,
-                $"bar 2 {Verdict(ratio <= RatioMax)}: p50 at one outstanding {single.P50Us:N1} us "
+            yield return $"bar 2 {Verdict(ratio <= RatioMax)}: p50 at one outstanding {single.P50Us:N1} us "
                 + $"({single.P50Range.Min:N1}-{single.P50Range.Max:N1}); 64 B round trip {trip.P50Us:N1} us + "
                 + $"durable write of three files at once {disk.P50Us:N1} us = {floor:N1} us; "
-                + $"ratio {ratio:N2}, wanted at most {RatioMax:N2}");
+                + $"ratio {ratio:N2}, wanted at most {RatioMax:N2}";
         }
     }
 

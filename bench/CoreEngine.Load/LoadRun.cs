@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
@@ -17,7 +16,7 @@ namespace CoreEngine.Load;
 /// Runs all rows: repetition by repetition, raw rows and engine rows side by side, because a disk drifts within the
 /// hour.
 /// </summary>
-internal sealed class LoadRun(LoadSettings settings, Action<string> progress)
+internal sealed class LoadRun(BenchRun run, LoadSettings settings)
 {
     /// <summary>Payload of the rows that compare forms of calling: tickets and RESP.</summary>
     private const int ComparedPayload = 16;
@@ -25,11 +24,10 @@ internal sealed class LoadRun(LoadSettings settings, Action<string> progress)
     /// <summary>Seconds between the start of a row's load and its measured time, once the processes are warm.</summary>
     private const double SettleSeconds = 0.3;
 
-    private readonly Dictionary<RowKey, Row> _rows = [];
-    private uint _run;
+    private readonly RowSet _rows = new(BenchRun.Progress);
 
     /// <summary>Rows in the order of the table.</summary>
-    internal IEnumerable<Row> Rows => _rows.Values
+    internal IEnumerable<Row> Rows => _rows.All
         .OrderBy(static row => LoadSettings.PlaceOf(row.Key.Layer))
         .ThenBy(static row => row.Key.Payload)
         .ThenBy(static row => row.Key.Outstanding);
@@ -43,36 +41,28 @@ internal sealed class LoadRun(LoadSettings settings, Action<string> progress)
     /// <summary>What else the machine did meanwhile.</summary>
     internal string Others { get; private set; } = "";
 
-    internal async Task RunAsync(CancellationToken cancellationToken)
+    internal async Task RunAsync()
     {
-        MachineLoad before = MachineLoad.Read();
-        Directory.CreateDirectory(settings.Directory);
-        try
+        using var disk = new RawDisk(run.PathOf("raw"));
+        using RawDisk? memory = settings.WithTwins ? OpenMemory() : null;
+        using var network = new PingPong();
+        for (int repetition = 1; repetition <= settings.Repetitions; repetition++)
         {
-            using var disk = new RawDisk(Path.Combine(settings.Directory, "raw"));
-            using RawDisk? memory = settings.WithTwins ? OpenMemory() : null;
-            using var network = new PingPong();
-            for (int repetition = 1; repetition <= settings.Repetitions; repetition++)
+            foreach (int payload in settings.Payloads)
             {
-                foreach (int payload in settings.Payloads)
-                {
-                    progress($"repetition {repetition} of {settings.Repetitions}, payload {payload} B");
-                    MeasureRaw(disk, memory, network, cancellationToken);
-                    await MeasureLayersAsync(payload, cancellationToken);
-                    await MeasureRespAsync(payload, cancellationToken);
-                }
+                BenchRun.Progress($"repetition {repetition} of {settings.Repetitions}, payload {payload} B");
+                MeasureRaw(disk, memory, network);
+                await MeasureLayersAsync(payload);
+                await MeasureRespAsync(payload);
             }
         }
-        finally
-        {
-            Directory.Delete(settings.Directory, recursive: true);
-            Others = MachineLoad.Read().OthersSince(before);
-        }
+
+        Others = run.Others;
     }
 
     /// <summary>The raw rows' twin, the same system calls on files in memory; null where there is no such
     /// place.</summary>
-    private RawDisk? OpenMemory()
+    private static RawDisk? OpenMemory()
     {
         string path = $"/dev/shm/coreengine-load-{Environment.ProcessId}";
         if (Directory.Exists("/dev/shm") && Medium.Of(path).IsMemory)
@@ -80,67 +70,67 @@ internal sealed class LoadRun(LoadSettings settings, Action<string> progress)
             return new RawDisk(path);
         }
 
-        progress("no disk-memory rows: /dev/shm is not a tmpfs");
+        BenchRun.Progress("no disk-memory rows: /dev/shm is not a tmpfs");
         return null;
     }
 
-    private async Task MeasureLayersAsync(int payload, CancellationToken cancellationToken)
+    private async Task MeasureLayersAsync(int payload)
     {
         foreach (bool isInMemory in settings.WithTwins ? new[] { false, true } : [false])
         {
-            MeasureLog(payload, isInMemory, cancellationToken);
-            await MeasureClusterAsync(LoadSettings.EngineLayer, isInMemory, payload, cancellationToken);
-            await MeasureClusterAsync("cluster", isInMemory, payload, cancellationToken);
+            MeasureLog(payload, isInMemory);
+            await MeasureClusterAsync(LoadSettings.EngineLayer, isInMemory, payload);
+            await MeasureClusterAsync("cluster", isInMemory, payload);
             if (settings.WithTls)
             {
-                await MeasureClusterAsync("cluster", isInMemory, payload, cancellationToken, isTls: true);
+                await MeasureClusterAsync("cluster", isInMemory, payload, isTls: true);
             }
         }
     }
 
-    private void MeasureRaw(RawDisk disk, RawDisk? memory, PingPong network, CancellationToken cancellationToken)
+    private void MeasureRaw(RawDisk disk, RawDisk? memory, PingPong network)
     {
         foreach (int files in new[] { 1, 3 })
         {
             if (settings.Wants(new RowKey("disk", DurableFile.BlockBytes, files)))
             {
-                Add(disk.Measure(files, settings.RawSeconds, cancellationToken));
+                _rows.Add(disk.Measure(files, settings.RawSeconds, run.Stop));
             }
 
             if (memory is not null && settings.Wants(new RowKey("disk-memory", DurableFile.BlockBytes, files)))
             {
-                Add(memory.Measure(files, settings.RawSeconds, cancellationToken));
+                _rows.Add(memory.Measure(files, settings.RawSeconds, run.Stop));
             }
         }
 
         if (settings.Wants(new RowKey("tcp", PingPong.MessageBytes, 1)))
         {
-            Add(network.Measure(settings.RawSeconds, cancellationToken));
+            _rows.Add(network.Measure(settings.RawSeconds, run.Stop));
         }
 
         foreach (PeerTransport kind in new[] { PeerTransport.IoUring, PeerTransport.Pipelines })
         {
             if (settings.Wants(new RowKey(TransportPing.LayerOf(kind), PingPong.MessageBytes, 1)))
             {
-                MeasureTrip(kind, cancellationToken);
+                MeasureTrip(kind);
             }
         }
     }
 
-    private void MeasureTrip(PeerTransport kind, CancellationToken cancellationToken)
+    private void MeasureTrip(PeerTransport kind)
     {
         try
         {
-            string directory = Path.Combine(settings.Directory, "trip");
-            Add(TransportPing.Measure(kind, directory, settings.RawSeconds, cancellationToken));
+            string directory = run.PathOf("trip");
+            _rows.Add(TransportPing.Measure(kind, directory, settings.RawSeconds, run.Stop));
         }
         catch (IOException error)
         {
-            progress($"no {TransportPing.LayerOf(kind)} row: {error.Message}");
+            BenchRun.Progress($"no {TransportPing.LayerOf(kind)} row: {error.Message}");
         }
     }
 
-    private void MeasureLog(int payload, bool isInMemory, CancellationToken cancellationToken)
+    private void MeasureLog(int payload, bool isInMemory)
     {
         RowKey[] keys = [.. settings.RowsOf(LoadSettings.Named("log", isInMemory), payload)];
         if (keys.Length == 0)
@@ -148,12 +138,12 @@ internal sealed class LoadRun(LoadSettings settings, Action<string> progress)
             return;
         }
 
-        string directory = Path.Combine(settings.Directory, "log");
-        using (var log = LogRows.Open(directory, settings.Ring, isInMemory: isInMemory))
+        string directory = run.PathOf("log");
+        using (var log = LogRows.Open(directory, settings.Shape.Ring, isInMemory: isInMemory))
         {
             foreach (RowKey key in keys)
             {
-                Add(log.Measure(key.Payload, key.Outstanding, settings.LogSeconds, cancellationToken));
+                _rows.Add(log.Measure(key.Payload, key.Outstanding, settings.LogSeconds, run.Stop));
             }
 
             log.Seal();
@@ -166,10 +156,8 @@ internal sealed class LoadRun(LoadSettings settings, Action<string> progress)
     /// <param name="layer">engine (one replica, nobody to talk to) or cluster.</param>
     /// <param name="isInMemory">The twin, which waits for no medium.</param>
     /// <param name="payload">Bytes of a command.</param>
-    /// <param name="cancellationToken">Gives up.</param>
     /// <param name="isTls">Links speak TLS, with certificates made for the row.</param>
-    private async Task MeasureClusterAsync(
-        string layer, bool isInMemory, int payload, CancellationToken cancellationToken, bool isTls = false)
+    private async Task MeasureClusterAsync(string layer, bool isInMemory, int payload, bool isTls = false)
     {
         var rows = settings.RowsOf(LoadSettings.Named(layer, isTls, isInMemory), payload)
             .Select(static key => (Key: key, Form: CallForm.Awaited))
@@ -191,42 +179,23 @@ internal sealed class LoadRun(LoadSettings settings, Action<string> progress)
 
         int outstandingMax = int.Max(Warming.Outstanding, rows.Max(static row => row.Key.Outstanding));
         long pendingBytesMax = outstandingMax * (payload + 64L);
-        string directory = Path.Combine(settings.Directory, "cluster");
-        var shape = new ReplicaShape
-        {
-            Ring = settings.Ring,
-            Transport = settings.Transport,
-            SpinMicros = settings.SpinMicros,
-            GatherMicros = settings.GatherMicros,
-            Provider = settings.Provider,
-            IsInMemory = isInMemory,
-            IsTls = isTls,
-        };
+        ReplicaShape shape = settings.Shape with { IsInMemory = isInMemory, IsTls = isTls };
         int replicas = layer == LoadSettings.EngineLayer ? 1 : LoadCluster.Replicas;
-        await using LoadCluster cluster = LoadCluster.Start(directory, pendingBytesMax, shape, replicas);
-        await cluster.ReadyAsync(cancellationToken);
-        string backends = (await cluster.LeaderAsync(cancellationToken)).Status.Backends;
+        await using LoadCluster cluster = await run.StartAsync("cluster", shape, pendingBytesMax, replicas);
+        string backends = (await cluster.LeaderAsync()).Status.Backends;
         Backends = isInMemory && Backends.Length > 0 ? Backends : backends;
-        await Warming.RunAsync(cluster, payload, settings.WarmSeconds, () => ++_run, cancellationToken);
-        await Warming.OutgrowAsync(cluster, settings.WarmSeconds, () => ++_run, cancellationToken);
-        var command = new ReplicaCommand { Payload = payload, WarmSeconds = SettleSeconds, Seconds = settings.Seconds };
+        await cluster.WarmAsync(payload, settings.WarmSeconds);
+        await cluster.OutgrowAsync(settings.WarmSeconds);
         foreach ((RowKey key, CallForm form) in rows)
         {
-            ReplicaCommand measured = command with { Outstanding = key.Outstanding, Run = ++_run };
-            Measurement row = await ClusterRows.MeasureAsync(cluster, form, measured, cancellationToken);
-            Add(row with { Key = key });
+            _rows.Add(await cluster.MeasureAsync(key, SettleSeconds, settings.Seconds, form));
         }
     }
 
-    private async Task MeasureRespAsync(int payload, CancellationToken cancellationToken)
+    private async Task MeasureRespAsync(int payload)
     {
-        if (payload != ComparedPayload)
-        {
-            return;
-        }
-
         RowKey[] keys = [.. settings.RowsOf("cluster-resp", payload)];
-        if (keys.Length == 0)
+        if (payload != ComparedPayload || keys.Length == 0)
         {
             return;
         }
@@ -237,26 +206,13 @@ internal sealed class LoadRun(LoadSettings settings, Action<string> progress)
             return;
         }
 
-        string directory = Path.Combine(settings.Directory, "resp");
-        await using var cluster = new RespCluster(directory);
-        await cluster.StartAsync(settings.RespTool, cancellationToken);
+        using var cluster = new RespCluster(run.PathOf("resp"), settings.RespTool, run.Stop);
+        await cluster.StartAsync();
         double warm = settings.WarmSeconds;
         foreach (RowKey key in keys)
         {
-            Add(cluster.Measure(key, warm, settings.RespSeconds, cancellationToken));
+            _rows.Add(cluster.Measure(key, warm, settings.RespSeconds));
             warm = SettleSeconds;
         }
-    }
-
-    private void Add(Measurement measurement)
-    {
-        if (!_rows.TryGetValue(measurement.Key, out Row? row))
-        {
-            row = new Row(measurement.Key);
-            _rows.Add(measurement.Key, row);
-        }
-
-        row.Add(measurement);
-        progress($"  {Report.Line(measurement)}");
     }
 }

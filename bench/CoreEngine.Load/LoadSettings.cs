@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Load.Cluster;
 
 namespace CoreEngine.Load;
 
@@ -46,26 +47,8 @@ internal sealed record LoadSettings
     /// <summary>Where data directories are made; they are removed at the end.</summary>
     internal required string Directory { get; init; }
 
-    /// <summary>How logs reach the disk, in log and cluster rows.</summary>
-    internal DiskRing Ring { get; init; }
-
-    /// <summary>What carries the connections between replicas, in cluster rows.</summary>
-    internal PeerTransport Transport { get; init; }
-
-    /// <summary>Microseconds that a shard with nothing to do looks for work.</summary>
-    internal int SpinMicros { get; init; }
-
-    /// <summary>Microseconds for which small proposals gather behind the last ones.</summary>
-    internal int GatherMicros { get; init; }
-
-    /// <summary>The provider, where that is libfabric.</summary>
-    internal string Provider { get; init; } = "shm";
-
-    /// <summary>Accept a directory that no power failure survives.</summary>
-    internal bool AllowMemory { get; init; }
-
-    /// <summary>Where the rows go as JSON; null for nowhere.</summary>
-    internal string? JsonPath { get; init; }
+    /// <summary>The disk backend, transport and delays of log and cluster rows.</summary>
+    internal required ReplicaShape Shape { get; init; }
 
     /// <summary>Beside each layer its twin, which waits for no medium.</summary>
     internal bool WithTwins { get; init; }

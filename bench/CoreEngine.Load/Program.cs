@@ -1,18 +1,14 @@
 using System;
 using System.CommandLine;
 using System.Globalization;
-using System.IO;
 using System.Linq;
 using System.Text.Json;
-using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
 using CoreEngine.Load.Fabric;
 using CoreEngine.Load.Gates;
 using CoreEngine.Load.Hosts;
 using CoreEngine.Load.Peers;
-using Spectre.Console;
 
 namespace CoreEngine.Load;
 
@@ -24,7 +20,7 @@ internal static class Program
         RootCommand root = BenchCommand.Create();
         root.Subcommands.Add(GatesCommand.Create());
         root.Subcommands.Add(PeersCommand.Create());
-        root.Subcommands.Add(FailoverCommand.Create());
+        root.Subcommands.Add(Failover.Create());
         root.Subcommands.Add(HostsCommand.Create());
         root.Subcommands.Add(Features.LocksCommand.Create());
         root.Subcommands.Add(FabricCommand.Create());
@@ -39,105 +35,6 @@ internal static class Program
         // A cancelled run still closes its replicas and removes its directories.
         var configuration = new InvocationConfiguration { ProcessTerminationTimeout = TimeSpan.FromSeconds(30) };
         return root.Parse(arguments).InvokeAsync(configuration);
-    }
-}
-
-/// <summary>What several commands share.</summary>
-internal static class Shared
-{
-    internal static Option<DirectoryInfo> DirectoryOption() => new("--directory")
-    {
-        Description = "directory for temporary data (default: ./artifacts/load-<process>)",
-    };
-
-    internal static Option<bool> AllowMemoryOption() => new("--allow-memory")
-    {
-        Description = "accept a directory in memory (tmpfs): writes are then not durable",
-    };
-
-    /// <summary>The named tool, else the one that the build left.</summary>
-    internal static string? RespTool(FileInfo? named)
-    {
-        if (named is not null)
-        {
-            return named.FullName;
-        }
-
-        string root = Path.GetFullPath(Path.Combine(AppContext.BaseDirectory, "..", "..", "..", "..", ".."));
-        string[] places =
-        [
-            Path.Combine(root, "out", "coreengine"),
-            Path.Combine(root, "src", "CoreEngine.Cli", "bin", "Release", "net10.0", "CoreEngine.Cli"),
-        ];
-        return places.FirstOrDefault(File.Exists);
-    }
-
-    /// <summary>The directory to use; null, with a complaint, when durable writes would mean nothing there.</summary>
-    internal static string? DirectoryOf(DirectoryInfo? wanted, bool allowMemory, IAnsiConsole console)
-    {
-        string path = wanted?.FullName ?? Path.GetFullPath(Path.Combine("artifacts", $"load-{Environment.ProcessId}"));
-        if (Directory.Exists(path) && Directory.EnumerateFileSystemEntries(path).Any())
-        {
-            System.Console.Error.WriteLine(
-                $"{path} is not empty; name a new directory with --directory, it is removed at the end");
-            return null;
-        }
-
-        var medium = Medium.Of(path);
-        if (medium.IsMemory && !allowMemory)
-        {
-            System.Console.Error.WriteLine(
-                $"{path} is in memory ({medium}): durable writes cost nothing there. "
-                + "Name a directory on a disk with --directory, or pass --allow-memory");
-            return null;
-        }
-
-        console.WriteLine($"machine: {Machine.Describe()}");
-        console.WriteLine($"disk:    {path}: {medium}");
-        console.WriteLine($"commit:  {Machine.Commit()}");
-        return path;
-    }
-}
-
-/// <summary>Kills leaders.</summary>
-internal static class FailoverCommand
-{
-    internal static Command Create()
-    {
-        var rounds = new Option<int>("--rounds")
-        {
-            Description = "leaders to kill",
-            DefaultValueFactory = static _ => 10,
-        };
-        Option<DirectoryInfo> directory = Shared.DirectoryOption();
-        Option<bool> allowMemory = Shared.AllowMemoryOption();
-        var command = new Command("failover", "kills the leader under load and measures the write outage")
-        {
-            rounds, directory, allowMemory,
-        };
-        command.SetAction(async (parsed, cancellationToken) =>
-        {
-            IAnsiConsole console = Report.Console();
-            string? home = Shared.DirectoryOf(parsed.GetValue(directory), parsed.GetValue(allowMemory), console);
-            bool passed = home is not null
-                && await RunAsync(home, parsed.GetValue(rounds), console, cancellationToken);
-            return passed ? 0 : 1;
-        });
-        return command;
-    }
-
-    private static async Task<bool> RunAsync(
-        string home, int rounds, IAnsiConsole console, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await new Failover(home, int.Max(1, rounds), console.WriteLine).RunAsync(cancellationToken);
-        }
-        catch (Exception error) when (error is IOException or OperationCanceledException or EngineOpenException)
-        {
-            await System.Console.Error.WriteLineAsync(error.Message);
-            return false;
-        }
     }
 }
 

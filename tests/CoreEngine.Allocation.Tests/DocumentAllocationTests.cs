@@ -5,7 +5,7 @@ using System.Linq;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Load.Cluster;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using Xunit;
 
@@ -37,7 +37,7 @@ public sealed class DocumentAllocationTests
         {
             Replica = 1,
             Directory = home,
-            Listen = LoopbackPorts.Take(1)[0],
+            Listen = FreePorts.Addresses(1)[0],
             Peers = [],
             SegmentBytes = SegmentBytes,
         };

@@ -1,106 +1,84 @@
 using System.Collections.Generic;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Cluster;
 
-/// <summary>
-/// Measures a row on a cluster that runs: the workload in the leader's process, the costs in all three.
-/// </summary>
+/// <summary>Closed and open loops on a running cluster, which must be idle before each.</summary>
 internal static class ClusterRows
 {
-    internal static string LayerOf(CallForm form) => form switch
-    {
-        CallForm.Inline => "cluster-inline",
-        CallForm.Session => "cluster-session",
-        CallForm.Ticket => "cluster-ticket",
-        _ => "cluster",
-    };
-
-    /// <param name="cluster">Idle.</param>
+    /// <summary>Runs a closed loop in one replica's process, and measures its costs in all of them.</summary>
+    /// <param name="cluster">The cluster.</param>
+    /// <param name="key">The row's name, payload and number in flight.</param>
+    /// <param name="warmSeconds">The least time under load before the measured time.</param>
+    /// <param name="seconds">The measured time.</param>
     /// <param name="form">How callers wait.</param>
-    /// <param name="command">Payload, outstanding, run and times.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <param name="isAtFollower">The callers are in a follower's process, which hands on what they propose.</param>
+    /// <param name="isAtFollower">The callers are in a follower's process, which forwards their proposals.</param>
     internal static async Task<Measurement> MeasureAsync(
-        LoadCluster cluster,
-        CallForm form,
-        ReplicaCommand command,
-        CancellationToken cancellationToken,
+        this LoadCluster cluster,
+        RowKey key,
+        double warmSeconds,
+        double seconds,
+        CallForm form = CallForm.Awaited,
         bool isAtFollower = false)
     {
-        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
-        ReplicaProcess loaded = isAtFollower ? cluster.Members.First(member => member != leader) : leader;
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync();
+        ReplicaProcess loaded = isAtFollower ? cluster.Besides(leader) : leader;
         ReplicaProcess[] others = [.. cluster.Members.Where(member => member != loaded)];
-        await loaded.AskAsync(command with { Verb = ReplicaVerb.Run, Form = form }, cancellationToken);
+        var load = new ReplicaCommand(ReplicaVerb.Run, key.Payload, key.Outstanding, warmSeconds, seconds);
+        await loaded.AskAsync(load with { Form = form });
         foreach (ReplicaProcess other in others)
         {
-            await other.AskAsync(new ReplicaCommand { Verb = ReplicaVerb.Mark }, cancellationToken);
+            await other.AskAsync(ReplicaVerb.Mark);
         }
 
-        string? device = cluster.Device;
-        var machineBefore = MachineCosts.Read(device);
-        Task<ReplicaReply> over = loaded.ReceiveAsync(cancellationToken);
-        await Task.WhenAny(over, Task.Delay((int)(command.Seconds * 1000), cancellationToken));
-        MachineRates machine = MachineCosts.Read(device).Since(machineBefore);
-        var costs = new List<ReplicaCosts>();
+        var machineBefore = MachineCosts.Read(cluster.Device);
+        Task<ReplicaReply> over = loaded.ReceiveAsync();
+        await Task.WhenAny(over, Task.Delay((int)(seconds * 1000)));
+        MachineRates machine = MachineCosts.Read(cluster.Device).Since(machineBefore);
+        var costs = new List<Usage>();
         foreach (ReplicaProcess other in others)
         {
-            var sample = new ReplicaCommand { Verb = ReplicaVerb.Sample };
-            costs.Add((await other.AskAsync(sample, cancellationToken)).Costs!);
+            costs.Add((await other.AskAsync(ReplicaVerb.Sample)).Costs!.Value);
         }
 
-        ReplicaRun run = (await over).Run!;
-        string? difference = await cluster.CompareAsync(cancellationToken);
-        (_, ProcessStatus after) = await cluster.LeaderAsync(cancellationToken);
-        return ToMeasurement(form, command, status, run, costs, difference) with
+        Measurement row = (await over).Run!.ToMeasurement(key, status.Durability);
+        string? difference = await cluster.CompareAsync();
+        (_, ProcessStatus after) = await cluster.LeaderAsync();
+
+        // The others' window is a few milliseconds off: convert to cost per second first, then per operation.
+        return row with
         {
+            FollowerBytesPerOp = costs.Select(one => one.AllocatedBytes / one.Seconds / row.Rate).Append(0).Max(),
+            Collections = row.Collections + costs.Sum(static one => one.Collections),
+            CpuUsPerOp = row.CpuUsPerOp + costs.Sum(one => one.CpuUs / one.Seconds / row.Rate),
+            WritesPerSecond = row.WritesPerSecond + costs.Sum(static one => one.Writes / one.Seconds),
+            Violation = row.Violation ?? difference,
             Machine = machine,
             HasLogGrown = after.SegmentsZeroed > status.SegmentsZeroed,
         };
     }
 
-    private static Measurement ToMeasurement(
-        CallForm form,
-        ReplicaCommand command,
-        ProcessStatus status,
-        ReplicaRun run,
-        List<ReplicaCosts> followers,
-        string? difference)
+    internal static RowKey KeyOf(int payload, int outstanding, CallForm form = CallForm.Awaited) => new(
+        form == CallForm.Awaited ? "cluster" : $"cluster-{form.ToString().ToLowerInvariant()}", payload, outstanding);
+
+    /// <summary>Offers 16-byte proposals at a rate per second.</summary>
+    internal static async Task<OpenRun> OfferAsync(this ReplicaProcess leader, double rate, double seconds) =>
+        (await leader.RunAsync(new(ReplicaVerb.Open, 16, 0, double.Min(0.5, seconds), seconds) { Rate = rate })).Open!;
+
+    /// <summary>Proposes until the first group's log has grown by so many bytes of commands.</summary>
+    /// <returns>By how many it has.</returns>
+    internal static async Task<long> FillAsync(this LoadCluster cluster, long bytes)
     {
-        // The followers' stretch is a few milliseconds off the leader's: bring all to cost per second, then per
-        // operation.
-        double cpuPerSecond = run.Costs.CpuUs / run.Costs.Seconds;
-        double writesPerSecond = run.Costs.Writes / run.Costs.Seconds;
-        double followerBytes = 0;
-        foreach (ReplicaCosts costs in followers)
+        var command = new ReplicaCommand(ReplicaVerb.Run, Payload: 1024, Outstanding: 256, Seconds: 1);
+        (ReplicaProcess leader, _) = await cluster.LeaderAsync();
+        long done = 0;
+        while (done < bytes)
         {
-            cpuPerSecond += costs.CpuUs / costs.Seconds;
-            writesPerSecond += costs.Writes / costs.Seconds;
-            followerBytes = double.Max(followerBytes, costs.AllocatedBytes / costs.Seconds / run.Rate);
+            done += (await leader.RunAsync(command)).Run!.Committed * command.Payload;
         }
 
-        return new Measurement
-        {
-            Key = new RowKey(LayerOf(form), command.Payload, command.Outstanding),
-            Rate = run.Rate,
-            BlockRate = run.BlockRate,
-            P50Us = run.P50Us,
-            P99Us = run.P99Us,
-            MeanUs = run.MeanUs,
-            BytesPerOp = run.Costs.AllocatedBytes / (run.Rate * run.Costs.Seconds),
-            FollowerBytesPerOp = followerBytes,
-            Collections = run.Costs.Collections + followers.Sum(static costs => costs.Collections),
-            CpuUsPerOp = cpuPerSecond / run.Rate,
-            WritesPerSecond = writesPerSecond,
-            Durability = status.Durability,
-            Elections = run.Elections,
-            Refused = run.Refused,
-            Unknown = run.Unknown,
-            Remark = run.RefusalText is null ? "" : $"refusals: {run.RefusalText}",
-            Violation = run.Violation ?? difference,
-        };
+        return done;
     }
 }

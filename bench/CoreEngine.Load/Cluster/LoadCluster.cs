@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Numerics;
@@ -7,6 +8,7 @@ using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 
@@ -25,9 +27,11 @@ internal sealed class LoadCluster : IAsyncDisposable
     private readonly List<ReplicaProcess> _replicas;
     private readonly ClusterId _cluster;
     private readonly string _directory;
+    private readonly CancellationToken _stop;
 
-    internal LoadCluster(string directory, ClusterId cluster, List<ReplicaProcess> replicas)
+    internal LoadCluster(string directory, ClusterId cluster, List<ReplicaProcess> replicas, CancellationToken stop)
     {
+        _stop = stop;
         _cluster = cluster;
         _directory = directory;
         _replicas = replicas;
@@ -40,28 +44,41 @@ internal sealed class LoadCluster : IAsyncDisposable
     /// <summary>The replicas by number, the first is 1.</summary>
     internal IReadOnlyList<ReplicaProcess> Members => _replicas;
 
-    /// <summary>Formats the directories and starts the processes: see <see cref="ReadyAsync"/>.</summary>
+    internal ReplicaShape Shape => _replicas[0].Settings.Shape;
+
+    /// <summary>Formats the directories, starts the processes, and waits until their engines are open.</summary>
     /// <param name="directory">Belongs to this cluster alone; removed at the end.</param>
+    /// <param name="shape">How the replicas are configured.</param>
     /// <param name="pendingBytesMax">Bytes of commands that may wait at a time.</param>
-    /// <param name="shape">What the replicas are; null for the default.</param>
-    /// <param name="replicas">So many; one alone talks to nobody.</param>
-    internal static LoadCluster Start(
-        string directory, long pendingBytesMax, ReplicaShape? shape = null, int replicas = Replicas)
+    /// <param name="replicas">The number of replicas.</param>
+    /// <param name="stop">Ends every later wait for the cluster too.</param>
+    internal static async Task<LoadCluster> StartAsync(
+        string directory, ReplicaShape shape, long pendingBytesMax, int replicas, CancellationToken stop)
     {
-        byte[] id = RandomNumberGenerator.GetBytes(ClusterId.Bytes);
-        ClusterId cluster = ClusterId.Read(id);
-        int[] ports = [.. LoopbackPorts.Take(replicas).Select(static address => address.Port)];
+        ClusterId cluster = ClusterId.Read(RandomNumberGenerator.GetBytes(ClusterId.Bytes));
+        int[] ports = FreePorts.Find(replicas);
         int queueBytes = QueueBytesFor(pendingBytesMax);
         var settings = new List<ReplicaSettings>(replicas);
         for (uint replica = 1; replica <= replicas; replica++)
         {
             string home = Path.Combine(directory, $"replica-{replica}");
             Engine.Format(home, cluster, replica);
-            settings.Add(new ReplicaSettings(replica, home, ports, queueBytes) { Shape = shape ?? new() });
+            settings.Add(new ReplicaSettings(replica, home, ports, queueBytes) { Shape = shape });
         }
 
         WriteCredentials(settings[0], cluster);
-        return new LoadCluster(directory, cluster, [.. settings.Select(ReplicaProcess.Start)]);
+        List<ReplicaProcess> processes = [.. settings.Select(one => ReplicaProcess.Start(one, stop))];
+        LoadCluster? started = new(directory, cluster, processes, stop);
+        try
+        {
+            await started.ReadyAsync();
+            (LoadCluster ready, started) = (started, null);
+            return ready;
+        }
+        finally
+        {
+            await (started?.DisposeAsync() ?? default);
+        }
     }
 
     internal static int QueueBytesFor(long pendingBytesMax) =>
@@ -85,16 +102,17 @@ internal sealed class LoadCluster : IAsyncDisposable
     }
 
     /// <summary>Waits until every replica has opened its engine.</summary>
-    internal async Task ReadyAsync(CancellationToken cancellationToken)
-    {
-        foreach (ReplicaProcess replica in _replicas)
-        {
-            await replica.ReceiveAsync(cancellationToken);
-        }
-    }
+    internal Task ReadyAsync() => Task.WhenAll(_replicas.Select(static replica => replica.ReadyAsync()));
+
+    /// <summary>Sends a command to all running replicas at once.</summary>
+    internal Task<ReplicaReply[]> AskAllAsync(ReplicaCommand command) => Task.WhenAll(
+        _replicas.Where(static replica => replica.IsRunning).Select(replica => replica.AskAsync(command)));
+
+    /// <summary>The first replica other than the given one.</summary>
+    internal ReplicaProcess Besides(ReplicaProcess leader) => _replicas.First(replica => replica != leader);
 
     /// <summary>Starts an empty replica that no group knows yet; it is a member of this cluster from here on.</summary>
-    internal async Task<ReplicaProcess> JoinAsync(CancellationToken cancellationToken)
+    internal async Task<ReplicaProcess> JoinAsync()
     {
         ReplicaSettings first = _replicas[0].Settings;
         uint number = (uint)_replicas.Count + 1;
@@ -104,29 +122,27 @@ internal sealed class LoadCluster : IAsyncDisposable
         {
             Replica = number,
             Directory = home,
-            Ports = [.. first.Ports, LoopbackPorts.Take(1)[0].Port],
+            Ports = [.. first.Ports, .. FreePorts.Find(1)],
             Shape = first.Shape with { IsJoining = true },
         };
-        var joiner = ReplicaProcess.Start(settings);
+        var joiner = ReplicaProcess.Start(settings, _stop);
         _replicas.Add(joiner);
-        await joiner.ReceiveAsync(cancellationToken);
+        await joiner.ReadyAsync();
         return joiner;
     }
 
     /// <summary>Waits until the running replicas agree on a leader.</summary>
-    internal async Task<(ReplicaProcess Leader, ProcessStatus Status)> LeaderAsync(CancellationToken cancellationToken)
+    internal async Task<(ReplicaProcess Leader, ProcessStatus Status)> LeaderAsync()
     {
         using var pace = new PeriodicTimer(PollPace);
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(LeaderPatience);
-        var question = new ReplicaCommand { Verb = ReplicaVerb.Status };
+        long started = Stopwatch.GetTimestamp();
         var seen = new List<ProcessStatus>();
         do
         {
             seen.Clear();
             foreach (ReplicaProcess replica in _replicas.Where(static replica => replica.IsRunning))
             {
-                ReplicaReply reply = await replica.AskAsync(question, cancellationToken);
+                ReplicaReply reply = await replica.AskAsync(ReplicaVerb.Status);
                 seen.Add(Checked(replica, reply.Status!));
             }
 
@@ -137,7 +153,7 @@ internal sealed class LoadCluster : IAsyncDisposable
                 return (_replicas[(int)leader.Leader - 1], leader);
             }
         }
-        while (await WaitAsync(pace, patience.Token));
+        while (Stopwatch.GetElapsedTime(started) < LeaderPatience && await pace.WaitForNextTickAsync(_stop));
 
         throw new IOException($"no leader within {LeaderPatience.TotalSeconds} s: {string.Join("; ", seen)}");
     }
@@ -146,14 +162,14 @@ internal sealed class LoadCluster : IAsyncDisposable
     /// Waits until all running replicas have applied what the leader has committed, and compares their machines.
     /// </summary>
     /// <returns>What differs; null when nothing does.</returns>
-    internal async Task<string?> CompareAsync(CancellationToken cancellationToken)
+    internal async Task<string?> CompareAsync()
     {
-        (ReplicaProcess leader, _) = await LeaderAsync(cancellationToken);
-        var question = new ReplicaCommand { Verb = ReplicaVerb.Boundaries };
-        ulong[] committed = (await leader.AskAsync(question, cancellationToken)).Indexes!;
+        (ReplicaProcess leader, _) = await LeaderAsync();
+        ulong[] committed = (await leader.AskAsync(ReplicaVerb.Boundaries)).Indexes!;
         while (true)
         {
-            List<ReplicaLedger> ledgers = await LedgersAsync(committed, cancellationToken);
+            ReplicaReply[] replies = await AskAllAsync(new ReplicaCommand(ReplicaVerb.Ledger) { Indexes = committed });
+            List<ReplicaLedger> ledgers = [.. replies.Select(static reply => reply.Ledger!)];
             ReplicaLedger first = ledgers[0];
             bool isEqual = ledgers.TrueForAll(ledger =>
                 ledger.Count == first.Count && ledger.Digest == first.Digest && ledger.Index == first.Index);
@@ -163,7 +179,7 @@ internal sealed class LoadCluster : IAsyncDisposable
             }
 
             // What was acknowledged below a quorum may be committed only now.
-            ulong[] newer = (await leader.AskAsync(question, cancellationToken)).Indexes!;
+            ulong[] newer = (await leader.AskAsync(ReplicaVerb.Boundaries)).Indexes!;
             if (newer.AsSpan().SequenceEqual(committed))
             {
                 return $"the state machines differ: {string.Join("; ", ledgers)}";
@@ -173,27 +189,24 @@ internal sealed class LoadCluster : IAsyncDisposable
         }
     }
 
-    private async Task<List<ReplicaLedger>> LedgersAsync(ulong[] committed, CancellationToken cancellationToken)
+    /// <exception cref="IOException">The state machines differ.</exception>
+    internal async Task VerifyAsync()
     {
-        var ledgers = new List<ReplicaLedger>();
-        foreach (ReplicaProcess replica in _replicas.Where(static replica => replica.IsRunning))
+        if (await CompareAsync() is { } difference)
         {
-            var command = new ReplicaCommand { Verb = ReplicaVerb.Ledger, Indexes = committed };
-            ledgers.Add((await replica.AskAsync(command, cancellationToken)).Ledger!);
+            throw new IOException(difference);
         }
-
-        return ledgers;
     }
 
     /// <summary>Starts a killed replica again on its directory.</summary>
-    /// <returns>What it says when it has opened.</returns>
-    internal async Task<ReplicaReply> RestartAsync(uint replica, CancellationToken cancellationToken)
+    internal async Task<ReplicaOpening> RestartAsync(uint replica)
     {
         ReplicaProcess dead = _replicas[(int)replica - 1];
         Invariant.Holds(!dead.IsRunning);
         await dead.DisposeAsync();
-        _replicas[(int)replica - 1] = ReplicaProcess.Start(dead.Settings);
-        return await _replicas[(int)replica - 1].ReceiveAsync(cancellationToken);
+        ReplicaProcess restarted = _replicas[(int)replica - 1] = ReplicaProcess.Start(dead.Settings, _stop);
+        await restarted.ReadyAsync();
+        return restarted.Opening;
     }
 
     public async ValueTask DisposeAsync()
@@ -204,16 +217,4 @@ internal sealed class LoadCluster : IAsyncDisposable
 
     private static ProcessStatus Checked(ReplicaProcess replica, ProcessStatus status) =>
         status.Fault is null ? status : throw new IOException($"replica {replica.Replica} has stopped: {status.Fault}");
-
-    private static async Task<bool> WaitAsync(PeriodicTimer pace, CancellationToken patience)
-    {
-        try
-        {
-            return await pace.WaitForNextTickAsync(patience);
-        }
-        catch (OperationCanceledException)
-        {
-            return false;
-        }
-    }
 }

@@ -2,8 +2,11 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using System.Net;
+using System.Security.Cryptography;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 
 namespace CoreEngine.Load.Cluster;
@@ -40,6 +43,26 @@ internal sealed class LocalCluster : IAsyncDisposable
     /// <summary>Keeps the engines at a feature level.</summary>
     internal int? FeatureLevel { get; init; }
 
+    /// <summary>Formats replicas on loopback, and returns their options, which are otherwise the defaults.</summary>
+    internal static EngineOptions[] Format(string home, int replicas = Replicas)
+    {
+        ClusterId cluster = ClusterId.Read(RandomNumberGenerator.GetBytes(ClusterId.Bytes));
+        IPEndPoint[] addresses = FreePorts.Addresses(replicas);
+        Peer[] all = [.. addresses.Select(static (address, index) => new Peer((uint)index + 1, address))];
+        return Array.ConvertAll(all, self =>
+        {
+            string directory = Path.Combine(home, $"replica-{self.Replica}");
+            Engine.Format(directory, cluster, self.Replica);
+            return new EngineOptions
+            {
+                Replica = self.Replica,
+                Directory = directory,
+                Listen = addresses[self.Replica - 1],
+                Peers = [.. all.Where(peer => peer != self)],
+            };
+        });
+    }
+
     /// <summary>Opens the engines and waits for a leader.</summary>
     internal async Task OpenAsync(Func<IStateMachine> newMachine)
     {
@@ -61,7 +84,7 @@ internal sealed class LocalCluster : IAsyncDisposable
     internal async Task OpenEnginesAsync(Func<IStateMachine> newMachine)
     {
         var cluster = new ClusterId(0x616c6c6f63, 1);
-        int[] ports = [.. LoopbackPorts.Take(Replicas).Select(static address => address.Port)];
+        int[] ports = FreePorts.Find(Replicas);
         for (uint replica = 1; replica <= Replicas; replica++)
         {
             string home = Path.Combine(_directory, $"replica-{replica}");

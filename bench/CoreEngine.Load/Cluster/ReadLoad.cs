@@ -1,6 +1,5 @@
 using System;
 using System.Diagnostics;
-using System.Globalization;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -49,19 +48,13 @@ internal sealed class ReadLoad(Group group, ReadLevel level, int outstanding)
         Tally last = Count();
         Usage usage = Counters.AtEnd().Since(before);
         await StopAsync();
-        long done = last.Committed - first.Committed;
         long refused = last.Refused - first.Refused;
-        return new ReplicaRun(
-            done / usage.Seconds,
-            done,
-            latencies.PercentileUs(0.5),
-            latencies.PercentileUs(0.99),
-            latencies.MeanUs,
-            refused,
-            0,
-            refused > 0 ? _refusal.ToString() : null,
-            _violation,
-            new ReplicaCosts(usage.Seconds, usage.AllocatedBytes, usage.Collections, usage.CpuUs, usage.Writes));
+        return ReplicaRun.Of(last.Committed - first.Committed, latencies, usage) with
+        {
+            Refused = refused,
+            RefusalText = refused > 0 ? _refusal.ToString() : null,
+            Violation = _violation,
+        };
     }
 
     /// <summary>Begins to read, behind a write that every read must see.</summary>
@@ -160,10 +153,8 @@ internal sealed class ReadLoad(Group group, ReadLevel level, int outstanding)
         bool isFresh = level != ReadLevel.Stale || point.Age <= StaleBound;
         if (!isWhole || !isFresh || (level != ReadLevel.Stale && point.Guarantee != ReadOf().Promise))
         {
-            _violation = string.Create(
-                CultureInfo.InvariantCulture,
-                $"a read at {level} was answered at {point.Index}, age {point.Age}, with {point.Guarantee}; "
-                + $"written before: {_token.Index}");
+            _violation = $"a read at {level} was answered at {point.Index}, age {point.Age}, with {point.Guarantee}; "
+                + $"written before: {_token.Index}";
         }
     }
 }

@@ -1,6 +1,5 @@
 using System;
 using System.Diagnostics;
-using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Net;
@@ -66,7 +65,7 @@ internal sealed class ReplicaHost
             double engineMs = Stopwatch.GetElapsedTime(started).TotalMilliseconds;
             await LinkAsync(engine, settings);
             long before = GC.GetTotalMemory(forceFullCollection: true);
-            long resident = ResidentBytes();
+            long resident = Environment.WorkingSet;
             started = Stopwatch.GetTimestamp();
             Group[] groups = await Task.WhenAll(machines.Select(
                 (machine, i) => OpenAsync(engine, machine, i, settings)));
@@ -114,7 +113,7 @@ internal sealed class ReplicaHost
     {
         string name = place == 0
             ? ReplicaSettings.Group
-            : string.Create(CultureInfo.InvariantCulture, $"{ReplicaSettings.Group}-{place + 1}");
+            : $"{ReplicaSettings.Group}-{place + 1}";
         GroupOptions options = settings.ToGroupOptions() with { Group = (uint)place + 1 };
         return engine.OpenGroupAsync(name, machine, options).AsTask();
     }
@@ -161,7 +160,7 @@ internal sealed class ReplicaHost
                 _mark = Counters.AtStart();
                 break;
             case ReplicaVerb.Sample:
-                ReplicaCosts costs = CostsOf(Counters.AtEnd().Since(_mark));
+                Usage costs = Counters.AtEnd().Since(_mark);
                 Write(_output, new ReplicaReply { Costs = costs });
                 break;
             case ReplicaVerb.Ledger:
@@ -263,7 +262,7 @@ internal sealed class ReplicaHost
             framesPerSecond,
             beatsPerSecond,
             live,
-            ResidentBytes(),
+            Environment.WorkingSet,
             _groups.Count(static group => group.Status.Role == "Leader"),
             _groups.Count(static group => group.Status.Leader == 0));
     }
@@ -360,19 +359,12 @@ internal sealed class ReplicaHost
 
         Tally all = workload.Read();
         ulong placesGained = unchecked(await PlacesAsync() - placesBefore);
-        long committed = last.Committed - first.Committed;
-        return new ReplicaRun(
-            committed / usage.Seconds,
-            committed,
-            latencies.PercentileUs(0.5),
-            latencies.PercentileUs(0.99),
-            latencies.MeanUs,
-            last.Refused - first.Refused,
-            all.Unknown,
-            workload.RefusalText,
-            workload.Violation ?? Judge(all, placesGained, termBefore),
-            CostsOf(usage))
+        return ReplicaRun.Of(last.Committed - first.Committed, latencies, usage) with
         {
+            Refused = last.Refused - first.Refused,
+            Unknown = all.Unknown,
+            RefusalText = workload.RefusalText,
+            Violation = workload.Violation ?? Judge(all, placesGained, termBefore),
             Snapshot = snapshot,
             Elections = (long)(Terms() - termBefore),
             BlockRate = blocks / usage.Seconds,
@@ -382,11 +374,8 @@ internal sealed class ReplicaHost
     private Task<OpenRun> OpenAsync(ReplicaCommand command)
     {
         var shape = new OpenShape(command.Payload, command.Rate, command.Run, _settings.Quorum);
-        return new OpenLoad(_group, shape).RunAsync(
-            command.WarmSeconds,
-            command.Seconds,
-            command.WithBins,
-            () => Write(_output, new ReplicaReply { At = Monotonic.Now() }));
+        return new OpenLoad(_group, shape)
+            .RunAsync(command, () => Write(_output, new ReplicaReply { At = Monotonic.Now() }));
     }
 
     /// <summary>What the sums say; null when all is well.</summary>
@@ -453,12 +442,6 @@ internal sealed class ReplicaHost
         return (long)sum;
     }
 
-    private static long ResidentBytes()
-    {
-        using var self = Process.GetCurrentProcess();
-        return self.WorkingSet64;
-    }
-
     private ProcessStatus Status()
     {
         GroupStatus status = _group.Status;
@@ -478,7 +461,4 @@ internal sealed class ReplicaHost
 
     private WorkloadShape ShapeOf(ReplicaCommand command) =>
         new(command.Form, command.Payload, command.Outstanding, command.Run, _settings.Quorum);
-
-    private static ReplicaCosts CostsOf(in Usage usage) =>
-        new(usage.Seconds, usage.AllocatedBytes, usage.Collections, usage.CpuUs, usage.Writes);
 }

@@ -64,16 +64,12 @@ internal enum ReplicaVerb
 }
 
 /// <summary>One line on a replica's standard input.</summary>
-internal sealed record ReplicaCommand
+internal sealed record ReplicaCommand(
+    ReplicaVerb Verb, int Payload = 0, int Outstanding = 0, double WarmSeconds = 0, double Seconds = 0)
 {
-    public ReplicaVerb Verb { get; init; }
-
     public CallForm Form { get; init; }
 
-    public int Payload { get; init; }
-
-    public int Outstanding { get; init; }
-
+    /// <summary>Distinguishes the commands of this load from all others. Set when it is sent.</summary>
     public uint Run { get; init; }
 
     /// <summary>For <see cref="ReplicaVerb.Open"/>: arrivals per second.</summary>
@@ -81,12 +77,6 @@ internal sealed record ReplicaCommand
 
     /// <summary>For <see cref="ReplicaVerb.Open"/>: keeps a timeline.</summary>
     public bool WithBins { get; init; }
-
-    public double WarmSeconds { get; init; }
-
-    public double Seconds { get; init; }
-
-    public ulong Index { get; init; }
 
     public ulong Term { get; init; }
 
@@ -116,7 +106,7 @@ internal sealed record ReplicaReply
 
     public ProcessStatus? Status { get; init; }
 
-    public ReplicaCosts? Costs { get; init; }
+    public Usage? Costs { get; init; }
 
     public ReplicaRun? Run { get; init; }
 
@@ -158,20 +148,16 @@ internal sealed record ProcessStatus(
     ulong SegmentsRecycled,
     double CompiledMs);
 
-internal sealed record ReplicaCosts(double Seconds, long AllocatedBytes, int Collections, double CpuUs, long Writes);
-
-internal sealed record ReplicaRun(
-    double Rate,
-    long Committed,
-    double P50Us,
-    double P99Us,
-    double MeanUs,
-    long Refused,
-    long Unknown,
-    string? RefusalText,
-    string? Violation,
-    ReplicaCosts Costs)
+internal sealed record ReplicaRun(double Rate, long Committed, double P50Us, double P99Us, double MeanUs, Usage Costs)
 {
+    public long Refused { get; init; }
+
+    public long Unknown { get; init; }
+
+    public string? RefusalText { get; init; }
+
+    public string? Violation { get; init; }
+
     /// <summary>HotStuff blocks committed per second.</summary>
     public double BlockRate { get; init; }
 
@@ -179,6 +165,30 @@ internal sealed record ReplicaRun(
 
     /// <summary>The snapshot that was taken meanwhile; null when none was asked for.</summary>
     public ReplicaSnapshot? Snapshot { get; init; }
+
+    internal static ReplicaRun Of(long done, Latencies latencies, Usage costs) => new(
+        done / costs.Seconds, done, latencies.PercentileUs(0.5), latencies.PercentileUs(0.99), latencies.MeanUs, costs);
+
+    /// <summary>A row with the costs of this process only.</summary>
+    internal Measurement ToMeasurement(RowKey key, string durability) => new()
+    {
+        Key = key,
+        Rate = Rate,
+        BlockRate = BlockRate,
+        P50Us = P50Us,
+        P99Us = P99Us,
+        MeanUs = MeanUs,
+        BytesPerOp = Costs.AllocatedBytes / (Rate * Costs.Seconds),
+        Collections = Costs.Collections,
+        CpuUsPerOp = Costs.CpuUs / Costs.Seconds / Rate,
+        WritesPerSecond = Costs.Writes / Costs.Seconds,
+        Durability = durability,
+        Elections = Elections,
+        Refused = Refused,
+        Unknown = Unknown,
+        Remark = RefusalText is null ? "" : $"refusals: {RefusalText}",
+        Violation = Violation,
+    };
 }
 
 /// <param name="EngineMs">From the call until the log was read and the shard ran.</param>

@@ -1,5 +1,3 @@
-using System;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 
@@ -38,27 +36,17 @@ internal static class Warming
     /// <param name="payload">Of the rows to come.</param>
     /// <param name="seconds">Of each round; there are more while the caches have not come round, and while much is
     /// compiled.</param>
-    /// <param name="run">Numbers a round.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    internal static async Task RunAsync(
-        LoadCluster cluster, int payload, double seconds, Func<uint> run, CancellationToken cancellationToken)
+    internal static async Task WarmAsync(this LoadCluster cluster, int payload, double seconds)
     {
         long wanted = CachedBytes / (payload + RecordOverheadBytes);
         double done = 0;
         bool isCompiled = false;
         for (int i = 0; i < RoundsMax && (done < wanted || !isCompiled); i++)
         {
-            double before = (await cluster.LeaderAsync(cancellationToken)).Status.CompiledMs;
-            var warm = new ReplicaCommand
-            {
-                Payload = payload,
-                Outstanding = Outstanding,
-                Run = run(),
-                Seconds = seconds,
-            };
-            Measurement round = await ClusterRows.MeasureAsync(cluster, CallForm.Awaited, warm, cancellationToken);
+            double before = (await cluster.LeaderAsync()).Status.CompiledMs;
+            Measurement round = await cluster.MeasureAsync(ClusterRows.KeyOf(payload, Outstanding), 0, seconds);
             done += round.Rate * seconds;
-            double compiled = (await cluster.LeaderAsync(cancellationToken)).Status.CompiledMs - before;
+            double compiled = (await cluster.LeaderAsync()).Status.CompiledMs - before;
             isCompiled = compiled < CompiledMax * seconds * 1000;
         }
     }
@@ -66,30 +54,19 @@ internal static class Warming
     /// <summary>Goes on until the logs grow no more. Where they still do, the rows say so.</summary>
     /// <param name="cluster">Idle, its caches have come round.</param>
     /// <param name="seconds">Of each round.</param>
-    /// <param name="run">Numbers a round.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    internal static async Task OutgrowAsync(
-        LoadCluster cluster, double seconds, Func<uint> run, CancellationToken cancellationToken)
+    internal static async Task OutgrowAsync(this LoadCluster cluster, double seconds)
     {
         ulong zeroed = 0;
         for (int i = 0; i < GrowthRoundsMax; i++)
         {
-            (_, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
+            (_, ProcessStatus status) = await cluster.LeaderAsync();
             if (status.SegmentsRecycled >= SegmentsSettled && status.SegmentsZeroed == zeroed)
             {
                 return;
             }
 
             zeroed = status.SegmentsZeroed;
-
-            var warm = new ReplicaCommand
-            {
-                Payload = GrowthPayload,
-                Outstanding = GrowthOutstanding,
-                Run = run(),
-                Seconds = seconds,
-            };
-            _ = await ClusterRows.MeasureAsync(cluster, CallForm.Awaited, warm, cancellationToken);
+            _ = await cluster.MeasureAsync(ClusterRows.KeyOf(GrowthPayload, GrowthOutstanding), 0, seconds);
         }
     }
 }

@@ -1,7 +1,5 @@
 using System;
-using System.Collections.Generic;
 using System.CommandLine;
-using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Threading;
@@ -15,84 +13,60 @@ namespace CoreEngine.Load.Fabric;
 /// <summary>Round trips through libfabric, a row per provider and size.</summary>
 internal static class FabricCommand
 {
+    private const double GateUs = 2;
+
     private static readonly int[] BodyBytes = [0, 64, 1024, 4096];
+    private static readonly Option<double> Seconds = Options.Of("--seconds", "seconds per repetition", 1.0);
+
+    private static readonly Option<string[]> Providers =
+        Options.List("--provider", "libfabric's providers", [FabricOptions.SharedMemory, "tcp;ofi_rxm"]);
+
+    private static readonly Option<int> Repetitions =
+        Options.Of("--repetitions", "repetitions; the row is their median", 5);
 
     internal static Command Create()
     {
-        var providers = new Option<string[]>("--provider")
-        {
-            Description = "libfabric's providers",
-            AllowMultipleArgumentsPerToken = true,
-            DefaultValueFactory = static _ => [FabricOptions.SharedMemory, "tcp;ofi_rxm"],
-        };
-        var seconds = new Option<double>("--seconds")
-        {
-            Description = "seconds per repetition",
-            DefaultValueFactory = static _ => 1,
-        };
-        var repetitions = new Option<int>("--repetitions")
-        {
-            Description = "repetitions; the row is their median",
-            DefaultValueFactory = static _ => 5,
-        };
         var command = new Command("fabric", "round trips through libfabric, one thread driving both ends")
         {
-            providers, seconds, repetitions,
+            Providers, Seconds, Repetitions,
         };
-        command.SetAction((parsed, cancellationToken) => Task.FromResult(Run(
-            parsed.GetRequiredValue(providers),
-            double.Max(0.1, parsed.GetValue(seconds)),
-            int.Max(1, parsed.GetValue(repetitions)),
-            cancellationToken)));
+        command.SetAction(RunAsync);
         return command;
     }
 
-    private static int Run(
-        string[] providers, double seconds, int repetitions, CancellationToken cancellationToken)
+    private static async Task<int> RunAsync(ParseResult parsed, CancellationToken stop)
     {
-        IAnsiConsole console = Report.Console();
-        var rows = new List<Row>();
+        var rows = new RowSet();
+        var runner = new Runner<Measurement>(int.Max(1, parsed.GetValue(Repetitions))) { IsOrderFixed = true };
+        foreach (string provider in parsed.GetRequiredValue(Providers).Distinct())
+        {
+            Array.ForEach(BodyBytes, bytes => runner.Add($"{provider}/{bytes}", () =>
+            {
+                using var trip = new FabricRoundTrip(provider, bytes);
+                return Task.FromResult(rows.Add(trip.Measure(double.Max(0.1, parsed.GetValue(Seconds)), stop)));
+            }));
+        }
+
         try
         {
-            foreach (string provider in providers)
-            {
-                rows.AddRange(BodyBytes.Select(
-                    bytes => Measure(provider, bytes, seconds, repetitions, cancellationToken)));
-            }
+            await runner.RunAsync(stop);
         }
         catch (Exception error) when (error is InvalidOperationException or IOException)
         {
-            Console.Error.WriteLine(error.Message);
+            BenchRun.Progress(error.Message);
             return 1;
         }
 
+        IAnsiConsole console = Report.Console();
         console.WriteLine($"machine: {Machine.Describe()}");
         console.WriteLine($"commit:  {Machine.Commit()}");
-        Report.WriteTable(console, rows);
-        foreach (Row row in rows.Where(static row => row.Key is { Layer: "fabric-shm", Payload: 64 }))
+        Report.WriteTable(console, rows.All);
+        foreach (Row row in rows.All.Where(static row => row.Key is { Layer: "fabric-shm", Payload: 64 }))
         {
-            const double gate = 2;
-            string verdict = row.P50Us <= gate ? "met" : "missed";
-            console.WriteLine(string.Create(
-                CultureInfo.InvariantCulture,
-                $"gate: 64 B over shm {row.P50Us:0.00} us, at most {gate:0} us: {verdict}"));
+            string verdict = row.P50Us <= GateUs ? "met" : "missed";
+            console.WriteLine($"gate: 64 B over shm {row.P50Us:0.00} us, at most {GateUs:0} us: {verdict}");
         }
 
         return 0;
-    }
-
-    private static Row Measure(
-        string provider, int bytes, double seconds, int repetitions, CancellationToken cancellationToken)
-    {
-        Row? row = null;
-        for (int i = 0; i < repetitions; i++)
-        {
-            using var trip = new FabricRoundTrip(provider, bytes);
-            Measurement measurement = trip.Measure(seconds, cancellationToken);
-            row ??= new Row(measurement.Key);
-            row.Add(measurement);
-        }
-
-        return row!;
     }
 }

@@ -45,17 +45,19 @@ internal sealed class FabricRoundTrip : IDisposable
     internal Measurement Measure(double seconds, CancellationToken cancellationToken)
     {
         Link();
-        var latencies = new Latencies();
-        Play(latencies, seconds / 2, cancellationToken);
-        latencies = new Latencies();
-        Counters before = Counters.AtStart();
-        double elapsed = Play(latencies, seconds, cancellationToken);
-        Usage usage = Counters.AtEnd().Since(before);
+        byte[] body = new byte[_bodyBytes];
         var key = new RowKey($"fabric-{_provider}", _bodyBytes, 1);
-        return Measurement.Of(key, latencies.Count / elapsed, latencies, usage) with
+        _ = Measurement.OfRoundTrips(key, seconds / 2, RoundTrip, cancellationToken);
+        Measurement row = Measurement.OfRoundTrips(key, seconds, RoundTrip, cancellationToken);
+        return row with { Remark = "round trips, one thread drives both ends" };
+
+        void RoundTrip()
         {
-            Remark = "round trips, one thread drives both ends",
-        };
+            Send(_near, from: 1, to: 2, body);
+            Receive(_far);
+            Send(_far, from: 2, to: 1, body);
+            Receive(_near);
+        }
     }
 
     public void Dispose()
@@ -109,26 +111,6 @@ internal sealed class FabricRoundTrip : IDisposable
         }
     }
 
-    private double Play(Latencies latencies, double seconds, CancellationToken cancellationToken)
-    {
-        byte[] body = new byte[_bodyBytes];
-        long started = Stopwatch.GetTimestamp();
-        double elapsed = 0;
-        while (elapsed < seconds)
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            long at = Stopwatch.GetTimestamp();
-            Send(_near, from: 1, to: 2, body);
-            Receive(_far, at);
-            Send(_far, from: 2, to: 1, body);
-            Receive(_near, at);
-            latencies.RecordSince(at);
-            elapsed = Stopwatch.GetElapsedTime(started).TotalSeconds;
-        }
-
-        return elapsed;
-    }
-
     private static void Send(FabricTransport transport, uint from, uint to, ReadOnlySpan<byte> body)
     {
         var header = new FrameHeader(FrameType, 0, 1, from, to, 0, 0, 0);
@@ -140,15 +122,17 @@ internal sealed class FabricRoundTrip : IDisposable
         transport.Flush();
     }
 
-    private void Receive(FabricTransport transport, long since)
+    private void Receive(FabricTransport transport)
     {
+        // The clock is read only when the frame is late, so that it adds nothing to a fast round trip.
+        long? since = null;
         while (!transport.TryReceive(out _, out _))
         {
             // The other end moves on too: providers without a thread of their own need it.
             FabricTransport other = ReferenceEquals(transport, _near) ? _far : _near;
             other.Flush();
             _ = other.TryReceiveEvent(out _);
-            if (Stopwatch.GetElapsedTime(since) > Patience)
+            if (Stopwatch.GetElapsedTime(since ??= Stopwatch.GetTimestamp()) > Patience)
             {
                 throw new IOException("a frame did not come through the fabric");
             }

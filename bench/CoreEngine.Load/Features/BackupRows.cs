@@ -7,6 +7,7 @@ using System.Linq;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
@@ -31,10 +32,11 @@ internal static class BackupRows
     /// <summary>The first key of each range. The writers' keys are in the first and the last.</summary>
     private static readonly string[] Starts = ["", "d", "g", "j", "m", "p", "s", "v"];
 
-    internal static async Task RunAsync(FeatureRun run, CancellationToken stop)
+    internal static async Task RunAsync(FeatureRun run)
     {
+        CancellationToken stop = run.Stop;
         await using var load = new StoreLoad(Callers, stop);
-        await load.OpenAsync(run.Directory, new ShardedStoreOptions
+        await load.OpenAsync(run.Home, new ShardedStoreOptions
         {
             InitialRanges = [.. Starts.Select(static (start, i) => new InitialRange(
                 i + 1 < Starts.Length ? new KeyRange(start, Starts[i + 1]) : new KeyRange(start, null)))],
@@ -63,12 +65,11 @@ internal static class BackupRows
         _ = await RateAsync(load, sampled);
         double busy = await sampled / Replicas;
         run.Print($"extra live heap per replica with writes, their versions and outcomes included: {busy:N1} MiB");
-        run.Print($"writes during a backup to writes without: {Ratios.Describe(ratios)}");
-        run.Print($"target: at most {MemoryTargetMiB} MiB: {Verdict(double.Max(idle, busy) <= MemoryTargetMiB)}");
-        run.Print($"target: writers keep {RateTarget}: {Verdict(ratios.Order().ElementAt(Rounds / 2) >= RateTarget)}");
+        var kept = new Series(ratios);
+        run.Print($"writes during a backup to writes without: {kept}");
+        run.Print($"target: at most {MemoryTargetMiB} MiB: {Verdict.Of(double.Max(idle, busy) <= MemoryTargetMiB)}");
+        run.Print($"target: writers keep {RateTarget}: {Verdict.Of(kept.Median >= RateTarget)}");
     }
-
-    private static string Verdict(bool isMet) => isMet ? "met" : "MISSED";
 
     private static Task FillAsync(ShardedStore store, long bytes, CancellationToken stop) =>
         Task.WhenAll(Starts.Select(async start =>
@@ -103,7 +104,7 @@ internal static class BackupRows
 
     private static async Task<long> SaveAsync(FeatureRun run, Engine engine, CancellationToken stop)
     {
-        await using FileStream file = File.Create(Path.Combine(run.Directory, "backup"));
+        await using FileStream file = File.Create(run.PathOf("backup"));
         long bytes = (await engine.BackupAsync(file, cancellationToken: stop)).Bytes;
         return bytes >= run.Size ? bytes : throw new IOException($"the backup has only {bytes} bytes");
     }

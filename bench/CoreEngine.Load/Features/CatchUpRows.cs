@@ -1,7 +1,5 @@
 using System.Diagnostics;
-using System.Globalization;
 using System.IO;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Load.Cluster;
 
@@ -15,13 +13,13 @@ internal static class CatchUpRows
     /// <summary>So much that the disk and the link decide, not the throttle.</summary>
     private const long SendBytesPerSecond = 8L * 1024 * 1024 * 1024;
 
-    internal static async Task RunAsync(FeatureRun run, CancellationToken cancellationToken)
+    internal static async Task RunAsync(FeatureRun run)
     {
-        await RunAsync(run, byLog: true, cancellationToken);
-        await RunAsync(run, byLog: false, cancellationToken);
+        await RunAsync(run, byLog: true);
+        await RunAsync(run, byLog: false);
     }
 
-    private static async Task RunAsync(FeatureRun run, bool byLog, CancellationToken cancellationToken)
+    private static async Task RunAsync(FeatureRun run, bool byLog)
     {
         var shape = new ReplicaShape
         {
@@ -29,38 +27,28 @@ internal static class CatchUpRows
             SendBytesPerSecond = SendBytesPerSecond,
             StateBytes = byLog ? 0 : run.Size,
         };
-        string home = Path.Combine(run.Directory, byLog ? "log" : "snapshot");
-        await using LoadCluster cluster = LoadCluster.Start(home, 0, shape);
-        await cluster.ReadyAsync(cancellationToken);
-        long filled = await Rows.FillAsync(cluster, byLog ? run.Size : 1, run: 1, cancellationToken);
-        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
-        long bytes = byLog ? filled : await SnapshotAsync(leader, cancellationToken);
-        ReplicaProcess joiner = await cluster.JoinAsync(cancellationToken);
-        var add = new ReplicaCommand
-        {
-            Verb = ReplicaVerb.Add,
-            Learner = joiner.Replica,
-            Port = joiner.Settings.Ports[^1],
-        };
+        await using LoadCluster cluster = await run.StartAsync(byLog ? "log" : "snapshot", shape);
+        long filled = await cluster.FillAsync(byLog ? run.Size : 1);
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync();
+        long bytes = byLog ? filled : await SnapshotAsync(leader);
+        ReplicaProcess joiner = await cluster.JoinAsync();
+        var add = new ReplicaCommand(ReplicaVerb.Add) { Learner = joiner.Replica, Port = joiner.Settings.Ports[^1] };
         long started = Stopwatch.GetTimestamp();
-        await leader.AskAsync(add, cancellationToken);
-        string? difference = await cluster.CompareAsync(cancellationToken);
+        await leader.AskAsync(add);
+        string? difference = await cluster.CompareAsync();
         double seconds = Stopwatch.GetElapsedTime(started).TotalSeconds;
-        run.Print(string.Create(
-            CultureInfo.InvariantCulture,
-            $"catch-up by {(byLog ? "log (1 KiB commands, their bytes)" : "snapshot (bytes of its file)")}, "
+        run.Print($"catch-up by {(byLog ? "log (1 KiB commands, their bytes)" : "snapshot (bytes of its file)")}, "
             + $"{status.Durability}: {bytes / MiB:N0} MiB in {seconds:N2} s, {bytes / MiB / seconds:N1} MiB/s, "
-            + $"durable and applied; {difference ?? "states equal"}"));
+            + $"durable and applied; {difference ?? "states equal"}");
         if (difference is not null)
         {
             throw new IOException(difference);
         }
     }
 
-    private static async Task<long> SnapshotAsync(ReplicaProcess leader, CancellationToken cancellationToken)
+    private static async Task<long> SnapshotAsync(ReplicaProcess leader)
     {
-        var command = new ReplicaCommand { Verb = ReplicaVerb.Snapshot };
-        ReplicaSnapshot taken = (await leader.AskAsync(command, cancellationToken)).Snapshot!;
+        ReplicaSnapshot taken = (await leader.AskAsync(ReplicaVerb.Snapshot)).Snapshot!;
         return taken.Refusal is null ? taken.Bytes : throw new IOException($"no snapshot: {taken.Refusal}");
     }
 }

@@ -1,10 +1,10 @@
 using System;
 using System.Buffers.Binary;
-using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
 using CoreEngine.Model;
 
@@ -20,55 +20,42 @@ internal static class FeedRows
     private const double RoundSeconds = 0.25;
     private const double Target = 0.85;
 
-    internal static async Task RunAsync(FeatureRun run, CancellationToken cancellationToken)
+    internal static async Task RunAsync(FeatureRun run)
     {
         await using var cluster = new LocalCluster();
         await cluster.OpenAsync(static () => new OverheadRows.SpanSum());
         int rounds = int.Max(1, (int)(run.Seconds / RoundSeconds));
-        Round[][] results = [new Round[rounds], new Round[rounds]];
-        for (int round = 0; round < WarmUpRounds + rounds; round++)
+        var runner = new Runner<Throughput>(rounds) { WarmUpRounds = WarmUpRounds };
+        foreach (int consumers in new[] { 0, Consumers })
         {
-            for (int turn = 0; turn < 2; turn++)
-            {
-                int variant = (round + turn) % 2;
-                results[variant][int.Max(0, round - WarmUpRounds)] =
-                    await MeasureAsync(cluster.Leader, (int)run.Size, variant * Consumers, cancellationToken);
-            }
+            runner.Add($"{consumers}", () => MeasureAsync(cluster.Leader, (int)run.Size, consumers, run.Stop));
         }
 
-        for (int variant = 0; variant < 2; variant++)
+        await runner.RunAsync(run.Stop);
+        foreach (string name in runner.Names)
         {
-            Round[] own = results[variant];
-            run.Print($"  {variant * Consumers,2} consumers {Median(own, static one => one.Rate),12:N0} writes/s, "
-                + $"{Median(own, static one => one.CpuNs):N0} ns of CPU and "
-                + $"{Median(own, static one => one.Allocated):F1} B allocated per write");
+            run.Print($"  {name,2} consumers {runner.Of(name, static one => one.Rate).Median,12:N0} writes/s, "
+                + $"{runner.Of(name, static one => one.CpuUs * 1000).Median:N0} ns of CPU and "
+                + $"{runner.Of(name, static one => one.Bytes).Median:F1} B allocated per write");
         }
 
-        double[] ratios = [.. results[1].Zip(results[0], static (with, without) => with.Rate / without.Rate).Order()];
-        run.Print($"  ratio {ratios[rounds / 2]:F3} "
-            + $"(quartiles {ratios[rounds / 4]:F3} to {ratios[3 * rounds / 4]:F3}), "
-            + $"target at least {Target}: {(ratios[rounds / 2] >= Target ? "met" : "MISSED")}");
+        Series ratio = runner.Ratio($"{Consumers}", "0", static one => one.Rate);
+        run.Print($"  ratio {ratio.WithQuartiles}, target at least {Target}: {Verdict.Of(ratio.Median >= Target)}");
     }
 
-    private static double Median(Round[] rounds, Func<Round, double> figure) =>
-        rounds.Select(figure).Order().ElementAt(rounds.Length / 2);
-
-    private static async Task<Round> MeasureAsync(Group group, int callers, int consumers, CancellationToken cancel)
+    private static async Task<Throughput> MeasureAsync(Group group, int callers, int consumers, CancellationToken stop)
     {
-        (LineCoordinate first, long before) = await MarkAsync(group, cancel);
-        (long start, TimeSpan cpu, long allocated) =
-            (Stopwatch.GetTimestamp(), Environment.CpuUsage.TotalTime, GC.GetTotalAllocatedBytes());
-        Task<long>[] sums = [.. Enumerable.Range(0, consumers).Select(_ => ConsumeAsync(group, first, cancel))];
-        using var stop = new CancellationTokenSource(TimeSpan.FromSeconds(RoundSeconds));
-        long writes = (await Task.WhenAll(
-            Enumerable.Range(0, callers).Select(_ => OverheadRows.CallAsync(group, stop.Token)))).Sum();
-        (_, long after) = await MarkAsync(group, cancel);
-        return Array.TrueForAll(await Task.WhenAll(sums), sum => sum == after - before)
-            ? new Round(
-                writes / Stopwatch.GetElapsedTime(start).TotalSeconds,
-                (Environment.CpuUsage.TotalTime - cpu).TotalNanoseconds / writes,
-                (double)(GC.GetTotalAllocatedBytes() - allocated) / writes)
-            : throw new IOException("a consumer's sum differs from the state machine's");
+        (LineCoordinate first, long before) = await MarkAsync(group, stop);
+        return await Throughput.OfAsync(async () =>
+        {
+            Task<long>[] sums = [.. Enumerable.Range(0, consumers).Select(_ => ConsumeAsync(group, first, stop))];
+            long writes = await OverheadRows.RoundAsync(
+                callers, RoundSeconds, end => OverheadRows.CallAsync(group, end));
+            (_, long after) = await MarkAsync(group, stop);
+            return Array.TrueForAll(await Task.WhenAll(sums), sum => sum == after - before)
+                ? writes
+                : throw new IOException("a consumer's sum differs from the state machine's");
+        });
     }
 
     /// <summary>Commits a zero, which ends the consumers, and returns its coordinate and the sum there.</summary>
@@ -101,6 +88,4 @@ internal static class FeedRows
 
         return sum;
     }
-
-    private readonly record struct Round(double Rate, double CpuNs, double Allocated);
 }

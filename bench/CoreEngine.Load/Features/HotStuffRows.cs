@@ -1,6 +1,7 @@
 using System;
+using System.Collections.Generic;
 using System.Diagnostics;
-using System.IO;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
@@ -12,7 +13,7 @@ using CoreEngine.Model.Signing;
 namespace CoreEngine.Load.Features;
 
 /// <summary>Measures Raft, signed Raft and HotStuff clusters in turn, and reports their ratios.</summary>
-internal sealed class HotStuffRows(FeatureRun run, CancellationToken cancellationToken)
+internal static class HotStuffRows
 {
     private const int Payload = 16;
     private const int InFlight = 16_384;
@@ -23,56 +24,50 @@ internal sealed class HotStuffRows(FeatureRun run, CancellationToken cancellatio
     private const int SignsPerView = 5;
     private const int VerifiesPerView = 9;
 
-    private readonly Figures _figures = new();
-    private uint _workload;
-
-    internal static Task RunAsync(FeatureRun run, CancellationToken cancellationToken) =>
-        new HotStuffRows(run, cancellationToken).RunAsync();
-
-    private async Task RunAsync()
+    internal static async Task RunAsync(FeatureRun run)
     {
-        using var disk = new RawDisk(Path.Combine(run.Directory, "disk"));
-        await using LoadCluster raft = Start(GroupProtocol.Raft, LoadCluster.Replicas);
-        await using LoadCluster signed = Start(GroupProtocol.SignedRaft, LoadCluster.Replicas);
-        await using LoadCluster hotStuff = Start(GroupProtocol.HotStuff, Replicas);
+        using var disk = new RawDisk(run.PathOf("disk"));
+        await using LoadCluster raft = await StartAsync(GroupProtocol.Raft, LoadCluster.Replicas);
+        await using LoadCluster signed = await StartAsync(GroupProtocol.SignedRaft, LoadCluster.Replicas);
+        await using LoadCluster hotStuff = await StartAsync(GroupProtocol.HotStuff, Replicas);
         foreach (LoadCluster cluster in new[] { raft, signed, hotStuff })
         {
-            run.Print($"warming up {NameOf(cluster)}");
-            await cluster.ReadyAsync(cancellationToken);
-            await Warming.RunAsync(cluster, Payload, run.Seconds, () => ++_workload, cancellationToken);
-            await Warming.OutgrowAsync(cluster, run.Seconds, () => ++_workload, cancellationToken);
+            run.Print($"warming up {cluster.Shape.Protocol}");
+            await cluster.WarmAsync(Payload, run.Seconds);
+            await cluster.OutgrowAsync(run.Seconds);
         }
 
-        for (int i = 0; i < run.Size; i++)
+        List<ViewCosts> costs = [];
+        var runner = new Runner<Measurement>((int)run.Size) { IsOrderFixed = true };
+        runner.Add("HotStuff", () => MeasureAsync(run, hotStuff, InFlight));
+        runner.Add("Raft", () => MeasureAsync(run, raft, InFlight));
+        runner.Add("signed Raft", () => MeasureAsync(run, signed, InFlight));
+        runner.Add("Raft, one caller", () => MeasureAsync(run, raft, 1));
+
+        // An idle group makes no views. With one caller, blocks hold one command or none.
+        runner.Add("views", async () =>
         {
-            Measurement byzantine = await MeasureAsync(hotStuff, InFlight);
-            double plain = (await MeasureAsync(raft, InFlight)).Rate;
-            _figures.Add("HotStuff / Raft", byzantine.Rate / plain);
-            _figures.Add("signed Raft / Raft", (await MeasureAsync(signed, InFlight)).Rate / plain);
-            _figures.Add("bytes per command", double.Max(byzantine.BytesPerOp, byzantine.FollowerBytesPerOp));
-            _ = await MeasureAsync(raft, 1);
+            Measurement row = await MeasureAsync(run, hotStuff, 1);
+            costs.Add(MeasureViewCosts(disk, run.Stop));
+            return row;
+        });
+        await runner.RunAsync(run.Stop);
+        List<double> failovers = await Failover.MeasureAsync(run, hotStuff, (int)run.Size);
+        Series views = runner.Of("views", static row => row.BlockRate);
+        run.Print($"HotStuff / Raft: {runner.Ratio("HotStuff", "Raft", static row => row.Rate)}");
+        run.Print($"signed Raft / Raft: {runner.Ratio("signed Raft", "Raft", static row => row.Rate)}");
+        run.Print($"bytes per command: {runner.Of("HotStuff", static row => row.WorstBytesPerOp)}");
+        run.Print($"views per second: {views}");
+        run.Print($"sign, us: {new Series(costs.Select(static cost => cost.SignUs))}");
+        run.Print($"verify, us: {new Series(costs.Select(static cost => cost.VerifyUs))}");
+        run.Print($"fsync, us: {new Series(costs.Select(static cost => cost.FsyncUs))}");
+        run.Print($"views / bound: {views.Over(new Series(costs.Select(static cost => 1e6 / cost.ShortestViewUs)))}");
+        run.Print($"failover / base timeout: {new Series(failovers.Select(ms => ms / hotStuff.Shape.ElectionMs))}");
+        await hotStuff.VerifyAsync();
 
-            // An idle group makes no views. With one caller, blocks hold one command or none.
-            double views = (await MeasureAsync(hotStuff, 1)).BlockRate;
-            _figures.Add("views per second", views);
-            _figures.Add("views / bound", views * ShortestViewUs(disk) / 1e6);
-        }
-
-        var failover = new Failover(run.Directory, (int)run.Size, run.Print);
-        for (int round = 1; round <= run.Size; round++)
-        {
-            double milliseconds = await failover.KillAsync(hotStuff, round, cancellationToken);
-            _figures.Add("failover / base timeout", milliseconds / Failover.Defaults().ElectionMin.TotalMilliseconds);
-        }
-
-        _figures.Print(run.Print);
-        if (await hotStuff.CompareAsync(cancellationToken) is { } difference)
-        {
-            throw new IOException(difference);
-        }
+        Task<LoadCluster> StartAsync(GroupProtocol protocol, int replicas) =>
+            run.StartAsync($"{protocol}", new ReplicaShape { Protocol = protocol }, replicas: replicas);
     }
-
-    private static string NameOf(LoadCluster cluster) => cluster.Members[0].Settings.Shape.Protocol.ToString();
 
     private static double MicrosecondsOf(Action operation)
     {
@@ -86,41 +81,32 @@ internal sealed class HotStuffRows(FeatureRun run, CancellationToken cancellatio
         return Stopwatch.GetElapsedTime(started).TotalMicroseconds / Calls;
     }
 
-    private LoadCluster Start(GroupProtocol protocol, int replicas) => LoadCluster.Start(
-        Path.Combine(run.Directory, protocol.ToString()), 0, new ReplicaShape { Protocol = protocol }, replicas);
-
-    private async Task<Measurement> MeasureAsync(LoadCluster cluster, int inFlight)
+    private static async Task<Measurement> MeasureAsync(FeatureRun run, LoadCluster cluster, int inFlight)
     {
-        var command = new ReplicaCommand
-        {
-            Payload = Payload,
-            Outstanding = inFlight,
-            Run = ++_workload,
-
-            // A group releases its cache while the other clusters are measured, and refills it under load.
-            WarmSeconds = inFlight == 1 ? 0.5 : 2,
-            Seconds = run.Seconds,
-        };
-        Measurement measured = await ClusterRows.MeasureAsync(cluster, CallForm.Awaited, command, cancellationToken);
-        run.Add(measured with { Key = measured.Key with { Layer = NameOf(cluster) } });
-        return measured;
+        // A group releases its cache while the other clusters are measured, and refills it under load.
+        double warmSeconds = inFlight == 1 ? 0.5 : 2;
+        var key = new RowKey($"{cluster.Shape.Protocol}", Payload, inFlight);
+        return run.Rows.Add(await cluster.MeasureAsync(key, warmSeconds, run.Seconds));
     }
 
-    /// <summary>A quorum's concurrent fsyncs, plus the signature work spread over the cores.</summary>
-    private double ShortestViewUs(RawDisk disk)
+    private static ViewCosts MeasureViewCosts(RawDisk disk, CancellationToken cancellationToken)
     {
         GroupKeys keys = Ed25519Keys.Generate(1)[0];
         KeyRing ring = keys.Trusted.CreateRing(default);
         ISigner signer = keys.SignerFor(ring)!;
         byte[] vote = new byte[96];
         byte[] signature = new byte[Signature.Bytes];
-        double sign = MicrosecondsOf(() => ring.Sign(signer, SignatureDomain.Vote, vote, signature));
-        double verify = MicrosecondsOf(() => _ = ring.Verify(0, SignatureDomain.Vote, vote, signature));
-        double fsync = disk.Measure(KeyRing.QuorumOf(Replicas), 0.3, cancellationToken).MeanUs;
-        _figures.Add("sign, us", sign);
-        _figures.Add("verify, us", verify);
-        _figures.Add("fsync, us", fsync);
-        int cores = int.Min(Replicas, Environment.ProcessorCount);
-        return fsync + (((SignsPerView * sign) + (VerifiesPerView * verify)) / cores);
+        return new ViewCosts(
+            MicrosecondsOf(() => ring.Sign(signer, SignatureDomain.Vote, vote, signature)),
+            MicrosecondsOf(() => _ = ring.Verify(0, SignatureDomain.Vote, vote, signature)),
+            disk.Measure(KeyRing.QuorumOf(Replicas), 0.3, cancellationToken).MeanUs);
+    }
+
+    private sealed record ViewCosts(double SignUs, double VerifyUs, double FsyncUs)
+    {
+        /// <summary>A quorum's concurrent fsyncs, plus the signature work spread over the cores.</summary>
+        internal double ShortestViewUs => FsyncUs + (SignatureUs / int.Min(Replicas, Environment.ProcessorCount));
+
+        private double SignatureUs => (SignsPerView * SignUs) + (VerifiesPerView * VerifyUs);
     }
 }

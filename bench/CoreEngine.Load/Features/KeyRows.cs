@@ -7,7 +7,6 @@ using System.Text;
 using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
 
 namespace CoreEngine.Load.Features;
@@ -28,11 +27,11 @@ internal sealed class KeyRows(LocalCluster cluster, Action<string> print)
     private TimeSpan _longestSinceReport;
     private string? _firstFailure;
 
-    internal static async Task RunAsync(FeatureRun run, CancellationToken cancellationToken)
+    internal static async Task RunAsync(FeatureRun run)
     {
-        await using var cluster = new LocalCluster(run.Directory) { Configure = static _ => new GroupOptions() };
+        await using var cluster = new LocalCluster(run.Home) { Configure = static _ => new GroupOptions() };
         await cluster.OpenEnginesAsync(static () => new Stock());
-        await new KeyRows(cluster, run.Print).OfferAsync(run.Size, run.Seconds, cancellationToken);
+        await new KeyRows(cluster, run.Print).OfferAsync(run.Size, run.Seconds, run.Stop);
     }
 
     private async Task OfferAsync(long rate, double seconds, CancellationToken cancellationToken)

@@ -44,30 +44,20 @@ internal static class LocksCommand
             ("follower to follower", followers[0], followers[1]),
         ];
         Console.WriteLine($"machine: {Machine.Describe()}");
-        List<(string Path, double Proposal, double Handover)> medians = [];
-
-        // Round 0 warms up the JIT compiler.
-        for (int round = 0; round <= Rounds; round++)
-        {
-            foreach ((string name, Group from, Group to) in paths)
-            {
-                (double proposal, double handover) = await MeasureAsync(from, to, stop);
-                medians.AddRange(round == 0 ? [] : [(name, proposal, handover)]);
-            }
-        }
-
+        var runner = new Runner<(double Proposal, double Handover)>(Rounds) { WarmUpRounds = 1, IsOrderFixed = true };
+        Array.ForEach(paths, path => runner.Add(path.Name, () => MeasureAsync(path.From, path.To, stop)));
+        await runner.RunAsync(stop);
         bool isMet = true;
-        foreach (var path in medians.GroupBy(static median => median.Path))
+        foreach (string path in runner.Names)
         {
-            double[] ratios = [.. path.Select(static median => median.Handover / median.Proposal)];
-            isMet &= Median(ratios) <= Target;
-            Console.WriteLine(
-                $"{path.Key,-21} proposal p50 {Median(path.Select(static median => median.Proposal)),6:N0} us, "
-                + $"handover p50 {Median(path.Select(static median => median.Handover)),6:N0} us, "
-                + $"ratio {Ratios.Describe(ratios)}");
+            Series proposal = runner.Of(path, static p50 => p50.Proposal);
+            Series handover = runner.Of(path, static p50 => p50.Handover);
+            isMet &= handover.Over(proposal).Median <= Target;
+            Console.WriteLine($"{path,-21} proposal p50 {proposal.Median,6:N0} us, "
+                + $"handover p50 {handover.Median,6:N0} us, ratio {handover.Over(proposal)}");
         }
 
-        Console.WriteLine($"target: every ratio at most {Target}: {(isMet ? "met" : "MISSED")}");
+        Console.WriteLine($"target: every ratio at most {Target}: {Verdict.Of(isMet)}");
         return isMet ? 0 : 1;
     }
 
@@ -97,12 +87,6 @@ internal static class LocksCommand
             await release;
         }
 
-        return (Median(proposals), Median(handovers));
-    }
-
-    private static double Median(IEnumerable<double> values)
-    {
-        double[] sorted = [.. values.Order()];
-        return sorted[sorted.Length / 2];
+        return (new Series(proposals).Median, new Series(handovers).Median);
     }
 }

@@ -1,7 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
-using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -22,11 +20,11 @@ internal sealed class NamedDocumentRows(DocumentTrio trio, CancellationToken can
     private readonly DocumentCatalog _catalog = trio.EngineAt(0).Documents;
     private int _count;
 
-    internal static async Task RunAsync(FeatureRun run, CancellationToken cancellationToken)
+    internal static async Task RunAsync(FeatureRun run)
     {
         await using DocumentTrio trio = await DocumentTrio.OpenAsync(
-            Path.Combine(run.Directory, "named"), new NamedDocumentOptions().EventBytes, cancellationToken);
-        var rows = new NamedDocumentRows(trio, cancellationToken);
+            run, "named", new NamedDocumentOptions().EventBytes);
+        var rows = new NamedDocumentRows(trio, run.Stop);
         int large = (int)run.Size;
         int small = large / 10;
         await rows.GrowAsync(small);
@@ -39,20 +37,16 @@ internal sealed class NamedDocumentRows(DocumentTrio trio, CancellationToken can
         (long grownHeap, long grownResident) = await rows.MemoryAsync();
         List<(string Name, double CpuUs)> after = await rows.MeasureAsync();
         long added = Replicas * (long)(large - small);
-        run.Print(string.Create(
-            CultureInfo.InvariantCulture,
-            $"an idle named document with one element takes {(grownHeap - heap) / added:N0} B of heap and "
-            + $"{(grownResident - resident) / added:N0} B of resident memory on each replica"));
+        run.Print($"an idle named document with one element takes {(grownHeap - heap) / added:N0} B of heap and "
+            + $"{(grownResident - resident) / added:N0} B of resident memory on each replica");
         foreach (((string name, double few), (_, double many)) in before.Zip(after))
         {
-            run.Print(string.Create(
-                CultureInfo.InvariantCulture,
-                $"{name}: {few:N2} us of CPU among {small:N0} documents, {many:N2} us among {large:N0}, "
-                + $"ratio {many / few:N2}"));
+            run.Print($"{name}: {few:N2} us of CPU among {small:N0} documents, {many:N2} us among {large:N0}, "
+                + $"ratio {many / few:N2}");
         }
     }
 
-    private static string NameOf(int index) => string.Create(CultureInfo.InvariantCulture, $"user-{index}");
+    private static string NameOf(int index) => $"user-{index}";
 
     private static void Require(bool holds) =>
         _ = holds ? 0 : throw new InvalidOperationException("An operation on a named document failed.");
@@ -84,16 +78,15 @@ internal sealed class NamedDocumentRows(DocumentTrio trio, CancellationToken can
 
     private async Task<double> MedianAsync(int count, Func<int, Task> operation)
     {
-        double[] costs = new double[Rounds];
-        for (int round = 0; round < Rounds; round++)
+        var runner = new Runner<Throughput>(Rounds);
+        runner.Add("", () => Throughput.OfAsync(async () =>
         {
-            TimeSpan cpu = Environment.CpuUsage.TotalTime;
             await ForAllAsync(count, operation);
             await ReplicateAsync();
-            costs[round] = (Environment.CpuUsage.TotalTime - cpu).TotalMicroseconds / count;
-        }
-
-        return costs.Order().ElementAt(Rounds / 2);
+            return count;
+        }));
+        await runner.RunAsync(cancellationToken);
+        return runner.Of("", static round => round.CpuUs).Median;
     }
 
     private string AnyName() => NameOf(System.Security.Cryptography.RandomNumberGenerator.GetInt32(_count));

@@ -1,7 +1,6 @@
 using System;
 using System.Buffers;
 using System.Buffers.Binary;
-using System.Diagnostics;
 using System.IO;
 using System.IO.Pipelines;
 using System.Linq;
@@ -20,8 +19,10 @@ internal static class OverheadRows
 {
     private const int WarmUpRounds = 10;
     private const double RoundSeconds = 0.2;
+    private const string Spans = "span API";
+    private const string PlainJson = "typed JSON, no checks";
 
-    internal static async Task RunAsync(FeatureRun run, CancellationToken cancellationToken)
+    internal static async Task RunAsync(FeatureRun run)
     {
         await using var spans = new LocalCluster();
         await using var typed = new LocalCluster();
@@ -32,47 +33,36 @@ internal static class OverheadRows
         await plainJson.OpenAsync(JsonOrders.Unchecked);
         await typedJson.OpenAsync(static () => new JsonOrders());
         (long metrics, long traced) = (0, 0);
-        Variant[] variants =
-        [
-            new("span API", stop => CallAsync(spans.Leader, stop)),
-            new("typed, binary", stop => CallAsync(typed.Leader.As<TypedSum>(), stop)),
-            new(
-                "metrics, 1% tracing",
-                stop => CallAsync(spans.Leader, stop),
-                () => new OpenTelemetryScope(count => metrics += count, count => traced += count)),
-            new("typed JSON, no checks", stop => JsonOrders.CallAsync(plainJson.Leader, stop), Baseline: 3),
-            new("typed JSON, all checks", stop => JsonOrders.CallAsync(typedJson.Leader, stop), Baseline: 3),
-        ];
         int rounds = int.Max(1, (int)(run.Seconds / RoundSeconds));
-        double[][] rates = [.. variants.Select(_ => new double[rounds])];
-        for (int round = 0; round < WarmUpRounds + rounds; round++)
+        var runner = new Runner<Throughput>(rounds) { WarmUpRounds = WarmUpRounds };
+        runner.Add(Spans, () => MeasureAsync(stop => CallAsync(spans.Leader, stop)));
+        runner.Add("typed, binary", () => MeasureAsync(stop => CallAsync(typed.Leader.As<TypedSum>(), stop)));
+        runner.Add("metrics, 1% tracing", async () =>
         {
-            for (int turn = 0; turn < variants.Length; turn++)
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                int next = (round + turn) % variants.Length;
-                rates[next][int.Max(0, round - WarmUpRounds)] = await MeasureAsync(variants[next], (int)run.Size);
-            }
-        }
-
-        foreach ((Variant variant, double[] own) in variants.Zip(rates))
+            using var scope = new OpenTelemetryScope(count => metrics += count, count => traced += count);
+            return await MeasureAsync(stop => CallAsync(spans.Leader, stop));
+        });
+        runner.Add(PlainJson, () => MeasureAsync(stop => JsonOrders.CallAsync(plainJson.Leader, stop)));
+        runner.Add("typed JSON, all checks", () => MeasureAsync(stop => JsonOrders.CallAsync(typedJson.Leader, stop)));
+        await runner.RunAsync(run.Stop);
+        foreach (string name in runner.Names)
         {
-            double[] ratios =
-                [.. own.Zip(rates[variant.Baseline], static (rate, baseline) => rate / baseline).Order()];
-            run.Print($"  {variant.Name,-24} {own.Order().ElementAt(rounds / 2),12:N0}/s  "
-                + $"ratio {ratios[rounds / 2]:F3} (quartiles {ratios[rounds / 4]:F3} to {ratios[3 * rounds / 4]:F3})");
+            string baseline = name.Contains("JSON", StringComparison.Ordinal) ? PlainJson : Spans;
+            run.Print($"  {name,-24} {runner.Of(name, static one => one.Rate).Median,12:N0}/s  "
+                + $"ratio {runner.Ratio(name, baseline, static one => one.Rate).WithQuartiles}");
         }
 
         run.Print($"  OpenTelemetry exported {metrics:N0} metrics and {traced:N0} spans");
+
+        Task<Throughput> MeasureAsync(Func<CancellationToken, Task<long>> call) =>
+            Throughput.OfAsync(() => RoundAsync((int)run.Size, RoundSeconds, call));
     }
 
-    private static async Task<double> MeasureAsync(Variant variant, int callers)
+    /// <summary>Runs each caller's loop for some time, and returns how many commands they committed.</summary>
+    internal static async Task<long> RoundAsync(int callers, double seconds, Func<CancellationToken, Task<long>> call)
     {
-        using IDisposable? scope = variant.Enter?.Invoke();
-        using var stop = new CancellationTokenSource(TimeSpan.FromSeconds(RoundSeconds));
-        long start = Stopwatch.GetTimestamp();
-        long[] counts = await Task.WhenAll(Enumerable.Range(0, callers).Select(_ => variant.Call(stop.Token)));
-        return counts.Sum() / Stopwatch.GetElapsedTime(start).TotalSeconds;
+        using var stop = new CancellationTokenSource(TimeSpan.FromSeconds(seconds));
+        return (await Task.WhenAll(Enumerable.Range(0, callers).Select(_ => call(stop.Token)))).Sum();
     }
 
     internal static async Task<long> CallAsync(Group group, CancellationToken stop)
@@ -103,12 +93,6 @@ internal static class OverheadRows
 
         return count;
     }
-
-    /// <param name="Call">One caller's loop, which returns how many commands it committed.</param>
-    /// <param name="Enter">Sets up whatever must be active only during this variant's rounds.</param>
-    /// <param name="Baseline">The position of the variant that its ratio refers to.</param>
-    private sealed record Variant(
-        string Name, Func<CancellationToken, Task<long>> Call, Func<IDisposable>? Enter = null, int Baseline = 0);
 
     internal sealed class SpanSum : IStateMachine
     {

@@ -1,6 +1,4 @@
-using System.IO;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
@@ -10,25 +8,22 @@ namespace CoreEngine.Load.Features;
 /// <summary>Reads per second at each level, at the leader and at a follower, beside one writer at the leader.</summary>
 internal static class ReadRows
 {
-    private const int Outstanding = 1024;
-    private const long StateBytes = 1024 * 1024;
+    internal const int Outstanding = 1024;
+    internal const long StateBytes = 1024 * 1024;
     private const double WarmSeconds = 1;
 
     private static readonly ReadLevel[] Levels =
         [ReadLevel.Linearizable, ReadLevel.Lease, ReadLevel.Stale, ReadLevel.AtLeast, ReadLevel.Local];
 
-    internal static async Task RunAsync(FeatureRun run, CancellationToken cancellationToken)
+    internal static async Task RunAsync(FeatureRun run)
     {
         var shape = new ReplicaShape { HasLease = true, StateBytes = StateBytes };
-        await using LoadCluster cluster = LoadCluster.Start(Path.Combine(run.Directory, "cluster"), 0, shape);
-        await cluster.ReadyAsync(cancellationToken);
-        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
-        ReplicaProcess follower = cluster.Members.First(member => member != leader);
+        await using LoadCluster cluster = await run.StartAsync("cluster", shape);
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync();
 
         // One proposal under way at all times: boundaries and stamps move, nothing rests.
-        var writer = new ReplicaCommand { Verb = ReplicaVerb.Load, Payload = 16, Outstanding = 1, Run = 1 };
-        await leader.AskAsync(writer, cancellationToken);
-        foreach (ReplicaProcess replica in new[] { leader, follower })
+        await leader.AskAsync(new ReplicaCommand(ReplicaVerb.Load, Payload: 16, Outstanding: 1));
+        foreach (ReplicaProcess replica in new[] { leader, cluster.Besides(leader) })
         {
             string place = replica == leader ? "leader" : "follower";
 
@@ -36,31 +31,24 @@ internal static class ReadRows
             ReadLevel[] levels = [.. Levels.Where(level => replica == leader || level != ReadLevel.Lease)];
             foreach (ReadLevel level in levels)
             {
-                await ReadAsync(replica, level, WarmSeconds, cancellationToken);
+                await ReadAsync(replica, level, WarmSeconds / 2, WarmSeconds);
             }
 
             foreach (ReadLevel level in levels)
             {
-                ReplicaRun reads = await ReadAsync(replica, level, run.Seconds, cancellationToken);
+                ReplicaRun reads = await ReadAsync(replica, level, WarmSeconds / 2, run.Seconds);
                 string name = $"read-{level.ToString().ToLowerInvariant()}@{place}";
-                run.Add(Rows.ToMeasurement(new RowKey(name, 16, Outstanding), reads, status.Durability));
+                run.Rows.Add(reads.ToMeasurement(new RowKey(name, 16, Outstanding), status.Durability));
             }
         }
 
-        await cluster.LeaderAsync(cancellationToken);
+        await cluster.LeaderAsync();
     }
 
-    private static async Task<ReplicaRun> ReadAsync(
-        ReplicaProcess replica, ReadLevel level, double seconds, CancellationToken cancellationToken)
+    internal static async Task<ReplicaRun> ReadAsync(
+        ReplicaProcess replica, ReadLevel level, double warmSeconds, double seconds)
     {
-        var command = new ReplicaCommand
-        {
-            Verb = ReplicaVerb.Reads,
-            Level = level,
-            Outstanding = Outstanding,
-            WarmSeconds = WarmSeconds / 2,
-            Seconds = seconds,
-        };
-        return (await replica.AskAsync(command, cancellationToken)).Run!;
+        var command = new ReplicaCommand(ReplicaVerb.Reads, 0, Outstanding, warmSeconds, seconds) { Level = level };
+        return (await replica.AskAsync(command)).Run!;
     }
 }

@@ -1,6 +1,3 @@
-using System.Globalization;
-using System.IO;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
@@ -16,40 +13,26 @@ internal static class SnapshotRows
     /// <summary>Many, in a run that is not reported: the JIT compiles anew what has become hot.</summary>
     private const int WarmOutstanding = 1024;
 
-    internal static async Task RunAsync(FeatureRun run, CancellationToken cancellationToken)
+    internal static async Task RunAsync(FeatureRun run)
     {
-        await RunAsync(run, isText: false, [false, true, false, true], cancellationToken);
-        await RunAsync(run, isText: true, [false, true], cancellationToken);
+        await RunAsync(run, isText: false, [false, true, false, true]);
+        await RunAsync(run, isText: true, [false, true]);
     }
 
-    private static async Task RunAsync(
-        FeatureRun run, bool isText, bool[] measurements, CancellationToken cancellationToken)
+    private static async Task RunAsync(FeatureRun run, bool isText, bool[] measurements)
     {
         var shape = new ReplicaShape { StateBytes = run.Size, IsStateText = isText, SnapshotsOnDemand = true };
-        string directory = Path.Combine(run.Directory, isText ? "text" : "cluster");
-        await using LoadCluster cluster = LoadCluster.Start(directory, 0, shape);
-        await cluster.ReadyAsync(cancellationToken);
-        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
-        var command = new ReplicaCommand
-        {
-            Verb = ReplicaVerb.Run,
-            Payload = 16,
-            Outstanding = Outstanding,
-            WarmSeconds = 1.5,
-            Seconds = run.Seconds,
-        };
-        uint number = 1;
-        await leader.AskAsync(command with { Run = number, Outstanding = WarmOutstanding }, cancellationToken);
-        await leader.ReceiveAsync(cancellationToken);
+        await using LoadCluster cluster = await run.StartAsync(isText ? "text" : "cluster", shape);
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync();
+        var command = new ReplicaCommand(ReplicaVerb.Run, Payload: 16, Outstanding, WarmSeconds: 1.5, run.Seconds);
+        await leader.RunAsync(command with { Outstanding = WarmOutstanding });
         foreach (bool with in measurements)
         {
-            await leader.AskAsync(command with { Run = ++number, WithSnapshot = with }, cancellationToken);
-            ReplicaRun measured = (await leader.ReceiveAsync(cancellationToken)).Run!;
-            string? difference = await cluster.CompareAsync(cancellationToken);
+            ReplicaRun measured = (await leader.RunAsync(command with { WithSnapshot = with })).Run!;
+            string? difference = await cluster.CompareAsync();
             string remark = measured.Snapshot is { } snapshot ? RemarkOf(run.Size, snapshot, isText) : "";
             string name = with ? "write-while-snapshot" : "write-without-snapshot";
-            Measurement row = Rows.ToMeasurement(new RowKey(name, 16, Outstanding), measured, status.Durability);
-            run.Add(row with
+            run.Rows.Add(measured.ToMeasurement(new RowKey(name, 16, Outstanding), status.Durability) with
             {
                 Remark = remark,
                 Violation = measured.Violation ?? measured.Snapshot?.Refusal ?? difference,
@@ -62,8 +45,7 @@ internal static class SnapshotRows
     }
 
     /// <summary>From the ask until the file is durable; the ratio is that of the state to the file.</summary>
-    private static string RemarkOf(long size, ReplicaSnapshot snapshot, bool isText) => string.Create(
-        CultureInfo.InvariantCulture,
+    private static string RemarkOf(long size, ReplicaSnapshot snapshot, bool isText) =>
         $"snapshot of {size / MiB:N0} MiB of {(isText ? "text" : "noise")} in {snapshot.Seconds:N2} s: {size / MiB
-            / snapshot.Seconds:N0} MiB/s, {snapshot.Bytes:N0} bytes, ratio {size / (double)snapshot.Bytes:N2}");
+            / snapshot.Seconds:N0} MiB/s, {snapshot.Bytes:N0} bytes, ratio {size / (double)snapshot.Bytes:N2}";
 }

@@ -4,6 +4,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Load.Cluster;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
@@ -55,7 +56,7 @@ internal sealed class StoreLoad(int callers, CancellationToken stop) : IAsyncDis
 
         // A stall of a shared machine should not end a long run.
         options = options with { Timeout = TimeSpan.FromMinutes(2) };
-        foreach (EngineOptions settings in DocumentTrio.Format(home))
+        foreach (EngineOptions settings in LocalCluster.Format(home))
         {
             _engines.Add(await Engine.OpenAsync(settings, stop));
             _stores.Add(await ShardedStore.OpenAsync(_engines[^1], "load", options, stop));

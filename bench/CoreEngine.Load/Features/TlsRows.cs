@@ -1,7 +1,4 @@
 using System;
-using System.Collections.Generic;
-using System.IO;
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
@@ -9,100 +6,56 @@ using CoreEngine.Load.Cluster;
 
 namespace CoreEngine.Load.Features;
 
-/// <summary>The same load on a plaintext cluster and a TLS cluster, one directly after the other.</summary>
-internal sealed record TlsPair(Measurement Plaintext, Measurement Tls)
-{
-    /// <summary>TLS / plaintext.</summary>
-    internal double RatioOf(Func<Measurement, double> figure) => figure(Tls) / figure(Plaintext);
-}
-
 /// <summary>Measures what TLS costs: throughput and tail latency under load, and latency with one caller.</summary>
-internal sealed class TlsRows : IAsyncDisposable
+internal static class TlsRows
 {
     internal const int InFlight = 1024;
+    internal const string Plaintext = "cluster";
+    internal const string Tls = "cluster-tls";
     private const int Payload = 256;
 
-    private readonly LoadCluster _plaintext;
-    private readonly LoadCluster _tls;
-    private readonly double _seconds;
-    private uint _workload;
-
-    /// <summary>Starts both clusters, which differ from <paramref name="shape"/> only in TLS.</summary>
-    internal TlsRows(string directory, ReplicaShape shape, double seconds)
+    internal static async Task RunAsync(FeatureRun run)
     {
-        _seconds = seconds;
-        _plaintext = LoadCluster.Start(Path.Combine(directory, "plaintext"), 0, shape with { IsTls = false });
-        _tls = LoadCluster.Start(Path.Combine(directory, "tls"), 0, shape with { IsTls = true });
-    }
-
-    internal static async Task RunAsync(FeatureRun run, CancellationToken cancellationToken)
-    {
-        await using var rows = new TlsRows(run.Directory, new ReplicaShape(), run.Seconds);
-        run.Print($"warming up; {await rows.WarmAsync(cancellationToken)}");
-        List<TlsPair> loaded = [];
-        List<TlsPair> single = [];
-        for (int i = 0; i < run.Size; i++)
-        {
-            foreach ((List<TlsPair> pairs, int inFlight) in new[] { (loaded, InFlight), (single, 1) })
-            {
-                pairs.Add(await rows.MeasureAsync(inFlight, isTlsFirst: i % 2 == 1, cancellationToken));
-                run.Add(pairs[^1].Plaintext);
-                run.Add(pairs[^1].Tls);
-            }
-        }
-
+        await using LoadCluster plaintext = await run.StartAsync("plaintext", new ReplicaShape());
+        await using LoadCluster tls = await run.StartAsync("tls", new ReplicaShape { IsTls = true });
+        LoadCluster[] both = [plaintext, tls];
+        await WarmAsync(both, run.Seconds);
+        run.Print($"warming up; {(await tls.LeaderAsync()).Status.Backends}");
+        Runner<Measurement> loaded = await CompareAsync(both, InFlight, (int)run.Size, run.Seconds, run.Rows, run.Stop);
+        Runner<Measurement> single = await CompareAsync(both, 1, (int)run.Size, run.Seconds, run.Rows, run.Stop);
         Print("rate, 256 B, 1,024 in flight", loaded, static row => row.Rate);
         Print("p99, 256 B, 1,024 in flight", loaded, static row => row.P99Us);
         Print("CPU per write, 256 B, 1,024 in flight", loaded, static row => row.CpuUsPerOp);
         Print("p50, 256 B, one in flight", single, static row => row.P50Us);
 
-        void Print(string name, List<TlsPair> pairs, Func<Measurement, double> figure) =>
-            run.Print($"TLS / plaintext {name}: {Ratios.Describe(pairs.Select(pair => pair.RatioOf(figure)))}");
+        void Print(string name, Runner<Measurement> runner, Func<Measurement, double> figure) =>
+            run.Print($"TLS / plaintext {name}: {runner.Ratio(Tls, Plaintext, figure)}");
     }
 
-    /// <summary>Warms both clusters up.</summary>
-    /// <returns>The backends of the TLS cluster.</returns>
-    internal async Task<string> WarmAsync(CancellationToken cancellationToken)
+    internal static async Task WarmAsync(LoadCluster[] both, double seconds)
     {
-        double seconds = double.Min(2, _seconds);
-        foreach (LoadCluster cluster in new[] { _plaintext, _tls })
+        foreach (LoadCluster cluster in both)
         {
-            await cluster.ReadyAsync(cancellationToken);
-            await Warming.RunAsync(cluster, Payload, seconds, () => ++_workload, cancellationToken);
-            await Warming.OutgrowAsync(cluster, seconds, () => ++_workload, cancellationToken);
+            await cluster.WarmAsync(Payload, double.Min(2, seconds));
+            await cluster.OutgrowAsync(double.Min(2, seconds));
+        }
+    }
+
+    /// <summary>Measures two clusters that differ only in TLS, as <see cref="Plaintext"/> and <see cref="Tls"/>.
+    /// </summary>
+    internal static async Task<Runner<Measurement>> CompareAsync(
+        LoadCluster[] both, int inFlight, int rounds, double seconds, RowSet rows, CancellationToken stop)
+    {
+        // A group releases its cache while the other cluster is measured, and refills it under load.
+        double warmSeconds = inFlight == 1 ? 0.3 : 1;
+        var runner = new Runner<Measurement>(rounds);
+        foreach (LoadCluster cluster in both)
+        {
+            var key = new RowKey(cluster.Shape.IsTls ? Tls : Plaintext, Payload, inFlight);
+            runner.Add(key.Layer, async () => rows.Add(await cluster.MeasureAsync(key, warmSeconds, seconds)));
         }
 
-        return (await _tls.LeaderAsync(cancellationToken)).Status.Backends;
-    }
-
-    /// <summary>Measures both. Callers alternate the order, so that drift favours neither.</summary>
-    internal async Task<TlsPair> MeasureAsync(int inFlight, bool isTlsFirst, CancellationToken cancellationToken)
-    {
-        Measurement first = await MeasureAsync(isTlsFirst ? _tls : _plaintext, inFlight, cancellationToken);
-        Measurement second = await MeasureAsync(isTlsFirst ? _plaintext : _tls, inFlight, cancellationToken);
-        return isTlsFirst ? new TlsPair(second, first) : new TlsPair(first, second);
-    }
-
-    public async ValueTask DisposeAsync()
-    {
-        await _plaintext.DisposeAsync();
-        await _tls.DisposeAsync();
-    }
-
-    private async Task<Measurement> MeasureAsync(LoadCluster cluster, int inFlight, CancellationToken cancellationToken)
-    {
-        var command = new ReplicaCommand
-        {
-            Payload = Payload,
-            Outstanding = inFlight,
-            Run = ++_workload,
-
-            // A group releases its cache while the other cluster is measured, and refills it under load.
-            WarmSeconds = inFlight == 1 ? 0.3 : 1,
-            Seconds = _seconds,
-        };
-        Measurement row = await ClusterRows.MeasureAsync(cluster, CallForm.Awaited, command, cancellationToken);
-        string layer = LoadSettings.Named(row.Key.Layer, isTls: cluster == _tls, isInMemory: false);
-        return row with { Key = row.Key with { Layer = layer } };
+        await runner.RunAsync(stop);
+        return runner;
     }
 }

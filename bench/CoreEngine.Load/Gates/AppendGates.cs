@@ -1,5 +1,4 @@
 using System.IO;
-using System.Threading;
 using CoreEngine.Cli.Bench;
 using CoreEngine.IO.Log;
 using CoreEngine.Load.Log;
@@ -9,7 +8,7 @@ namespace CoreEngine.Load.Gates;
 
 /// <summary>The log against the disk: the same writes, raw and as batches of the log, one directly after the
 /// other.</summary>
-internal sealed class AppendGates(GateSettings settings, GateSheet sheet, RawDisk disk)
+internal sealed class AppendGates(BenchRun run, GateSettings settings, GateSheet sheet, RawDisk disk)
 {
     private const int InFlight = 4;
     private const int BatchBytes = 256 * 1024;
@@ -24,29 +23,27 @@ internal sealed class AppendGates(GateSettings settings, GateSheet sheet, RawDis
     private const ulong SegmentRecords = 64 * 1024 * 1024 / LargeRecordBytes;
     private const int LargeOutstanding = (SegmentedLog.InFlightLimit + 2) * BatchBytes / LargeRecordBytes;
 
-    internal void Measure(DiskRing ring, CancellationToken cancellationToken)
+    internal void Measure(DiskRing ring)
     {
         double seconds = settings.LogSeconds;
-        Measurement rawOne = disk.Measure(1, seconds, cancellationToken);
-        Measurement one = Append(ring, PageOptions(), PageRecordBytes, 1, cancellationToken);
+        Measurement rawOne = disk.Measure(1, seconds, run.Stop);
+        Measurement one = Append(ring, PageOptions(), PageRecordBytes, 1);
         sheet.Add(GateFigures.AppendLatency, ring, one.P50Us / rawOne.P50Us, rawOne, one);
 
-        Measurement rawFour = disk.MeasureQueue(DurableFile.BlockBytes, InFlight, seconds, cancellationToken);
-        Measurement four = Append(ring, PageOptions(), PageRecordBytes, InFlight, cancellationToken);
+        Measurement rawFour = disk.MeasureQueue(DurableFile.BlockBytes, InFlight, seconds, run.Stop);
+        Measurement four = Append(ring, PageOptions(), PageRecordBytes, InFlight);
         sheet.Add(GateFigures.AppendRate, ring, four.WritesPerSecond / rawFour.Rate, rawFour, four);
 
-        MeasureLarge(GateFigures.AppendBandwidth, ring, SegmentRecords, cancellationToken);
-        MeasureLarge(GateFigures.GrowthBandwidth, ring, trimEvery: 0, cancellationToken);
+        MeasureLarge(GateFigures.AppendBandwidth, ring, SegmentRecords);
+        MeasureLarge(GateFigures.GrowthBandwidth, ring, trimEvery: 0);
     }
 
-    private void MeasureLarge(GateFigure figure, DiskRing ring, ulong trimEvery, CancellationToken cancellationToken)
+    private void MeasureLarge(GateFigure figure, DiskRing ring, ulong trimEvery)
     {
-        Measurement rawLarge = disk.MeasureQueue(BatchBytes, InFlight, settings.LogSeconds, cancellationToken);
-        Measurement large = Append(
-            ring, LargeOptions(), LargeRecordBytes, LargeOutstanding, cancellationToken, trimEvery);
+        Measurement rawLarge = disk.MeasureQueue(BatchBytes, InFlight, settings.LogSeconds, run.Stop);
+        Measurement large = Append(ring, LargeOptions(), LargeRecordBytes, LargeOutstanding, trimEvery);
         double bandwidth = large.Rate * LargeRecordBytes / (rawLarge.Rate * BatchBytes);
-        sheet.Add(figure, ring, bandwidth, rawLarge);
-        sheet.Cell(figure, ring).Note(
+        sheet.Add(figure, ring, bandwidth, rawLarge).Note(
             $"{large.Rate * LargeRecordBytes / 1e6:N0} of {rawLarge.Rate * BatchBytes / 1e6:N0} MB/s, batches of "
             + $"{large.Rate * LargeRecordBytes / large.WritesPerSecond / 1024:N0} KiB, {large.Remark}");
     }
@@ -64,18 +61,12 @@ internal sealed class AppendGates(GateSettings settings, GateSheet sheet, RawDis
     /// pay.</summary>
     private static LogOptions LargeOptions() => new() { BatchBytes = BatchBytes, SubmitBytesMin = BatchBytes };
 
-    private Measurement Append(
-        DiskRing ring,
-        LogOptions options,
-        int recordBytes,
-        int outstanding,
-        CancellationToken cancellationToken,
-        ulong trimEvery = 0)
+    private Measurement Append(DiskRing ring, LogOptions options, int recordBytes, int outstanding, ulong trimEvery = 0)
     {
-        string directory = Path.Combine(settings.Directory, "append");
+        string directory = run.PathOf("append");
         using (var log = LogRows.Open(directory, ring, options, trimEvery: trimEvery))
         {
-            Measurement measured = log.Measure(recordBytes, outstanding, settings.LogSeconds, cancellationToken);
+            Measurement measured = log.Measure(recordBytes, outstanding, settings.LogSeconds, run.Stop);
             log.Seal();
             Directory.Delete(directory, recursive: true);
             return measured with { Remark = log.Doings };

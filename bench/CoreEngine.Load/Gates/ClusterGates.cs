@@ -1,6 +1,5 @@
-using System.IO;
+using System;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
@@ -10,15 +9,10 @@ using CoreEngine.Load.Raw;
 namespace CoreEngine.Load.Gates;
 
 /// <summary>The rows of the cluster, each kind on a cluster of its own.</summary>
-internal sealed class ClusterGates(GateSettings settings, GateSheet sheet, RawDisk disk, PingPong network)
+internal sealed class ClusterGates(BenchRun run, GateSettings settings, GateSheet sheet, RawDisk disk, PingPong network)
 {
     private const int OutstandingMax = 16_384;
     private const int Large = 256;
-
-    private const int ReadsOutstanding = 1024;
-
-    /// <summary>Of the machine that is read from.</summary>
-    private const long StateBytes = 1024 * 1024;
 
     /// <summary>Of each row, before it counts: other ways of calling are compiled then.</summary>
     private const double SettleSeconds = 1;
@@ -29,121 +23,144 @@ internal sealed class ClusterGates(GateSettings settings, GateSheet sheet, RawDi
     /// <summary>A shorter look would see the JIT's threads, which still compile what was hot.</summary>
     private const double IdleSecondsMin = 3;
 
-    private uint _run;
     private bool _isTlsFirst;
 
     /// <summary>How the engine reached disk and network, last.</summary>
     internal string Backends { get; private set; } = "";
 
     /// <summary>Rows that wait for the medium.</summary>
-    internal async Task DurableAsync(DiskRing ring, CancellationToken cancellationToken)
+    internal async Task DurableAsync(DiskRing ring)
     {
-        await using LoadCluster cluster = await StartAsync(ShapeOf(ring), cancellationToken);
-        double floorUs = await LatencyAsync(cluster, ring, cancellationToken);
-        Measurement few = await RowAsync(cluster, 16, 64, cancellationToken);
+        await using LoadCluster cluster = await StartAsync(ShapeOf(ring));
+        await WarmAsync(cluster);
+        double floorUs = await LatencyAsync(cluster, ring);
+        Measurement few = await RowAsync(cluster, 16, 64);
         sheet.Add(GateFigures.Awaited64, ring, few.Rate, few);
         sheet.Add(GateFigures.BoundShare, ring, few.Rate * floorUs / 64e6, few);
-        Measurement many = await RowAsync(cluster, 16, OutstandingMax, cancellationToken);
+        Measurement many = await RowAsync(cluster, 16, OutstandingMax);
         sheet.Add(GateFigures.Awaited16384, ring, many.Rate, many);
         sheet.Add(GateFigures.MachineCpu, ring, many.Machine.BusyNs / many.Rate, many);
-        Measurement tickets = await RowAsync(cluster, 16, OutstandingMax, cancellationToken, CallForm.Ticket);
+        Measurement tickets = await RowAsync(cluster, 16, OutstandingMax, CallForm.Ticket);
         sheet.Add(GateFigures.Tickets16384, ring, tickets.Rate, tickets);
-        Measurement large = await RowAsync(cluster, Large, 1024, cancellationToken);
+        Measurement large = await RowAsync(cluster, Large, 1024);
         sheet.Add(GateFigures.Large1024, ring, large.Rate, large);
-        Measurement largest = await RowAsync(cluster, Large, OutstandingMax, cancellationToken);
+        Measurement largest = await RowAsync(cluster, Large, OutstandingMax);
         sheet.Add(GateFigures.Large16384, ring, largest.Rate, largest);
 
         // Behind the largest rows: by now the queues have grown to what a burst needs.
-        await SteadyAsync(cluster, ring, cancellationToken);
-        await new WriteCounts(sheet).MeasureAsync(cluster, ring, ++_run, cancellationToken);
+        await SteadyAsync(cluster, ring);
+        await new WriteCounts(sheet).MeasureAsync(cluster, ring, run.Stop);
     }
 
     /// <summary>The same engine where nothing waits for a medium.</summary>
-    internal async Task MemoryAsync(DiskRing ring, CancellationToken cancellationToken)
+    internal async Task MemoryAsync(DiskRing ring)
     {
         ReplicaShape shape = ShapeOf(ring) with { IsInMemory = true };
-        await using LoadCluster cluster = await StartAsync(shape, cancellationToken);
-        Measurement one = await RowAsync(cluster, 16, 1, cancellationToken);
+        await using LoadCluster cluster = await StartAsync(shape);
+        await WarmAsync(cluster);
+        Measurement one = await RowAsync(cluster, 16, 1);
         sheet.Add(GateFigures.MemoryLatency, ring, one.P50Us, one);
-        Measurement inline = await RowAsync(cluster, 16, 1, cancellationToken, CallForm.Inline);
+        Measurement inline = await RowAsync(cluster, 16, 1, CallForm.Inline);
         sheet.Add(GateFigures.InlineMemoryLatency, ring, inline.P50Us, inline);
-        Measurement many = await RowAsync(cluster, 16, 1024, cancellationToken);
+        Measurement many = await RowAsync(cluster, 16, 1024);
         sheet.Add(GateFigures.Memory1024, ring, many.Rate, many);
-        Measurement tickets = await RowAsync(cluster, 16, OutstandingMax, cancellationToken, CallForm.Ticket);
+        Measurement tickets = await RowAsync(cluster, 16, OutstandingMax, CallForm.Ticket);
         sheet.Add(GateFigures.MemoryTickets, ring, tickets.Rate, tickets);
     }
 
     /// <summary>Reads at the leader beside one writer; then nothing at all.</summary>
-    internal async Task ReadsAsync(DiskRing ring, CancellationToken cancellationToken)
+    internal async Task ReadsAsync(DiskRing ring)
     {
-        ReplicaShape shape = ShapeOf(ring) with { StateBytes = StateBytes };
-        await using LoadCluster cluster = await StartAsync(shape, cancellationToken);
-        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
-        var command = new ReplicaCommand
-        {
-            Verb = ReplicaVerb.Reads,
-            Level = ReadLevel.Linearizable,
-            Outstanding = ReadsOutstanding,
-            WarmSeconds = settings.WarmSeconds,
-            Seconds = settings.Seconds,
-        };
-        ReplicaRun reads = (await leader.AskAsync(command, cancellationToken)).Run!;
-        var key = new RowKey("read-linearizable", 16, ReadsOutstanding);
-        sheet.Add(GateFigures.Reads, ring, reads.Rate, Rows.ToMeasurement(key, reads, status.Durability));
+        ReplicaShape shape = ShapeOf(ring) with { StateBytes = ReadRows.StateBytes };
+        await using LoadCluster cluster = await StartAsync(shape);
+        await WarmAsync(cluster);
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync();
+        ReplicaRun reads =
+            await ReadRows.ReadAsync(leader, ReadLevel.Linearizable, settings.WarmSeconds, settings.Seconds);
+        var key = new RowKey("read-linearizable", 16, ReadRows.Outstanding);
+        sheet.Add(GateFigures.Reads, ring, reads.Rate, reads.ToMeasurement(key, status.Durability));
 
-        Stretch.Pass(RestSeconds, cancellationToken);
+        Stretch.Pass(RestSeconds, run.Stop);
         double seconds = double.Max(IdleSecondsMin, settings.Seconds);
-        var rest = new ReplicaCommand { Verb = ReplicaVerb.Idle, Seconds = seconds };
-        ReplicaReply[] idle = await Task.WhenAll(
-            cluster.Members.Select(member => member.AskAsync(rest, cancellationToken)));
+        ReplicaReply[] idle = await cluster.AskAllAsync(new ReplicaCommand(ReplicaVerb.Idle, Seconds: seconds));
         sheet.Add(GateFigures.Idle, ring, idle.Max(static reply => reply.Idle!.CpuPercent));
     }
 
     /// <summary>TLS against plaintext, on two clusters that differ in nothing else.</summary>
-    internal async Task TlsAsync(DiskRing ring, CancellationToken cancellationToken)
+    internal async Task TlsAsync(DiskRing ring)
     {
-        await using var rows = new TlsRows(settings.Directory, ShapeOf(ring), settings.Seconds);
-        _ = await rows.WarmAsync(cancellationToken);
-        TlsPair loaded = await rows.MeasureAsync(TlsRows.InFlight, _isTlsFirst, cancellationToken);
-        TlsPair single = await rows.MeasureAsync(1, _isTlsFirst, cancellationToken);
+        await using LoadCluster plaintext = await run.StartAsync("plaintext", ShapeOf(ring));
+        await using LoadCluster tls = await run.StartAsync("tls", ShapeOf(ring) with { IsTls = true });
+        await TlsRows.WarmAsync([plaintext, tls], settings.Seconds);
+
+        // The order alternates between repetitions, so that drift favours neither.
+        LoadCluster[] both = _isTlsFirst ? [tls, plaintext] : [plaintext, tls];
         _isTlsFirst = !_isTlsFirst;
-        sheet.Add(GateFigures.TlsRate, ring, loaded.RatioOf(static row => row.Rate), loaded.Plaintext, loaded.Tls);
-        sheet.Add(GateFigures.TlsTail, ring, loaded.RatioOf(static row => row.P99Us), loaded.Plaintext, loaded.Tls);
-        sheet.Add(GateFigures.TlsLatency, ring, single.RatioOf(static row => row.P50Us), single.Plaintext, single.Tls);
+        var loaded = await TlsRows.CompareAsync(both, TlsRows.InFlight, 1, settings.Seconds, new RowSet(), run.Stop);
+        var single = await TlsRows.CompareAsync(both, 1, 1, settings.Seconds, new RowSet(), run.Stop);
+        Add(GateFigures.TlsRate, loaded, static row => row.Rate);
+        Add(GateFigures.TlsTail, loaded, static row => row.P99Us);
+        Add(GateFigures.TlsLatency, single, static row => row.P50Us);
+
+        void Add(GateFigure figure, Runner<Measurement> runner, Func<Measurement, double> of)
+        {
+            (Measurement without, Measurement with) = (runner[TlsRows.Plaintext][0], runner[TlsRows.Tls][0]);
+            sheet.Add(figure, ring, of(with) / of(without), without, with);
+        }
+    }
+
+    /// <summary>The same load in one group, in 1,000 and in 10,000, each on a cluster of its own.</summary>
+    internal async Task GroupsAsync(DiskRing ring)
+    {
+        Measurement one = await MeasureAsync(1);
+        Measurement many = await MeasureAsync(1_000);
+        sheet.Add(GateFigures.GroupsRate, ring, many.Rate / one.Rate, one, many);
+        sheet.Add(GateFigures.GroupsElections, ring, many.Elections);
+        sheet.Add(GateFigures.GroupsAllocated, ring, many.WorstBytesPerOp);
+        Measurement most = await MeasureAsync(10_000);
+        sheet.Add(GateFigures.MostGroupsRate, ring, most.Rate / many.Rate, most);
+
+        async Task<Measurement> MeasureAsync(int groups)
+        {
+            await using LoadCluster cluster = await run.StartAsync("groups", ShapeOf(ring) with { Groups = groups });
+            await GroupRows.LeadAsync(cluster);
+
+            // The first row warms the cluster up.
+            _ = await GroupRows.MeasureAsync(cluster, settings.WarmSeconds);
+            return await GroupRows.MeasureAsync(cluster, settings.Seconds);
+        }
     }
 
     /// <summary>One at a time, between two looks at what a round trip and a write cost just now.</summary>
     /// <returns>That cost, in microseconds.</returns>
-    private async Task<double> LatencyAsync(LoadCluster cluster, DiskRing ring, CancellationToken cancellationToken)
+    private async Task<double> LatencyAsync(LoadCluster cluster, DiskRing ring)
     {
         double half = settings.RawSeconds / 2;
-        Measurement tripBefore = network.Measure(half, cancellationToken);
-        Measurement threeBefore = disk.Measure(3, half, cancellationToken);
-        Measurement one = await RowAsync(cluster, 16, 1, cancellationToken);
-        Measurement inline = await RowAsync(cluster, 16, 1, cancellationToken, CallForm.Inline);
-        Measurement tripAfter = network.Measure(half, cancellationToken);
-        Measurement threeAfter = disk.Measure(3, half, cancellationToken);
+        Measurement tripBefore = network.Measure(half, run.Stop);
+        Measurement threeBefore = disk.Measure(3, half, run.Stop);
+        Measurement one = await RowAsync(cluster, 16, 1);
+        Measurement inline = await RowAsync(cluster, 16, 1, CallForm.Inline);
+        Measurement tripAfter = network.Measure(half, run.Stop);
+        Measurement threeAfter = disk.Measure(3, half, run.Stop);
         double trip = (tripBefore.P50Us + tripAfter.P50Us) / 2;
         double three = (threeBefore.P50Us + threeAfter.P50Us) / 2;
-        sheet.Add(GateFigures.LatencyRatio, ring, one.P50Us / (trip + three), one);
-        sheet.Cell(GateFigures.LatencyRatio, ring).Note($"{one.P50Us:N0} us / ({trip:N1} + {three:N0} us)");
-        sheet.Add(GateFigures.InlineLatencyRatio, ring, inline.P50Us / (trip + three), inline);
-        sheet.Cell(GateFigures.InlineLatencyRatio, ring).Note($"{inline.P50Us:N0} us");
+        sheet.Add(GateFigures.LatencyRatio, ring, one.P50Us / (trip + three), one)
+            .Note($"{one.P50Us:N0} us / ({trip:N1} + {three:N0} us)");
+        sheet.Add(GateFigures.InlineLatencyRatio, ring, inline.P50Us / (trip + three), inline)
+            .Note($"{inline.P50Us:N0} us");
         return trip + three;
     }
 
     /// <summary>The throughput row, long enough to show a collection.</summary>
-    private async Task SteadyAsync(LoadCluster cluster, DiskRing ring, CancellationToken cancellationToken)
+    private async Task SteadyAsync(LoadCluster cluster, DiskRing ring)
     {
-        Measurement steady = await RowAsync(
-            cluster, 16, 1024, cancellationToken, seconds: settings.SteadySeconds);
+        Measurement steady = await RowAsync(cluster, 16, 1024, seconds: settings.SteadySeconds);
         sheet.Add(GateFigures.Awaited1024, ring, steady.Rate, steady);
         sheet.Add(GateFigures.Tail1024, ring, steady.P99Us / 1000, steady);
         sheet.Add(GateFigures.TailRatio, ring, steady.P99Us / steady.P50Us, steady);
-        double bytes = double.Max(steady.BytesPerOp, steady.FollowerBytesPerOp);
-        sheet.Add(GateFigures.Allocated, ring, bytes, steady);
-        sheet.Add(GateFigures.Collections, ring, steady.Collections, steady);
-        sheet.Cell(GateFigures.Collections, ring).Note($"in {settings.SteadySeconds:0.##} s");
+        sheet.Add(GateFigures.Allocated, ring, steady.WorstBytesPerOp, steady);
+        sheet.Add(GateFigures.Collections, ring, steady.Collections, steady)
+            .Note($"in {settings.SteadySeconds:0.##} s");
         sheet.Notes.Add(
             $"{ring}: 16 B awaited, 1,024 outstanding: {steady.Rate:N0}/s by {steady.WritesPerSecond:N0} durable "
             + "writes/s of three replicas as the engine counts them; the kernel counts "
@@ -157,45 +174,18 @@ internal sealed class ClusterGates(GateSettings settings, GateSheet sheet, RawDi
         Transport = ring == DiskRing.Portable ? PeerTransport.Pipelines : settings.Transport,
     };
 
-    private async Task<LoadCluster> StartAsync(ReplicaShape shape, CancellationToken cancellationToken)
+    private Task<LoadCluster> StartAsync(ReplicaShape shape) =>
+        run.StartAsync("cluster", shape, OutstandingMax * (Large + 64L));
+
+    private async Task WarmAsync(LoadCluster cluster)
     {
-        string home = Path.Combine(settings.Directory, "cluster");
-        var cluster = LoadCluster.Start(home, OutstandingMax * (Large + 64L), shape);
-        bool isReady = false;
-        try
-        {
-            await cluster.ReadyAsync(cancellationToken);
-            Backends = (await cluster.LeaderAsync(cancellationToken)).Status.Backends;
-            await Warming.RunAsync(cluster, 16, settings.WarmSeconds, () => ++_run, cancellationToken);
-            await Warming.OutgrowAsync(cluster, settings.WarmSeconds, () => ++_run, cancellationToken);
-            isReady = true;
-            return cluster;
-        }
-        finally
-        {
-            if (!isReady)
-            {
-                await cluster.DisposeAsync();
-            }
-        }
+        Backends = (await cluster.LeaderAsync()).Status.Backends;
+        await cluster.WarmAsync(16, settings.WarmSeconds);
+        await cluster.OutgrowAsync(settings.WarmSeconds);
     }
 
     private Task<Measurement> RowAsync(
-        LoadCluster cluster,
-        int payload,
-        int outstanding,
-        CancellationToken cancellationToken,
-        CallForm form = CallForm.Awaited,
-        double? seconds = null)
-    {
-        var command = new ReplicaCommand
-        {
-            Payload = payload,
-            Outstanding = outstanding,
-            Run = ++_run,
-            WarmSeconds = SettleSeconds,
-            Seconds = seconds ?? settings.Seconds,
-        };
-        return ClusterRows.MeasureAsync(cluster, form, command, cancellationToken);
-    }
+        LoadCluster cluster, int payload, int outstanding, CallForm form = CallForm.Awaited, double? seconds = null) =>
+        cluster.MeasureAsync(
+            ClusterRows.KeyOf(payload, outstanding, form), SettleSeconds, seconds ?? settings.Seconds, form);
 }

@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Gates;
 
@@ -10,8 +9,9 @@ namespace CoreEngine.Load.Gates;
 /// <param name="IsRate">More is better; else less is.</param>
 /// <param name="Gate">What it must reach; null if it is only reported.</param>
 /// <param name="Stretch">What it shall reach; null for none.</param>
+/// <param name="Digits">Digits behind the point.</param>
 internal sealed record GateFigure(
-    string Key, string Name, string Unit, bool IsRate, double? Gate = null, double? Stretch = null)
+    string Key, string Name, string Unit, bool IsRate, double? Gate = null, double? Stretch = null, int Digits = 0)
 {
     /// <summary>The gate of the portable ring, where it is another.</summary>
     internal double? PortableGate { get; init; }
@@ -23,9 +23,6 @@ internal sealed record GateFigure(
 
     /// <summary>The figures that it is the quotient of, within a repetition; null if it is measured itself.</summary>
     internal (GateFigure Numerator, GateFigure Denominator)? Quotient { get; private init; }
-
-    /// <summary>Digits behind the point.</summary>
-    internal int Digits { get; init; }
 
     internal double? GateOf(DiskRing ring) => ring == DiskRing.Portable ? PortableGate ?? Gate : Gate;
 
@@ -47,45 +44,31 @@ internal sealed record GateFigure(
 /// <summary>The figures of the table, in its order.</summary>
 internal static class GateFigures
 {
-    internal static readonly GateFigure AppendLatency = new(
-        "append_p50_ratio", "durable append p50 / raw write, one writer", "x", IsRate: false, 1.20, 1.10)
-    {
-        Digits = 2,
-    };
+    internal static readonly GateFigure AppendLatency = Ratio(
+        "append_p50_ratio", "durable append p50 / raw write, one writer", isRate: false, 1.20, 1.10);
 
-    internal static readonly GateFigure AppendRate = new(
-        "append_rate_ratio", "durable append rate / raw, 4 in flight", "x", IsRate: true, 0.85, 0.95)
-    {
-        Digits = 2,
-    };
+    internal static readonly GateFigure AppendRate = Ratio(
+        "append_rate_ratio", "durable append rate / raw, 4 in flight", isRate: true, 0.85, 0.95);
 
-    internal static readonly GateFigure AppendBandwidth = new(
-        "append_bandwidth_ratio", "durable bandwidth / raw, 256 KiB batches", "x", IsRate: true, 0.85, 0.95)
-    {
-        Digits = 2,
-    };
+    internal static readonly GateFigure AppendBandwidth = Ratio(
+        "append_bandwidth_ratio", "durable bandwidth / raw, 256 KiB batches", isRate: true, 0.85, 0.95);
 
     /// <summary>Every byte is written twice where no old file can be used again: half is the most there is.</summary>
-    internal static readonly GateFigure GrowthBandwidth = new(
-        "growth_bandwidth_ratio", "the same while the log only grows", "x", IsRate: true, 0.35, 0.45)
-    {
-        Digits = 2,
-    };
+    internal static readonly GateFigure GrowthBandwidth = Ratio(
+        "growth_bandwidth_ratio", "the same while the log only grows", isRate: true, 0.35, 0.45);
 
     internal static readonly GateFigure LatencyRatio = new(
-        "p50_ratio", "p50 at one / (round trip + write of three files)", "x", IsRate: false, 1.4, 1.15)
+        "p50_ratio", "p50 at one / (round trip + write of three files)", "x", IsRate: false, 1.4, 1.15, Digits: 2)
     {
         PortableGate = 1.7,
         PortableStretch = 1.4,
-        Digits = 2,
     };
 
     internal static readonly GateFigure InlineLatencyRatio = new(
-        "p50_ratio_inline", "the same, resumed on the shard's thread", "x", IsRate: false, 1.4, 1.15)
+        "p50_ratio_inline", "the same, resumed on the shard's thread", "x", IsRate: false, 1.4, 1.15, Digits: 2)
     {
         PortableGate = 1.7,
         PortableStretch = 1.4,
-        Digits = 2,
     };
 
     internal static readonly GateFigure Awaited64 = new(
@@ -95,10 +78,7 @@ internal static class GateFigures
         "awaited_16_1024", "16 B awaited, 1,024 outstanding", "/s", IsRate: true);
 
     internal static readonly GateFigure Tail1024 = new(
-        "awaited_16_1024_p99", "16 B awaited, 1,024 outstanding: p99", "ms", IsRate: false)
-    {
-        Digits = 2,
-    };
+        "awaited_16_1024_p99", "16 B awaited, 1,024 outstanding: p99", "ms", IsRate: false, Digits: 2);
 
     internal static readonly GateFigure Awaited16384 = new(
         "awaited_16_16384", "16 B awaited, 16,384 outstanding", "/s", IsRate: true);
@@ -119,26 +99,17 @@ internal static class GateFigures
         "memory_tickets_16_16384", "in memory: 16 B tickets, 16,384 outstanding", "/s", IsRate: true);
 
     internal static readonly GateFigure MemoryLatency = new(
-        "memory_p50", "in memory: p50 at one outstanding", "us", IsRate: false)
-    {
-        Digits = 1,
-    };
+        "memory_p50", "in memory: p50 at one outstanding", "us", IsRate: false, Digits: 1);
 
     internal static readonly GateFigure InlineMemoryLatency = new(
-        "memory_p50_inline", "the same, resumed on the shard's thread", "us", IsRate: false)
-    {
-        Digits = 1,
-    };
+        "memory_p50_inline", "the same, resumed on the shard's thread", "us", IsRate: false, Digits: 1);
 
     internal static readonly GateFigure MachineCpu = new(
         "machine_ns_per_op", "CPU of the machine per durable 16 B, 16,384 awaited", "ns", IsRate: false);
 
     /// <summary>The stretch is none at all, to the digits shown: the runtime's own threads are in it.</summary>
     internal static readonly GateFigure Allocated = new(
-        "bytes_per_op", "bytes allocated per proposal, worst process", "B", IsRate: false, 1, 0.0005)
-    {
-        Digits = 4,
-    };
+        "bytes_per_op", "bytes allocated per proposal, worst process", "B", IsRate: false, 1, 0.0005, Digits: 4);
 
     internal static readonly GateFigure Collections = new(
         "collections", "collections of all processes in the steady row", "", IsRate: false, 0);
@@ -155,36 +126,23 @@ internal static class GateFigures
 
     /// <summary>No hand-over between threads is in it: one drives both ends.</summary>
     internal static readonly GateFigure FabricTrip = new(
-        "fabric_trip", "fabric transport over shm, 64 B round trip", "us", IsRate: false)
+        "fabric_trip", "fabric transport over shm, 64 B round trip", "us", IsRate: false, Digits: 2)
     {
         IsRingOnly = true,
-        Digits = 2,
     };
 
     internal static readonly GateFigure Scan = new(
-        "scan_gb_per_core", "recovery scan per core", "GB/s", IsRate: true)
-    {
-        Digits = 2,
-    };
+        "scan_gb_per_core", "recovery scan per core", "GB/s", IsRate: true, Digits: 2);
 
     internal static readonly GateFigure Idle = new(
-        "idle_cpu_percent", "idle cluster, CPU of a core per replica", "%", IsRate: false, 1)
-    {
-        Digits = 2,
-    };
+        "idle_cpu_percent", "idle cluster, CPU of a core per replica", "%", IsRate: false, 1, Digits: 2);
 
     /// <summary>A write takes at least a round trip and an fsync, which bounds the rate.</summary>
-    internal static readonly GateFigure BoundShare = new(
-        "awaited_16_64_ratio", "64 outstanding / (64 per round trip + write)", "x", IsRate: true, 0.35, 0.6)
-    {
-        Digits = 2,
-    };
+    internal static readonly GateFigure BoundShare = Ratio(
+        "awaited_16_64_ratio", "64 outstanding / (64 per round trip + write)", isRate: true, 0.35, 0.6);
 
-    internal static readonly GateFigure TailRatio = new(
-        "awaited_16_1024_p99_ratio", "1,024 outstanding: p99 / p50", "x", IsRate: false, 3, 2)
-    {
-        Digits = 2,
-    };
+    internal static readonly GateFigure TailRatio = Ratio(
+        "awaited_16_1024_p99_ratio", "1,024 outstanding: p99 / p50", isRate: false, 3, 2);
 
     internal static readonly GateFigure DurableRatio = Awaited1024.Over(
         Memory1024, "durable_ratio", "durable / in memory, 1,024 outstanding", 0.4, 0.7);
@@ -220,10 +178,9 @@ internal static class GateFigures
     };
 
     internal static readonly GateFigure GroupsAllocated = new(
-        "groups_1000_bytes_per_op", "bytes allocated per proposal in that row", "B", IsRate: false, 1)
+        "groups_1000_bytes_per_op", "bytes allocated per proposal in that row", "B", IsRate: false, 1, Digits: 2)
     {
         IsRingOnly = true,
-        Digits = 2,
     };
 
     internal static readonly GateFigure MostGroupsRate = RingRatio(
@@ -241,5 +198,8 @@ internal static class GateFigures
     ];
 
     private static GateFigure RingRatio(string key, string name, bool isRate, double gate, double stretch) =>
-        new(key, name, "x", isRate, gate, stretch) { IsRingOnly = true, Digits = 2 };
+        Ratio(key, name, isRate, gate, stretch) with { IsRingOnly = true };
+
+    private static GateFigure Ratio(string key, string name, bool isRate, double gate, double stretch) =>
+        new(key, name, "x", isRate, gate, stretch, Digits: 2);
 }

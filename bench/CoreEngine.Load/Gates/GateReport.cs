@@ -3,7 +3,6 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Text.Json;
-using System.Text.Json.Serialization;
 using CoreEngine.Cli.Bench;
 using Spectre.Console;
 
@@ -12,7 +11,11 @@ namespace CoreEngine.Load.Gates;
 /// <summary>Shows the table, and writes it for programs.</summary>
 internal static class GateReport
 {
-    private static readonly JsonSerializerOptions JsonOptions = new() { WriteIndented = true };
+    private static readonly JsonSerializerOptions JsonOptions = new()
+    {
+        WriteIndented = true,
+        PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower,
+    };
 
     /// <summary>One place in one line, for the progress.</summary>
     internal static string Line(GateCell cell) =>
@@ -60,16 +63,31 @@ internal static class GateReport
 
     internal static void WriteJson(string path, GateSheet sheet, GateSettings settings, GateRun run)
     {
-        var page = new JsonPage(
-            Machine.Describe(),
-            Machine.Commit(),
+        // Other programs read these names.
+        var page = new
+        {
+            Machine = Machine.Describe(),
+            Commit = Machine.Commit(),
             run.Backends,
             run.Others,
             settings.Repetitions,
             settings.Seconds,
             settings.SteadySeconds,
-            [.. GateFigures.All.SelectMany(figure => settings.Rings.Select(ring => ToJson(sheet.Cell(figure, ring))))],
-            sheet.Notes);
+            Figures = GateFigures.All.SelectMany(_ => settings.Rings, sheet.Cell).Select(static cell => new
+            {
+                Figure = cell.Figure.Key,
+                cell.Figure.Name,
+                cell.Figure.Unit,
+                Ring = NameOf(cell.Ring),
+                Gate = cell.Figure.GateOf(cell.Ring),
+                Stretch = cell.Figure.StretchOf(cell.Ring),
+                Median = cell.Samples.Count == 0 ? (double?)null : cell.Median,
+                cell.Samples,
+                cell.Verdict,
+                cell.Remarks,
+            }),
+            sheet.Notes,
+        };
         File.WriteAllText(path, JsonSerializer.Serialize(page, JsonOptions) + "\n");
     }
 
@@ -103,40 +121,4 @@ internal static class GateReport
 
     private static string Number(GateFigure figure, double value) =>
         value.ToString($"N{figure.Digits}", CultureInfo.InvariantCulture);
-
-    private static JsonCell ToJson(GateCell cell) => new(
-        cell.Figure.Key,
-        cell.Figure.Name,
-        cell.Figure.Unit,
-        NameOf(cell.Ring),
-        cell.Figure.GateOf(cell.Ring),
-        cell.Figure.StretchOf(cell.Ring),
-        cell.Samples.Count == 0 ? null : cell.Median,
-        cell.Samples,
-        cell.Verdict,
-        cell.Remarks);
-
-    /// <summary>The form that other programs read; its names are fixed.</summary>
-    private sealed record JsonPage(
-        [property: JsonPropertyName("machine")] string Machine,
-        [property: JsonPropertyName("commit")] string Commit,
-        [property: JsonPropertyName("backends")] string Backends,
-        [property: JsonPropertyName("others")] string Others,
-        [property: JsonPropertyName("repetitions")] int Repetitions,
-        [property: JsonPropertyName("seconds")] double Seconds,
-        [property: JsonPropertyName("steady_seconds")] double SteadySeconds,
-        [property: JsonPropertyName("figures")] IReadOnlyList<JsonCell> Figures,
-        [property: JsonPropertyName("notes")] IReadOnlyList<string> Notes);
-
-    private sealed record JsonCell(
-        [property: JsonPropertyName("figure")] string Figure,
-        [property: JsonPropertyName("name")] string Name,
-        [property: JsonPropertyName("unit")] string Unit,
-        [property: JsonPropertyName("ring")] string Ring,
-        [property: JsonPropertyName("gate")] double? Gate,
-        [property: JsonPropertyName("stretch")] double? Stretch,
-        [property: JsonPropertyName("median")] double? Median,
-        [property: JsonPropertyName("samples")] IReadOnlyList<double> Samples,
-        [property: JsonPropertyName("verdict")] string Verdict,
-        [property: JsonPropertyName("remarks")] IReadOnlyList<string> Remarks);
 }

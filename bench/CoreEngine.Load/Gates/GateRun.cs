@@ -1,7 +1,6 @@
 using System;
 using System.IO;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.IO.Fabric;
@@ -14,7 +13,7 @@ namespace CoreEngine.Load.Gates;
 /// <summary>
 /// Measures the whole table, repetition by repetition and ring by ring, because a disk drifts within the hour.
 /// </summary>
-internal sealed class GateRun(GateSettings settings, GateSheet sheet, Action<string> progress)
+internal sealed class GateRun(BenchRun run, GateSettings settings, GateSheet sheet)
 {
     /// <summary>What else the machine did meanwhile, for people.</summary>
     internal string Others { get; private set; } = "";
@@ -22,49 +21,30 @@ internal sealed class GateRun(GateSettings settings, GateSheet sheet, Action<str
     /// <summary>How the engine reached disk and network, last.</summary>
     internal string Backends { get; private set; } = "";
 
-    internal async Task RunAsync(CancellationToken cancellationToken)
+    internal async Task RunAsync()
     {
-        MachineLoad before = MachineLoad.Read();
-        Directory.CreateDirectory(settings.Directory);
-        try
+        using var disk = new RawDisk(run.PathOf("raw"));
+        using var network = new PingPong();
+        var append = new AppendGates(run, settings, sheet, disk);
+        var cluster = new ClusterGates(run, settings, sheet, disk, network);
+        for (int repetition = 1; repetition <= settings.Repetitions; repetition++)
         {
-            using var disk = new RawDisk(Path.Combine(settings.Directory, "raw"));
-            using var network = new PingPong();
-            var append = new AppendGates(settings, sheet, disk);
-            var cluster = new ClusterGates(settings, sheet, disk, network);
-            for (int repetition = 1; repetition <= settings.Repetitions; repetition++)
+            foreach (DiskRing ring in settings.Rings)
             {
-                foreach (DiskRing ring in settings.Rings)
-                {
-                    progress($"repetition {repetition} of {settings.Repetitions}, {ring}");
-                    await MeasureAsync(append, cluster, network, ring, cancellationToken);
-                    sheet.EndRepetition(ring);
-                }
+                BenchRun.Progress($"repetition {repetition} of {settings.Repetitions}, {ring}");
+                await MeasureAsync(append, cluster, network, ring);
+                sheet.EndRepetition(ring);
             }
+        }
 
-            Backends = cluster.Backends;
-        }
-        finally
-        {
-            Directory.Delete(settings.Directory, recursive: true);
-            Others = MachineLoad.Read().OthersSince(before);
-        }
+        (Backends, Others) = (cluster.Backends, run.Others);
     }
 
-    private async Task MeasureAsync(
-        AppendGates append,
-        ClusterGates cluster,
-        PingPong network,
-        DiskRing ring,
-        CancellationToken cancellationToken)
+    private async Task MeasureAsync(AppendGates append, ClusterGates cluster, PingPong network, DiskRing ring)
     {
         await TryAsync(
             ring,
-            () =>
-            {
-                append.Measure(ring, cancellationToken);
-                return Task.CompletedTask;
-            },
+            () => Done(() => append.Measure(ring)),
             GateFigures.AppendLatency,
             GateFigures.AppendRate,
             GateFigures.AppendBandwidth,
@@ -76,7 +56,7 @@ internal sealed class GateRun(GateSettings settings, GateSheet sheet, Action<str
 
         await TryAsync(
             ring,
-            () => cluster.DurableAsync(ring, cancellationToken),
+            () => cluster.DurableAsync(ring),
             GateFigures.LatencyRatio,
             GateFigures.Awaited64,
             GateFigures.BoundShare,
@@ -92,33 +72,31 @@ internal sealed class GateRun(GateSettings settings, GateSheet sheet, Action<str
             GateFigures.Collections);
         await TryAsync(
             ring,
-            () => cluster.MemoryAsync(ring, cancellationToken),
+            () => cluster.MemoryAsync(ring),
             GateFigures.Memory1024,
             GateFigures.MemoryTickets,
             GateFigures.MemoryLatency);
-        await TryAsync(
-            ring, () => cluster.ReadsAsync(ring, cancellationToken), GateFigures.Reads, GateFigures.Idle);
-        await TryAsync(ring, () => ScanAsync(ring, cancellationToken), GateFigures.Scan);
+        await TryAsync(ring, () => cluster.ReadsAsync(ring), GateFigures.Reads, GateFigures.Idle);
+        await TryAsync(ring, () => Done(() => MeasureScan(ring)), GateFigures.Scan);
         if (ring != DiskRing.Portable)
         {
-            await MeasureRingOnlyAsync(cluster, network, ring, cancellationToken);
+            await MeasureRingOnlyAsync(cluster, network, ring);
         }
     }
 
-    private async Task MeasureRingOnlyAsync(
-        ClusterGates cluster, PingPong network, DiskRing ring, CancellationToken cancellationToken)
+    private async Task MeasureRingOnlyAsync(ClusterGates cluster, PingPong network, DiskRing ring)
     {
-        await TryAsync(ring, () => TripAsync(network, ring, cancellationToken), GateFigures.RoundTrip);
-        await TryAsync(ring, () => FabricAsync(ring, cancellationToken), GateFigures.FabricTrip);
+        await TryAsync(ring, () => Done(() => MeasureTrip(network, ring)), GateFigures.RoundTrip);
+        await TryAsync(ring, () => Done(() => MeasureFabric(ring)), GateFigures.FabricTrip);
         await TryAsync(
             ring,
-            () => cluster.TlsAsync(ring, cancellationToken),
+            () => cluster.TlsAsync(ring),
             GateFigures.TlsRate,
             GateFigures.TlsTail,
             GateFigures.TlsLatency);
         await TryAsync(
             ring,
-            () => new GroupGates(settings, sheet).MeasureAsync(ring, cancellationToken),
+            () => cluster.GroupsAsync(ring),
             GateFigures.GroupsRate,
             GateFigures.GroupsElections,
             GateFigures.GroupsAllocated,
@@ -134,43 +112,44 @@ internal sealed class GateRun(GateSettings settings, GateSheet sheet, Action<str
         }
         catch (Exception error) when (error is IOException or EngineOpenException)
         {
-            progress($"  failed: {error.Message}");
+            BenchRun.Progress($"  failed: {error.Message}");
             sheet.Fail(ring, FirstLines(error.Message), figures);
         }
 
         foreach (GateFigure figure in figures)
         {
-            progress($"  {GateReport.Line(sheet.Cell(figure, ring))}");
+            BenchRun.Progress($"  {GateReport.Line(sheet.Cell(figure, ring))}");
         }
+    }
+
+    private static Task Done(Action measure)
+    {
+        measure();
+        return Task.CompletedTask;
     }
 
     /// <summary>What went wrong, without the trace behind it.</summary>
     private static string FirstLines(string message) =>
         string.Join(" ", message.Split('\n', StringSplitOptions.TrimEntries).Take(2));
 
-    private Task TripAsync(PingPong network, DiskRing ring, CancellationToken cancellationToken)
+    private void MeasureTrip(PingPong network, DiskRing ring)
     {
-        Measurement blocking = network.Measure(settings.RawSeconds, cancellationToken);
+        Measurement blocking = network.Measure(settings.RawSeconds, run.Stop);
         Measurement trip = TransportPing.Measure(
-            PeerTransport.IoUring,
-            Path.Combine(settings.Directory, "trip"),
-            settings.RawSeconds,
-            cancellationToken);
-        sheet.Add(GateFigures.RoundTrip, ring, trip.P50Us / blocking.P50Us, blocking, trip);
-        sheet.Cell(GateFigures.RoundTrip, ring).Note($"{trip.P50Us:N1} us / {blocking.P50Us:N1} us");
-        return Task.CompletedTask;
+            PeerTransport.IoUring, run.PathOf("trip"), settings.RawSeconds, run.Stop);
+        sheet.Add(GateFigures.RoundTrip, ring, trip.P50Us / blocking.P50Us, blocking, trip)
+            .Note($"{trip.P50Us:N1} us / {blocking.P50Us:N1} us");
     }
 
     /// <summary>No ring is in it: measured beside one of them, so once in a repetition.</summary>
     /// <exception cref="IOException">libfabric is not to be had, or the two ends do not link.</exception>
-    private Task FabricAsync(DiskRing ring, CancellationToken cancellationToken)
+    private void MeasureFabric(DiskRing ring)
     {
         using FabricRoundTrip fabric = OpenFabric();
-        Measurement trip = fabric.Measure(settings.RawSeconds, cancellationToken);
+        Measurement trip = fabric.Measure(settings.RawSeconds, run.Stop);
 
         // Alone: beside a trip of a microsecond the loop's own clock counts, and Little's law would complain of it.
         sheet.Add(GateFigures.FabricTrip, ring, trip.P50Us);
-        return Task.CompletedTask;
     }
 
     private static FabricRoundTrip OpenFabric()
@@ -185,14 +164,13 @@ internal sealed class GateRun(GateSettings settings, GateSheet sheet, Action<str
         }
     }
 
-    private Task ScanAsync(DiskRing ring, CancellationToken cancellationToken)
+    private void MeasureScan(DiskRing ring)
     {
-        string directory = Path.Combine(settings.Directory, "scan");
+        string directory = run.PathOf("scan");
         try
         {
-            var scan = LogScan.Measure(directory, ring, settings.ScanBytes, cancellationToken);
-            sheet.Add(GateFigures.Scan, ring, scan.BytesPerCore / 1e9);
-            sheet.Cell(GateFigures.Scan, ring).Note(
+            var scan = LogScan.Measure(directory, ring, settings.ScanBytes, run.Stop);
+            sheet.Add(GateFigures.Scan, ring, scan.BytesPerCore / 1e9).Note(
                 $"{scan.Bytes / 1e9:N2} GB in {scan.Seconds:N2} s ({scan.BytesPerSecond / 1e9:N2} GB/s), "
                 + $"{scan.CpuSeconds:N2} s of CPU");
         }
@@ -203,7 +181,5 @@ internal sealed class GateRun(GateSettings settings, GateSheet sheet, Action<str
                 Directory.Delete(directory, recursive: true);
             }
         }
-
-        return Task.CompletedTask;
     }
 }

@@ -5,9 +5,6 @@ namespace CoreEngine.Load.Gates;
 /// <summary>What a run of the table is to do.</summary>
 internal sealed record GateSettings
 {
-    /// <summary>Where data directories are made; they are removed at the end.</summary>
-    internal required string Directory { get; init; }
-
     internal required int Repetitions { get; init; }
 
     /// <summary>Measured seconds of a row.</summary>

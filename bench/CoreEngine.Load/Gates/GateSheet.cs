@@ -23,15 +23,7 @@ internal sealed class GateCell(GateFigure figure, DiskRing ring)
     /// <summary>A promise was not kept while it was measured: the number means nothing.</summary>
     internal bool IsBroken { get; private set; }
 
-    internal double Median
-    {
-        get
-        {
-            double[] sorted = [.. _samples.Order()];
-            int middle = sorted.Length / 2;
-            return sorted.Length % 2 == 1 ? sorted[middle] : (sorted[middle - 1] + sorted[middle]) / 2;
-        }
-    }
+    internal double Median => new Series(_samples).Median;
 
     /// <summary>False where the figure means nothing on this ring.</summary>
     internal bool IsAsked => !Figure.IsRingOnly || Ring != DiskRing.Portable;
@@ -111,7 +103,7 @@ internal sealed class GateSheet
     }
 
     /// <summary>A sample of a row, and whatever makes the row doubtful.</summary>
-    internal void Add(GateFigure figure, DiskRing ring, double value, params ReadOnlySpan<Measurement> rows)
+    internal GateCell Add(GateFigure figure, DiskRing ring, double value, params ReadOnlySpan<Measurement> rows)
     {
         GateCell cell = Cell(figure, ring);
         cell.Add(value);
@@ -138,6 +130,8 @@ internal sealed class GateSheet
                 cell.Note($"{row.Key}: {row.Refused} refused, {row.Unknown} unknown");
             }
         }
+
+        return cell;
     }
 
     /// <summary>Ends a ring's repetition: adds each quotient whose two figures were measured in it.</summary>

@@ -1,13 +1,12 @@
 using System;
 using System.Collections.Generic;
 using System.ComponentModel;
-using System.Diagnostics;
-using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Load.Cluster;
 
 namespace CoreEngine.Load.Gates;
@@ -29,8 +28,7 @@ internal sealed class WriteCounts(GateSheet sheet)
     private static readonly TimeSpan RestPace = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan AttachPatience = TimeSpan.FromSeconds(10);
 
-    internal async Task MeasureAsync(
-        LoadCluster cluster, DiskRing ring, uint run, CancellationToken cancellationToken)
+    internal async Task MeasureAsync(LoadCluster cluster, DiskRing ring, CancellationToken cancellationToken)
     {
         if (ring != DiskRing.Portable)
         {
@@ -40,22 +38,21 @@ internal sealed class WriteCounts(GateSheet sheet)
         var tracers = new List<Tracer>();
         try
         {
-            ulong[] before = await AtRestAsync(cluster, cancellationToken);
+            long[] before = await AtRestAsync(cluster, cancellationToken);
             foreach (ReplicaProcess replica in cluster.Members)
             {
                 tracers.Add(await Tracer.AttachAsync(replica.ProcessId, cancellationToken));
             }
 
-            var command = new ReplicaCommand { Payload = 16, Outstanding = Outstanding, Run = run, Seconds = Seconds };
-            Measurement row = await ClusterRows.MeasureAsync(cluster, CallForm.Awaited, command, cancellationToken);
-            ulong[] after = await AtRestAsync(cluster, cancellationToken);
+            Measurement row = await cluster.MeasureAsync(ClusterRows.KeyOf(16, Outstanding), warmSeconds: 0, Seconds);
+            long[] after = await AtRestAsync(cluster, cancellationToken);
             long calls = 0;
             foreach (Tracer tracer in tracers)
             {
                 calls += await tracer.DetachAsync(cancellationToken);
             }
 
-            long batches = after.Zip(before, static (end, start) => (long)(end - start)).Sum();
+            long batches = after.Zip(before, static (end, start) => end - start).Sum();
             sheet.Notes.Add(
                 $"{ring}: under strace {row.Rate * Seconds:N0} proposals: {batches:N0} durable writes by the engine's "
                 + $"count, {calls:N0} calls of pwritev2 with RWF_DSYNC, pwritev or fdatasync (superblocks included)");
@@ -76,13 +73,13 @@ internal sealed class WriteCounts(GateSheet sheet)
 
     /// <summary>The counts once they stand still: a follower applies what others hold durably while its own write is
     /// still to come.</summary>
-    private static async Task<ulong[]> AtRestAsync(LoadCluster cluster, CancellationToken cancellationToken)
+    private static async Task<long[]> AtRestAsync(LoadCluster cluster, CancellationToken cancellationToken)
     {
         using var pace = new PeriodicTimer(RestPace);
-        ulong[] last = await BatchesAsync(cluster, cancellationToken);
+        long[] last = await BatchesAsync(cluster);
         for (int look = 0; look < LooksMax && await pace.WaitForNextTickAsync(cancellationToken); look++)
         {
-            ulong[] now = await BatchesAsync(cluster, cancellationToken);
+            long[] now = await BatchesAsync(cluster);
             if (now.AsSpan().SequenceEqual(last))
             {
                 return now;
@@ -94,49 +91,24 @@ internal sealed class WriteCounts(GateSheet sheet)
         throw new IOException("the replicas keep writing without proposals");
     }
 
-    private static async Task<ulong[]> BatchesAsync(LoadCluster cluster, CancellationToken cancellationToken)
-    {
-        var batches = new List<ulong>();
-        foreach (ReplicaProcess replica in cluster.Members)
-        {
-            var question = new ReplicaCommand { Verb = ReplicaVerb.Writes };
-            batches.Add((ulong)(await replica.AskAsync(question, cancellationToken)).At);
-        }
-
-        return [.. batches];
-    }
+    private static async Task<long[]> BatchesAsync(LoadCluster cluster) =>
+        [.. (await cluster.AskAllAsync(new ReplicaCommand(ReplicaVerb.Writes))).Select(static reply => reply.At)];
 
     /// <summary>strace on one process.</summary>
-    private sealed class Tracer : IDisposable
+    private sealed class Tracer(ChildProcess process, string output) : IDisposable
     {
-        private readonly Process _process;
-        private readonly string _output;
-
-        private Tracer(Process process, string output)
-        {
-            _process = process;
-            _output = output;
-        }
-
         /// <exception cref="Win32Exception">There is no strace.</exception>
         /// <exception cref="IOException">It may not attach.</exception>
         internal static async Task<Tracer> AttachAsync(int target, CancellationToken cancellationToken)
         {
             string output = Path.GetTempFileName();
-            var start = new ProcessStartInfo("strace") { RedirectStandardError = true, UseShellExecute = false };
-            foreach (string argument in new[]
-            {
-                "-f", "-o", output, "-e", "trace=pwritev2,fdatasync,fsync", "-p",
-                target.ToString(CultureInfo.InvariantCulture),
-            })
-            {
-                start.ArgumentList.Add(argument);
-            }
-
-            var tracer = new Tracer(Process.Start(start)!, output);
-            using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            patience.CancelAfter(AttachPatience);
-            string? line = await tracer._process.StandardError.ReadLineAsync(patience.Token);
+            var first = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
+            var process = ChildProcess.Start(
+                ["strace", "-f", "-o", output, "-e", "trace=pwritev2,fdatasync,fsync", "-p", $"{target}"],
+                new() { OnError = text => first.TrySetResult(text) });
+            var tracer = new Tracer(process, output);
+            await Task.WhenAny(first.Task, process.WaitAsync(), Task.Delay(AttachPatience, cancellationToken));
+            string? line = first.Task.IsCompleted ? await first.Task : null;
             if (line?.Contains("attached", StringComparison.Ordinal) != true)
             {
                 tracer.Dispose();
@@ -149,25 +121,15 @@ internal sealed class WriteCounts(GateSheet sheet)
         /// <returns>Durable writes that it saw.</returns>
         internal async Task<long> DetachAsync(CancellationToken cancellationToken)
         {
-            using (var interrupt = Process.Start("kill", ["-INT", $"{_process.Id}"]))
-            {
-                await interrupt.WaitForExitAsync(cancellationToken);
-            }
-
-            _ = await _process.StandardError.ReadToEndAsync(cancellationToken);
-            await _process.WaitForExitAsync(cancellationToken);
-            return (await File.ReadAllLinesAsync(_output, cancellationToken)).LongCount(IsDurable);
+            _ = await ChildProcess.RunAsync(["kill", "-INT", $"{process.Id}"]);
+            _ = await process.WaitAsync().WaitAsync(cancellationToken);
+            return (await File.ReadAllLinesAsync(output, cancellationToken)).LongCount(IsDurable);
         }
 
         public void Dispose()
         {
-            if (!_process.HasExited)
-            {
-                _process.Kill();
-            }
-
-            _process.Dispose();
-            File.Delete(_output);
+            process.Dispose();
+            File.Delete(output);
         }
 
         /// <summary>A call that begins; its end, where it was interrupted, stands in a line of its own.</summary>

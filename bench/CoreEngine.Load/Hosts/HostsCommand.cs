@@ -7,10 +7,8 @@ using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
 using CoreEngine.Model;
-using Spectre.Console;
 
 namespace CoreEngine.Load.Hosts;
 
@@ -26,103 +24,81 @@ internal static class HostsCommand
         Arity = new ArgumentArity(2, Limits.ReplicasMax),
     };
 
-    private static readonly Option<int> Id = new("--id")
-    {
-        Description = "this host's position in the list, from 1 (default: the one whose address it has)",
-    };
+    private static readonly Option<int> Id = Options.Of<int>(
+        "--id", "this host's position in the list, from 1 (default: the one whose address it has)");
 
-    private static readonly Option<bool> Trusted = new("--trusted-network")
-    {
-        Description = "required outside loopback: the hosts exchange commands and throwaway keys in plaintext",
-    };
+    private static readonly Option<bool> Trusted = Options.Of<bool>(
+        "--trusted-network", "required outside loopback: the hosts exchange commands and throwaway keys in plaintext");
 
     private static readonly Option<GroupProtocol> Protocol = new("--protocol");
     private static readonly Option<PeerTransport> Transport = new("--transport");
     private static readonly Option<bool> Tls = new("--tls") { Description = "use TLS 1.3 between the replicas" };
 
     private static readonly Option<string> Provider =
-        Optional("--provider", "for --transport fabric: libfabric's provider", "verbs;ofi_rxm");
+        Options.Of("--provider", "for --transport fabric: libfabric's provider", "verbs;ofi_rxm");
 
-    private static readonly Option<string> Interface = new("--interface")
-    {
-        Description = "for --transport fabric: this host's network interface, address or domain (FabricInterface)",
-    };
+    private static readonly Option<string> Interface = Options.Of<string>(
+        "--interface", "for --transport fabric: this host's network interface, address or domain (FabricInterface)");
 
-    private static readonly Option<int> Spin = Optional("--spin", "microseconds that an idle shard polls", 0);
-    private static readonly Option<int> Election = Optional("--election", "ElectionMin in milliseconds", 300);
-    private static readonly Option<double> Seconds = Optional("--seconds", "seconds per repetition of a row", 3.0);
-    private static readonly Option<double> Warm = Optional("--warm", "seconds per warm-up round; 0 skips them", 2.0);
-    private static readonly Option<int> Repetitions = Optional("--repetitions", "repetitions of every row", 3);
-    private static readonly Option<int> Wait = Optional("--wait", "seconds to wait for the other hosts", 300);
-    private static readonly Option<int[]> Payloads = BenchCommand.List("--payloads", "bytes per proposal", [16, 256]);
+    private static readonly Option<int> Spin = Options.Of("--spin", "microseconds that an idle shard polls", 0);
+
+    private static readonly Option<int> Election =
+        Options.Of("--election", "ElectionMin in milliseconds", 300).Within(150, 10_000);
+
+    private static readonly Option<double> Seconds =
+        Options.Of("--seconds", "seconds per repetition of a row", 3.0).Within(0.1, 600);
+
+    private static readonly Option<double> Warm =
+        Options.Of("--warm", "seconds per warm-up round; 0 skips them", 2.0).Within(0, 600);
+
+    private static readonly Option<int> Repetitions =
+        Options.Of("--repetitions", "repetitions of every row", 3).Within(1, 100);
+
+    private static readonly Option<int> Wait =
+        Options.Of("--wait", "seconds to wait for the other hosts", 300).Within(1, 86_400);
+
+    private static readonly Option<int[]> Payloads =
+        Options.List("--payloads", "bytes per proposal", [16, 256]).Within(16, 65_536);
 
     private static readonly Option<int[]> Outstanding =
-        BenchCommand.List("--outstanding", "proposals in flight", [1, 64, 1024]);
+        Options.List("--outstanding", "proposals in flight", [1, 64, 1024]).Within(1, 32_768);
 
-    private static readonly Option<FileInfo> Json = new("--json") { Description = "the first host writes rows here" };
-    private static readonly Option<DirectoryInfo> Home = Shared.DirectoryOption();
-    private static readonly Option<bool> AllowMemory = Shared.AllowMemoryOption();
+    private static readonly Option<FileInfo> Json = Options.Of<FileInfo>("--json", "the first host writes rows here");
 
     internal static Command Create()
     {
-        BenchCommand.Require(Seconds, static value => value is >= 0.1 and <= 600, "must be from 0.1 to 600");
-        BenchCommand.Require(Warm, static value => value is >= 0 and <= 600, "must be from 0 to 600");
-        BenchCommand.Require(Repetitions, static value => value is >= 1 and <= 100, "must be from 1 to 100");
-        BenchCommand.Require(Election, static value => value is >= 150 and <= 10_000, "must be from 150 to 10000");
-        BenchCommand.Require(Wait, static value => value is >= 1 and <= 86_400, "must be from 1 to 86400");
-        BenchCommand.Require(Payloads, static all => AreIn(all, 16, 65_536), "must be from 16 to 65536");
-        BenchCommand.Require(Outstanding, static all => AreIn(all, 1, 32_768), "must be from 1 to 32768");
         var command = new Command("hosts", "measures a cluster across machines; run the same command on each")
         {
             Hosts, Id, Trusted, Protocol, Transport, Tls, Provider, Interface, Spin, Seconds, Warm, Repetitions, Wait,
-            Payloads, Outstanding, Election, Json, Home, AllowMemory,
+            Payloads, Outstanding, Election, Json, Options.Home, Options.AllowMemory,
         };
         command.SetAction(RunAsync);
         return command;
     }
 
-    private static bool AreIn(int[] values, int min, int max) =>
-        values.Length > 0 && values.Min() >= min && values.Max() <= max;
-
-    private static Option<T> Optional<T>(string name, string description, T value) =>
-        new(name) { Description = description, DefaultValueFactory = _ => value };
-
     private static async Task<int> RunAsync(ParseResult parsed, CancellationToken cancellationToken)
     {
-        IAnsiConsole console = Report.Console();
-        string? home = null;
         try
         {
             IPEndPoint[] hosts = [.. parsed.GetRequiredValue(Hosts).Select(ParseHost)];
             HostsPlan plan = PlanOf(parsed, hosts);
             uint id = IdOf(parsed, hosts);
-            home = Shared.DirectoryOf(parsed.GetValue(Home), parsed.GetValue(AllowMemory), console);
-            if (home is null)
-            {
-                return 1;
-            }
-
-            ReplicaSettings own = plan.SettingsOf(id, home, parsed.GetValue(Interface));
-            var wait = TimeSpan.FromSeconds(parsed.GetValue(Wait));
-            bool passed = id == 1
-                ? await new HostsCoordinator(plan, own, console)
-                    .RunAsync(wait, parsed.GetValue(Json)?.FullName, cancellationToken)
-                : await HostsAgent.RunAsync(plan, own, wait, console, cancellationToken);
-            return passed ? 0 : 1;
+            return await BenchRun.RunAsync(parsed, run => RunAsync(run, plan, id), cancellationToken);
         }
-        catch (Exception error) when (
-            error is IOException or SocketException or OperationCanceledException or ArgumentException)
+        catch (Exception error) when (error is SocketException or ArgumentException)
         {
-            await System.Console.Error.WriteLineAsync($"aborted: {error.Message}");
+            BenchRun.Progress($"aborted: {error.Message}");
             return 1;
         }
-        finally
-        {
-            if (Directory.Exists(home))
-            {
-                Directory.Delete(home, recursive: true);
-            }
-        }
+    }
+
+    private static Task<bool> RunAsync(BenchRun run, HostsPlan plan, uint id)
+    {
+        ReplicaSettings own = plan.SettingsOf(id, run.Home, run.Get(Interface));
+        var wait = TimeSpan.FromSeconds(run.Get(Wait));
+        return id == 1
+            ? new HostsCoordinator(plan, own, run.Output).RunAsync(wait, run.Get(Json)?.FullName, run.Stop)
+            : HostsAgent.RunAsync(plan, own, wait, run.Output, run.Stop);
     }
 
     private static IPEndPoint ParseHost(string text) => IPEndPoint.TryParse(text, out IPEndPoint? host)

@@ -22,7 +22,6 @@ internal sealed class HostsCoordinator(HostsPlan plan, ReplicaSettings own, IAns
     private readonly ClusterId _cluster = ClusterId.Read(RandomNumberGenerator.GetBytes(ClusterId.Bytes));
     private readonly string _home = Path.GetDirectoryName(own.Directory)!;
     private readonly SortedDictionary<uint, HostConnection> _hosts = [];
-    private uint _run;
 
     /// <returns>Whether every row passed its checks.</returns>
     internal async Task<bool> RunAsync(TimeSpan wait, string? jsonPath, CancellationToken cancellationToken)
@@ -39,23 +38,23 @@ internal sealed class HostsCoordinator(HostsPlan plan, ReplicaSettings own, IAns
 
             List<ReplicaProcess> replicas =
             [
-                ReplicaProcess.Start(own),
-                .. _hosts.Select(host =>
-                    new ReplicaProcess(plan.SettingsOf(host.Key, _home), host.Value.Writer, host.Value.Reader)),
+                ReplicaProcess.Start(own, cancellationToken),
+                .. _hosts.Select(host => new ReplicaProcess(
+                    plan.SettingsOf(host.Key, _home), host.Value.Writer, host.Value.Reader, cancellationToken)),
             ];
-            await using var cluster = new LoadCluster(_home, _cluster, replicas);
-            Row[] rows = await MeasureAsync(cluster, cancellationToken);
+            await using var cluster = new LoadCluster(_home, _cluster, replicas, cancellationToken);
+            RowSet rows = await MeasureAsync(cluster, cancellationToken);
             console.WriteLine($"medians of {plan.Repetitions} repetitions on {replicas.Count} hosts");
-            Report.WriteTable(console, rows);
+            Report.WriteTable(console, rows.All);
             if (jsonPath is not null)
             {
-                RowsJson.Write(jsonPath, rows);
+                RowsJson.Write(jsonPath, rows.All);
             }
 
-            bool passed = !Array.Exists(rows, static row => row.IsBroken);
+            bool passed = !rows.IsBroken;
             foreach (HostConnection host in _hosts.Values)
             {
-                await host.SendAsync(new ReplicaCommand { Verb = ReplicaVerb.Exit });
+                await host.SendAsync(new ReplicaCommand(ReplicaVerb.Exit));
                 await host.SendAsync(passed);
             }
 
@@ -133,36 +132,27 @@ internal sealed class HostsCoordinator(HostsPlan plan, ReplicaSettings own, IAns
             || Path.GetFileName(file).StartsWith($"replica-{id}.", StringComparison.Ordinal))
         .ToDictionary(file => Path.GetRelativePath(_home, file), File.ReadAllText);
 
-    private async Task<Row[]> MeasureAsync(LoadCluster cluster, CancellationToken cancellationToken)
+    private async Task<RowSet> MeasureAsync(LoadCluster cluster, CancellationToken cancellationToken)
     {
-        await cluster.ReadyAsync(cancellationToken);
-        string backends = (await cluster.LeaderAsync(cancellationToken)).Status.Backends;
+        await cluster.ReadyAsync();
+        string backends = (await cluster.LeaderAsync()).Status.Backends;
         await System.Console.Out.WriteLineAsync($"engine:  {backends}");
         if (plan.WarmSeconds > 0)
         {
-            await Warming.RunAsync(cluster, plan.Payloads[0], plan.WarmSeconds, () => ++_run, cancellationToken);
-            await Warming.OutgrowAsync(cluster, plan.WarmSeconds, () => ++_run, cancellationToken);
+            await cluster.WarmAsync(plan.Payloads[0], plan.WarmSeconds);
+            await cluster.OutgrowAsync(plan.WarmSeconds);
         }
 
         string layer = plan.Shape.Protocol + (plan.Shape.IsTls ? "-tls" : string.Empty);
-        Row[] rows = [.. plan.Payloads.SelectMany(
-            _ => plan.Outstanding, (payload, outstanding) => new Row(new RowKey(layer, payload, outstanding)))];
-        foreach (Row row in Enumerable.Repeat(rows, plan.Repetitions).SelectMany(static all => all))
+        var rows = new RowSet(BenchRun.Progress);
+        var runner = new Runner<Measurement>(plan.Repetitions) { IsOrderFixed = true };
+        foreach (RowKey key in plan.Payloads.SelectMany(
+            _ => plan.Outstanding, (payload, outstanding) => new RowKey(layer, payload, outstanding)).Distinct())
         {
-            var command = new ReplicaCommand
-            {
-                Payload = row.Key.Payload,
-                Outstanding = row.Key.Outstanding,
-                Run = ++_run,
-                WarmSeconds = SettleSeconds,
-                Seconds = plan.Seconds,
-            };
-            Measurement measured = await ClusterRows.MeasureAsync(
-                cluster, CallForm.Awaited, command, cancellationToken);
-            row.Add(measured with { Key = row.Key });
-            await System.Console.Error.WriteLineAsync($"  {Report.Line(row.Repetitions[^1])}");
+            runner.Add($"{key}", async () => rows.Add(await cluster.MeasureAsync(key, SettleSeconds, plan.Seconds)));
         }
 
+        await runner.RunAsync(cancellationToken);
         return rows;
     }
 }

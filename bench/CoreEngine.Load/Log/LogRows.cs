@@ -91,15 +91,10 @@ internal sealed class LogRows : IDisposable
         (long count, double elapsed) = loop.Run(seconds, latencies, cancellationToken);
         Usage usage = Counters.AtEnd().Since(before);
         loop.Finish(cancellationToken);
-        return new Measurement
+        var key = new RowKey(_isInMemory ? "log-memory" : "log", payload, outstanding);
+        return Measurement.Of(key, count / elapsed, latencies, usage) with
         {
-            Key = new RowKey(_isInMemory ? "log-memory" : "log", payload, outstanding),
-            Rate = count / elapsed,
-            P50Us = latencies.PercentileUs(0.5),
-            P99Us = latencies.PercentileUs(0.99),
-            MeanUs = latencies.MeanUs,
             BytesPerOp = (double)usage.AllocatedBytes / count,
-            Collections = usage.Collections,
             CpuUsPerOp = usage.CpuUs / count,
             WritesPerSecond = (_log.BatchesDurable - written) / usage.Seconds,
             Durability = _isInMemory ? Raw.MemoryRing.Durability : "local/power",

@@ -1,7 +1,4 @@
 using System;
-using System.Globalization;
-using System.IO;
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
@@ -43,48 +40,31 @@ internal sealed record FailoverTimeline(double Rate, double KilledAt, double Res
     }
 
     /// <summary>Proposes at a follower by a schedule, kills the leader, starts it again.</summary>
-    internal static async Task<FailoverTimeline> RunAsync(
-        LoadSettings settings, Action<string> progress, CancellationToken cancellationToken)
+    internal static async Task<FailoverTimeline> RunAsync(BenchRun run, ReplicaShape shape, double warmSeconds)
     {
-        string home = Path.Combine(settings.Directory, "timeline");
-        var shape = new ReplicaShape
+        await using LoadCluster cluster = await run.StartAsync("timeline", shape);
+        await cluster.WarmAsync(Payload, warmSeconds);
+        (ReplicaProcess leader, _) = await cluster.LeaderAsync();
+        ReplicaProcess client = cluster.Besides(leader);
+        var command = new ReplicaCommand(ReplicaVerb.Open, Payload, WarmSeconds: 1, Seconds: Seconds)
         {
-            Ring = settings.Ring,
-            Transport = settings.Transport,
-            Provider = settings.Provider,
-        };
-        await using LoadCluster cluster = LoadCluster.Start(home, 0, shape);
-        await cluster.ReadyAsync(cancellationToken);
-        uint run = 3_000_000;
-        await Warming.RunAsync(cluster, Payload, settings.WarmSeconds, () => ++run, cancellationToken);
-        (ReplicaProcess leader, _) = await cluster.LeaderAsync(cancellationToken);
-        ReplicaProcess client = cluster.Members.First(member => member != leader);
-        var command = new ReplicaCommand
-        {
-            Verb = ReplicaVerb.Open,
-            Payload = Payload,
             Rate = RateWanted,
-            Run = ++run,
-            WarmSeconds = 1,
-            Seconds = Seconds,
             WithBins = true,
         };
-        long begun = (await client.AskAsync(command, cancellationToken)).At;
-        Task<ReplicaReply> over = client.ReceiveAsync(cancellationToken);
-        await WaitUntilAsync(begun, KillAfter, cancellationToken);
+        long begun = (await client.AskAsync(command)).At;
+        Task<ReplicaReply> over = client.ReceiveAsync();
+        await WaitUntilAsync(begun, KillAfter, run.Stop);
         double killedAt = SecondsSince(begun);
         leader.Kill();
-        await WaitUntilAsync(begun, RestartAfter, cancellationToken);
+        await WaitUntilAsync(begun, RestartAfter, run.Stop);
         double restartedAt = SecondsSince(begun);
-        await cluster.RestartAsync(leader.Replica, cancellationToken);
+        await cluster.RestartAsync(leader.Replica);
         var timeline = new FailoverTimeline(RateWanted, killedAt, restartedAt, (await over).Open!);
-        string? difference = await cluster.CompareAsync(cancellationToken);
-        progress(string.Create(
-            CultureInfo.InvariantCulture,
-            $"  timeline: leader killed at {killedAt:N2} s; nothing committed for "
+        BenchRun.Progress($"  timeline: leader killed at {killedAt:N2} s; nothing committed for "
             + $"{timeline.OutageSeconds * 1000:N0} ms; {timeline.Run.Refused:N0} refused, "
-            + $"{timeline.Run.Unknown:N0} unknown"));
-        return difference is null ? timeline : throw new IOException(difference);
+            + $"{timeline.Run.Unknown:N0} unknown");
+        await cluster.VerifyAsync();
+        return timeline;
     }
 
     private static double SecondsSince(long begun) => (Monotonic.Now() - begun) / 1e9;

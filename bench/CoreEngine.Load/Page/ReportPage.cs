@@ -58,9 +58,7 @@ internal static class ReportPage
                 ("engine", run.Backends),
                 ("commit", Machine.Commit()),
                 ("measured", DateTime.UtcNow.ToString("yyyy-MM-dd HH:mm", CultureInfo.InvariantCulture) + " UTC; "
-                    + string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"medians of {settings.Repetitions} repetitions of {settings.Seconds:0.##} s")),
+                    + $"medians of {settings.Repetitions} repetitions of {settings.Seconds:0.##} s"),
                 ("other load", run.Others),
             ],
             Warnings = Warnings(run, medium),

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Bench.Page;
@@ -29,14 +28,12 @@ internal static class TimelineCharts
         var seconds = new ChartAxis("seconds", AxisUnit.Seconds, IsLog: false);
         yield return new Chart(
             "Through a failover: proposals per second",
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"An open loop of {timeline.Rate:N0} proposals per second at a follower, in bins of {OpenShape.BinMs} "
+            $"An open loop of {timeline.Rate:N0} proposals per second at a follower, in bins of {OpenShape.BinMs} "
                     + $"ms. The leader's process is killed; nothing is committed for "
                     + $"{timeline.OutageSeconds * 1000:N0} ms after that. {timeline.Run.Refused:N0} proposals were "
                     + $"refused meanwhile (without effect), {timeline.Run.Unknown:N0} had been handed to the "
                     + $"dead leader and end as unknown. Bins are clipped at {cut:N0}; the highest was {most:N0}, "
-                    + $"when all that had waited for the new leader ended at once."),
+                    + $"when all that had waited for the new leader ended at once.",
             seconds,
             new ChartAxis("proposals per second", AxisUnit.Rate, IsLog: false),
             [

@@ -7,6 +7,7 @@ using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Load.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
 using DotNext.Net.Cluster.Consensus.Raft.Membership;
 using WriteAheadLog = DotNext.Net.Cluster.Consensus.Raft.StateMachine.WriteAheadLog;
@@ -23,14 +24,10 @@ internal sealed record DotNextSettings(int Index, int[] Ports, string Directory,
 /// <summary>A row for the leader to run.</summary>
 internal sealed record DotNextLoad(int Payload, int Callers, double WarmSeconds, double Seconds);
 
-/// <summary>What the leader measured.</summary>
-internal sealed record DotNextResult(
-    double Rate, double P50Us, double P99Us, double MeanUs, double BytesPerOp, int Collections, long Failed);
-
 /// <summary>One member of a DotNext.Net.Cluster Raft cluster, with the callers in its process.</summary>
 /// <remarks>
 /// It reads a <see cref="DotNextLoad"/> per line. A follower replies <see cref="NotLeader"/>. The leader replies
-/// <see cref="Measuring"/> after the warm-up, then a <see cref="DotNextResult"/>. It exits when its input ends.
+/// <see cref="Measuring"/> after the warm-up, then a <see cref="ReplicaRun"/>. It exits when its input ends.
 /// </remarks>
 internal sealed class DotNextNode(RaftCluster cluster)
 {
@@ -102,7 +99,7 @@ internal sealed class DotNextNode(RaftCluster cluster)
         return configuration;
     }
 
-    private async Task<DotNextResult> MeasureAsync(DotNextLoad load, CancellationToken cancellationToken)
+    private async Task<ReplicaRun> MeasureAsync(DotNextLoad load, CancellationToken cancellationToken)
     {
         Task[] callers = [.. Enumerable.Range(0, load.Callers).Select(i => CallAsync(load, i, cancellationToken))];
         await Task.Delay(TimeSpan.FromSeconds(load.WarmSeconds), cancellationToken);
@@ -117,14 +114,10 @@ internal sealed class DotNextNode(RaftCluster cluster)
         Usage usage = Counters.AtEnd().Since(before);
         Volatile.Write(ref _isStopping, true);
         await Task.WhenAll(callers);
-        return new DotNextResult(
-            done / usage.Seconds,
-            latencies.PercentileUs(0.5),
-            latencies.PercentileUs(0.99),
-            latencies.MeanUs,
-            usage.AllocatedBytes / double.Max(1, done),
-            usage.Collections,
-            _failed);
+        return ReplicaRun.Of(done, latencies, usage) with
+        {
+            Violation = _failed > 0 ? $"{_failed} callers failed because the leader changed" : null,
+        };
     }
 
     private async Task CallAsync(DotNextLoad load, int caller, CancellationToken cancellationToken)

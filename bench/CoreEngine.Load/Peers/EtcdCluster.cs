@@ -1,8 +1,6 @@
 using System;
-using System.Collections.Generic;
 using System.ComponentModel;
 using System.Diagnostics;
-using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Net;
@@ -10,31 +8,22 @@ using System.Net.Http;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
-using CoreEngine.Load.Cluster;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Load.Peers;
 
 /// <summary>Three members of etcd on loopback and one disk, as packaged, with their defaults.</summary>
-internal sealed class EtcdCluster : IAsyncDisposable
+/// <param name="directory">Belongs to this cluster alone; removed at the end.</param>
+/// <param name="stop">Ends every wait.</param>
+internal sealed class EtcdCluster(string directory, CancellationToken stop) : IDisposable
 {
     private const int Members = 3;
 
     /// <summary>As its own benchmark tool is used: so many connections at most.</summary>
     private const int ConnectionsMax = 100;
 
-    private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan PollPace = TimeSpan.FromMilliseconds(100);
-
-    private readonly List<Process> _processes = [];
-    private readonly string _directory;
+    private readonly ProcessGroup _servers = new(directory);
     private IPEndPoint _leader = new(IPAddress.Loopback, 0);
-
-    /// <param name="directory">Belongs to this cluster alone; removed at the end.</param>
-    internal EtcdCluster(string directory)
-    {
-        _directory = directory;
-        Directory.CreateDirectory(directory);
-    }
 
     /// <summary>The version that the program reports, such as 3.4.23.</summary>
     /// <exception cref="IOException">It is not installed.</exception>
@@ -42,12 +31,7 @@ internal sealed class EtcdCluster : IAsyncDisposable
     {
         try
         {
-            var start = new ProcessStartInfo(program, "--version") { RedirectStandardOutput = true };
-            using var process = Process.Start(start)!;
-            string first = process.StandardOutput.ReadLine() ?? "";
-            _ = process.StandardOutput.ReadToEnd();
-            process.WaitForExit();
-            return first.Split(' ')[^1].Trim();
+            return ChildProcess.Run([program, "--version"]).Output.Split('\n')[0].Split(' ')[^1].Trim();
         }
         catch (Win32Exception error)
         {
@@ -58,21 +42,18 @@ internal sealed class EtcdCluster : IAsyncDisposable
     }
 
     /// <summary>Starts the members and waits for a leader.</summary>
-    internal async Task StartAsync(string program, CancellationToken cancellationToken)
+    internal async Task StartAsync(string program)
     {
-        IPEndPoint[] ports = LoopbackPorts.Take(2 * Members);
-        string all = string.Join(
-            ',', Enumerable.Range(0, Members).Select(i => string.Create(
-                CultureInfo.InvariantCulture, $"member{i}=http://{ports[i]}")));
+        IPEndPoint[] ports = FreePorts.Addresses(2 * Members);
+        string all = string.Join(',', Enumerable.Range(0, Members).Select(i => $"member{i}=http://{ports[i]}"));
         for (int i = 0; i < Members; i++)
         {
             string client = $"http://{ports[Members + i]}";
-            var start = new ProcessStartInfo("/bin/sh") { UseShellExecute = false };
-            foreach (string argument in new[]
-            {
-                "-c", "exec \"$0\" \"$@\" >\"$ETCD_OUT\" 2>&1", program,
-                "--name", string.Create(CultureInfo.InvariantCulture, $"member{i}"),
-                "--data-dir", Path.Combine(_directory, string.Create(CultureInfo.InvariantCulture, $"member{i}")),
+            _servers.Start(
+            [
+                program,
+                "--name", $"member{i}",
+                "--data-dir", Path.Combine(directory, $"member{i}"),
                 "--listen-peer-urls", $"http://{ports[i]}",
                 "--initial-advertise-peer-urls", $"http://{ports[i]}",
                 "--listen-client-urls", client,
@@ -81,22 +62,15 @@ internal sealed class EtcdCluster : IAsyncDisposable
                 "--initial-cluster-state", "new",
                 "--logger", "zap",
                 "--log-level", "error",
-            })
-            {
-                start.ArgumentList.Add(argument);
-            }
-
-            start.Environment["ETCD_OUT"] =
-                Path.Combine(_directory, string.Create(CultureInfo.InvariantCulture, $"member{i}.out"));
-            _processes.Add(Process.Start(start)!);
+            ]);
         }
 
-        await FindLeaderAsync(ports[Members..], cancellationToken);
+        using var http = new HttpClient();
+        _leader = await _servers.FindLeaderAsync("etcd", ports[Members..], client => IsLeaderAsync(http, client), stop);
     }
 
     /// <summary>A closed loop of so many callers at the leader.</summary>
-    internal async Task<Measurement> MeasureAsync(
-        RowKey key, double warmSeconds, double seconds, CancellationToken cancellationToken)
+    internal async Task<Measurement> MeasureAsync(RowKey key, double warmSeconds, double seconds)
     {
         int connections = int.Min(key.Outstanding, ConnectionsMax);
         GrpcChannel[] channels =
@@ -105,8 +79,8 @@ internal sealed class EtcdCluster : IAsyncDisposable
         {
             EtcdCaller[] callers = [.. Enumerable.Range(0, key.Outstanding)
                 .Select(i => new EtcdCaller(channels[i % connections], key.Payload, i))];
-            Task[] running = [.. callers.Select(caller => caller.RunAsync(cancellationToken))];
-            Measurement row = Watch(key, callers, connections, warmSeconds, seconds, cancellationToken);
+            Task[] running = [.. callers.Select(caller => caller.RunAsync(stop))];
+            Measurement row = Watch(key, callers, connections, warmSeconds, seconds);
             Array.ForEach(callers, static caller => caller.Stop());
             await Task.WhenAll(running);
             return row;
@@ -117,86 +91,41 @@ internal sealed class EtcdCluster : IAsyncDisposable
         }
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        foreach (Process process in _processes)
-        {
-            if (!process.HasExited)
-            {
-                process.Kill();
-            }
+    public void Dispose() => _servers.Dispose();
 
-            await process.WaitForExitAsync();
-            process.Dispose();
-        }
-
-        Directory.Delete(_directory, recursive: true);
-    }
-
-    private Measurement Watch(
-        RowKey key,
-        EtcdCaller[] callers,
-        int connections,
-        double warmSeconds,
-        double seconds,
-        CancellationToken cancellationToken)
+    private Measurement Watch(RowKey key, EtcdCaller[] callers, int connections, double warmSeconds, double seconds)
     {
         var latencies = new Latencies();
-        Stretch.Pass(warmSeconds, cancellationToken);
-        (double cpuBefore, long writesBefore) = ServerCosts();
+        Stretch.Pass(warmSeconds, stop);
+        Counters before = ProcessGroup.CostsOf(_servers.Members);
         double ownBefore = Environment.CpuUsage.TotalTime.TotalMicroseconds;
         long doneBefore = callers.Sum(static caller => caller.Done);
         long refusedBefore = callers.Sum(static caller => caller.Refused);
         long started = Stopwatch.GetTimestamp();
         Array.ForEach(callers, caller => caller.Measure(latencies));
-        Stretch.Pass(seconds, cancellationToken);
+        Stretch.Pass(seconds, stop);
         Array.ForEach(callers, static caller => caller.Measure(null));
         long done = callers.Sum(static caller => caller.Done) - doneBefore;
         double elapsed = Stopwatch.GetElapsedTime(started).TotalSeconds;
         double own = Environment.CpuUsage.TotalTime.TotalMicroseconds - ownBefore;
-        (double cpuAfter, long writesAfter) = ServerCosts();
+        Usage servers = ProcessGroup.CostsOf(_servers.Members).Since(before);
         string error = callers.Select(static caller => caller.LastError)
             .FirstOrDefault(static text => text.Length > 0, "");
         return Measurement.Of(key, done / elapsed, latencies) with
         {
-            CpuUsPerOp = (cpuAfter - cpuBefore) / done,
-            WritesPerSecond = (writesAfter - writesBefore) / elapsed,
+            CpuUsPerOp = servers.CpuUs / done,
+            WritesPerSecond = servers.Writes / elapsed,
             Durability = "quorum/power",
             Refused = callers.Sum(static caller => caller.Refused) - refusedBefore,
-            Remark = string.Create(
-                CultureInfo.InvariantCulture,
-                $"{connections} connections, client {own / done:N1} CPU us/op {error}").Trim(),
+            Remark = $"{connections} connections, client {own / done:N1} CPU us/op {error}".Trim(),
         };
     }
 
-    private async Task FindLeaderAsync(IPEndPoint[] clients, CancellationToken cancellationToken)
-    {
-        using var http = new HttpClient();
-        using var pace = new PeriodicTimer(PollPace);
-        long deadline = Environment.TickCount64 + (long)StartPatience.TotalMilliseconds;
-        while (Environment.TickCount64 < deadline && !_processes.Exists(static process => process.HasExited))
-        {
-            foreach (IPEndPoint client in clients)
-            {
-                if (await IsLeaderAsync(http, client, cancellationToken))
-                {
-                    _leader = client;
-                    return;
-                }
-            }
-
-            await pace.WaitForNextTickAsync(cancellationToken);
-        }
-
-        throw new IOException($"etcd has no leader: {string.Join(Environment.NewLine, LastLines())}");
-    }
-
-    private static async Task<bool> IsLeaderAsync(
-        HttpClient http, IPEndPoint client, CancellationToken cancellationToken)
+    private async Task<bool> IsLeaderAsync(HttpClient http, IPEndPoint client)
     {
         try
         {
-            string metrics = await http.GetStringAsync(new Uri($"http://{client}/metrics"), cancellationToken);
+            string metrics = await http.GetStringAsync(new Uri($"http://{client}/metrics"), stop);
             return metrics.Contains("\netcd_server_is_leader 1", StringComparison.Ordinal);
         }
         catch (HttpRequestException)
@@ -205,23 +134,4 @@ internal sealed class EtcdCluster : IAsyncDisposable
             return false;
         }
     }
-
-    private (double CpuUs, long Writes) ServerCosts()
-    {
-        double cpu = 0;
-        long writes = 0;
-        foreach (Process process in _processes)
-        {
-            process.Refresh();
-            cpu += process.TotalProcessorTime.TotalMicroseconds;
-            writes += Counters.WritesOf(process.Id.ToString(CultureInfo.InvariantCulture));
-        }
-
-        return (cpu, writes);
-    }
-
-    private IEnumerable<string> LastLines() =>
-        Directory.EnumerateFiles(_directory, "*.out")
-            .Order()
-            .SelectMany(static file => File.ReadLines(file).TakeLast(5));
 }

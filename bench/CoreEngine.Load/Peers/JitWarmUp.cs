@@ -5,6 +5,7 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Load.Peers;
 
@@ -17,7 +18,7 @@ internal static class JitWarmUp
     private const double CompilingMax = 0.01;
 
     /// <summary>Repeats a round of load until the runtime's background compiler is idle.</summary>
-    internal static async Task RunAsync(IReadOnlyList<Process> processes, Func<Task> round)
+    internal static async Task RunAsync(IReadOnlyList<ChildProcess> processes, Func<Task> round)
     {
         for (int i = 0; i < RoundsMax; i++)
         {
@@ -33,7 +34,7 @@ internal static class JitWarmUp
     }
 
     /// <summary>The CPU time of the compiler's thread, which exits after some idle seconds.</summary>
-    private static double CompilerSeconds(Process process)
+    private static double CompilerSeconds(ChildProcess process)
     {
         double nanoseconds = 0;
         foreach (string thread in Directory.GetDirectories($"/proc/{process.Id}/task"))

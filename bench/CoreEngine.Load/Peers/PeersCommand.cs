@@ -1,139 +1,175 @@
 using System;
+using System.Collections.Generic;
 using System.CommandLine;
-using System.Globalization;
 using System.IO;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
-using Spectre.Console;
+using CoreEngine.Load.Cluster;
+using CoreEngine.Load.Resp;
 
 namespace CoreEngine.Load.Peers;
 
-/// <summary><c>peers</c>: etcd and dotNext under the same load on the same machine.</summary>
-internal static class PeersCommand
+/// <summary>
+/// <c>peers</c>: the same load on etcd, dotNext and this engine, one cluster after the other within each repetition.
+/// Each has three members on one machine and one disk.
+/// </summary>
+internal sealed class PeersCommand(BenchRun run)
 {
-    private static readonly Option<double> Seconds = new("--seconds")
-    {
-        Description = "seconds per row",
-        DefaultValueFactory = static _ => 5,
-    };
+    private const string Etcd = "etcd";
+    private const string CurrentEtcd = "etcd-current";
+    private const string DotNext = "dotnext";
+    private const string Served = "coreengine-resp";
+    private const string Embedded = "coreengine";
+    private const int WarmOutstanding = 64;
 
-    private static readonly Option<int> Repetitions = new("--repetitions")
-    {
-        Description = "repetitions; medians are shown",
-        DefaultValueFactory = static _ => 3,
-    };
+    private static readonly (string Ours, string Theirs)[] Compared =
+        [(Served, Etcd), (Served, CurrentEtcd), (Embedded, Etcd), (Embedded, DotNext)];
 
-    private static readonly Option<int[]> Payloads = new("--payloads")
-    {
-        Description = "bytes of a value",
-        AllowMultipleArgumentsPerToken = true,
-        DefaultValueFactory = static _ => [16, 256],
-    };
+    private static readonly Option<double> Seconds = Options.Of("--seconds", "seconds per row", 5.0);
+    private static readonly Option<int> Repetitions = Options.Of("--repetitions", "repetitions; medians are shown", 3);
+    private static readonly Option<int[]> Payloads = Options.List("--payloads", "bytes of a value", [16, 256]);
+    private static readonly Option<int[]> Outstanding = Options.List("--outstanding", "puts in flight", [1, 64, 1024]);
+    private static readonly Option<string> EtcdPath = Options.Of("--etcd", "path of the etcd executable", "etcd");
 
-    private static readonly Option<int[]> Outstanding = new("--outstanding")
-    {
-        Description = "puts in flight",
-        AllowMultipleArgumentsPerToken = true,
-        DefaultValueFactory = static _ => [1, 64, 1024],
-    };
+    private static readonly Option<string> CurrentEtcdPath =
+        Options.Of<string>("--etcd-current", "path of a second, newer etcd executable, which gets rows of its own");
 
-    private static readonly Option<string> Etcd = new("--etcd")
-    {
-        Description = "path of the etcd executable",
-        DefaultValueFactory = static _ => "etcd",
-    };
+    private static readonly Option<string[]> Peers = Options.List(
+        "--peers", "etcd (compared with the RESP server), dotnext (compared with the embedded engine)", [Etcd, DotNext])
+        .AcceptOnlyFromAmong(Etcd, DotNext);
 
-    private static readonly Option<string> EtcdCurrent = new("--etcd-current")
-    {
-        Description = "path of a second, newer etcd executable, which gets rows of its own",
-    };
+    private readonly double _seconds = double.Clamp(run.Get(Seconds), 0.2, 600);
+    private readonly int[] _payloads = run.Get(Payloads)!;
+    private readonly int[] _outstanding = run.Get(Outstanding)!;
+    private readonly RowSet _rows = new();
 
-    private static readonly Option<string[]> Peers = new("--peers")
-    {
-        Description = "etcd (compared with the RESP server), dotnext (compared with the embedded engine)",
-        AllowMultipleArgumentsPerToken = true,
-        DefaultValueFactory = static _ => [PeerRun.Etcd, PeerRun.DotNext],
-    };
+    private double WarmSeconds => double.Min(2, _seconds);
 
-    private static readonly Option<FileInfo> Json = new("--json") { Description = "also write the rows to this file" };
+    private IEnumerable<(int Payload, int Outstanding)> Loads =>
+        _payloads.SelectMany(_ => _outstanding, static (payload, outstanding) => (payload, outstanding));
 
-    private static readonly Option<FileInfo> Resp = new("--resp")
-    {
-        Description = "the command-line tool that serves RESP (default: out/coreengine, or the build's own)",
-    };
-
-    private static readonly Option<DirectoryInfo> Home = Shared.DirectoryOption();
-
-    private static readonly Option<bool> AllowMemory = Shared.AllowMemoryOption();
-
-    internal static Command Create()
-    {
-        Peers.AcceptOnlyFromAmong(PeerRun.Etcd, PeerRun.DotNext);
-        var command = new Command("peers", "etcd and dotNext under the same load on the same machine")
+    internal static Command Create() => BenchRun.Bind(
+        new Command("peers", "etcd and dotNext under the same load on the same machine")
         {
-            Seconds, Repetitions, Payloads, Outstanding, Etcd, EtcdCurrent, Peers, Json, Resp, Home, AllowMemory,
-        };
-        command.SetAction(RunAsync);
-        return command;
+            Seconds, Repetitions, Payloads, Outstanding, EtcdPath, CurrentEtcdPath, Peers, Options.Json, Options.Resp,
+            Options.Home, Options.AllowMemory,
+        },
+        static run => new PeersCommand(run).RunAsync());
+
+    private async Task<bool> RunAsync()
+    {
+        int repetitions = int.Clamp(run.Get(Repetitions), 1, 100);
+        var runner = new Runner<List<Measurement>>(repetitions) { IsOrderFixed = true, Progress = BenchRun.Progress };
+        Dictionary<string, string> names = AddVariants(runner);
+        run.Print($"peers:   {string.Join(", ", runner.Names.Except([Served, Embedded]).Select(name => names[name]))}");
+        await runner.RunAsync(run.Stop);
+        run.Print($"medians of {repetitions} repetitions of {_seconds:0.##} s, closed loop");
+        run.Print($"machine: {run.Others}");
+        run.Print("");
+        Row[] rows = [.. _rows.All.OrderBy(static row => (row.Key.Payload, row.Key.Outstanding))];
+        Report.WriteTable(run.Output, rows);
+        foreach ((int index, (int payload, int outstanding)) in Loads.Index())
+        {
+            foreach ((string ours, string theirs) in Compared.Where(pair => names.ContainsKey(pair.Theirs)))
+            {
+                run.Print($"{names[ours]} / {names[theirs]}, {payload:N0} B, {outstanding:N0} in flight: "
+                    + $"{runner.Ratio(ours, theirs, round => round[index].Rate)}");
+            }
+        }
+
+        if (run.Get(Options.Json) is { } json)
+        {
+            RowsJson.Write(json.FullName, rows);
+        }
+
+        return !_rows.IsBroken;
     }
 
-    private static async Task<int> RunAsync(ParseResult parsed, CancellationToken cancellationToken)
+    /// <returns>The display name of each variant, with a peer's version.</returns>
+    /// <exception cref="IOException">An etcd cannot be started, or the tool is not built.</exception>
+    private Dictionary<string, string> AddVariants(Runner<List<Measurement>> runner)
     {
-        IAnsiConsole console = Report.Console();
-        string? home = Shared.DirectoryOf(parsed.GetValue(Home), parsed.GetValue(AllowMemory), console);
-        string? tool = Shared.RespTool(parsed.GetValue(Resp));
-        if (tool is null)
+        string tool = Options.RespTool(run.Get(Options.Resp))
+            ?? throw new IOException("no command-line tool is built; name it with --resp");
+        Dictionary<string, string> names = [];
+        if (run.Get(Peers)!.Contains(Etcd))
         {
-            await System.Console.Error.WriteLineAsync("no command-line tool is built; name it with --resp");
+            string packaged = run.Get(EtcdPath)!;
+            Add(Etcd, $"etcd {EtcdCluster.Version(packaged)}", () => EtcdAsync(Etcd, packaged));
+            if (run.Get(CurrentEtcdPath) is { } current)
+            {
+                Add(CurrentEtcd, $"etcd {EtcdCluster.Version(current)}", () => EtcdAsync(CurrentEtcd, current));
+            }
+
+            Add(Served, "served over RESP", () => ServedAsync(tool));
         }
 
-        if (home is null || tool is null)
+        if (run.Get(Peers)!.Contains(DotNext))
         {
-            return 1;
+            Add(DotNext, $"dotNext {DotNextCluster.Version}", DotNextAsync);
         }
 
-        var settings = new PeerSettings
+        Add(Embedded, "embedded", EmbeddedAsync);
+        return names;
+
+        void Add(string layer, string name, Func<Task<List<Measurement>>> measure)
         {
-            Directory = home,
-            EtcdProgram = parsed.GetRequiredValue(Etcd),
-            CurrentEtcdProgram = parsed.GetValue(EtcdCurrent),
-            Peers = parsed.GetRequiredValue(Peers),
-            RespTool = tool,
-            Seconds = double.Clamp(parsed.GetValue(Seconds), 0.2, 600),
-            Repetitions = int.Clamp(parsed.GetValue(Repetitions), 1, 100),
-            Payloads = parsed.GetRequiredValue(Payloads),
-            Outstanding = parsed.GetRequiredValue(Outstanding),
-        };
-        var run = new PeerRun(settings, System.Console.Error.WriteLine);
-        try
-        {
-            console.WriteLine($"peers:   {string.Join(", ", run.Versions())}");
-            await run.RunAsync(cancellationToken);
+            names.Add(layer, name);
+            runner.Add(layer, measure);
         }
-        catch (Exception error) when (error is IOException or OperationCanceledException or EngineOpenException)
+    }
+
+    private async Task<List<Measurement>> EtcdAsync(string layer, string program)
+    {
+        using var cluster = new EtcdCluster(run.PathOf("etcd"), run.Stop);
+        await cluster.StartAsync(program);
+
+        // The client's own code must be hot before the first row: its cost would be etcd's.
+        _ = await cluster.MeasureAsync(new RowKey(layer, _payloads[0], WarmOutstanding), WarmSeconds, WarmSeconds);
+        var first = new RowKey(layer, _payloads[0], _outstanding[0]);
+        return await MeasureAsync(
+            layer, key => cluster.MeasureAsync(key, key == first ? WarmSeconds : WarmSeconds / 2, _seconds));
+    }
+
+    private async Task<List<Measurement>> DotNextAsync()
+    {
+        using var cluster = new DotNextCluster(run.PathOf(DotNext), _outstanding.Max());
+        var warm = new RowKey(DotNext, _payloads[0], _outstanding.Max());
+        await JitWarmUp.RunAsync(cluster.Processes, () => cluster.MeasureAsync(warm, 0, WarmSeconds, run.Stop));
+        return await MeasureAsync(DotNext, key => cluster.MeasureAsync(key, WarmSeconds / 2, _seconds, run.Stop));
+    }
+
+    private async Task<List<Measurement>> ServedAsync(string tool)
+    {
+        using var cluster = new RespCluster(run.PathOf("resp"), tool, run.Stop);
+        await cluster.StartAsync();
+        var warm = new RowKey(Served, _payloads[0], _outstanding.Max());
+        await JitWarmUp.RunAsync(cluster.Processes, () => Task.FromResult(cluster.Measure(warm, 0, WarmSeconds)));
+        return await MeasureAsync(Served, key => Task.FromResult(cluster.Measure(key, WarmSeconds / 2, _seconds)));
+    }
+
+    private async Task<List<Measurement>> EmbeddedAsync()
+    {
+        long pendingBytesMax = _outstanding.Max() * (_payloads.Max() + 64L);
+        await using LoadCluster cluster = await run.StartAsync("cluster", new ReplicaShape(), pendingBytesMax);
+        await cluster.WarmAsync(_payloads[0], WarmSeconds);
+        return await MeasureAsync(
+            Embedded, key => cluster.MeasureAsync(ClusterRows.KeyOf(key.Payload, key.Outstanding), 0.3, _seconds));
+    }
+
+    /// <returns>One measurement for each of <see cref="Loads"/>.</returns>
+    private async Task<List<Measurement>> MeasureAsync(string layer, Func<RowKey, Task<Measurement>> measure)
+    {
+        List<Measurement> round = [];
+        foreach ((int payload, int outstanding) in Loads)
         {
-            await System.Console.Error.WriteLineAsync($"aborted: {error.Message}");
-            return 1;
+            // The row keeps the key that was asked for: pipelines may round the number in flight.
+            var key = new RowKey(layer, payload, outstanding);
+            round.Add(_rows.Add(await measure(key), key));
+            BenchRun.Progress($"  {layer,-16} {Report.Line(round[^1])}");
         }
 
-        console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
-            $"medians of {settings.Repetitions} repetitions of {settings.Seconds:0.##} s, closed loop"));
-        console.WriteLine($"machine: {run.Others}");
-        console.WriteLine();
-        Report.WriteTable(console, run.Rows);
-        foreach (string line in run.Comparisons())
-        {
-            console.WriteLine(line);
-        }
-
-        if (parsed.GetValue(Json) is { } json)
-        {
-            RowsJson.Write(json.FullName, run.Rows);
-        }
-
-        return run.Rows.Any(static row => row.IsBroken) ? 1 : 0;
+        return round;
     }
 }

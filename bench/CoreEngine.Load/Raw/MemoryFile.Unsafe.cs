@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Runtime.InteropServices;
-using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Raw;
 

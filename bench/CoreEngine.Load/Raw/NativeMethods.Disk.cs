@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using CoreEngine.Cli.Bench;
 [assembly: DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
 
 namespace CoreEngine.Load.Raw;

@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Raw;
 

@@ -1,5 +1,4 @@
 using System;
-using System.Diagnostics;
 using System.IO;
 using System.Net;
 using System.Net.Sockets;
@@ -38,32 +37,20 @@ internal sealed class PingPong : IDisposable
     /// <summary>Plays for a while.</summary>
     internal Measurement Measure(double seconds, CancellationToken cancellationToken)
     {
-        var latencies = new Latencies();
         int socket = (int)_near.Handle;
         byte[] message = NewMessage();
-        Counters before = Counters.AtStart();
-        long started = Stopwatch.GetTimestamp();
-        double elapsed = 0;
-        while (elapsed < seconds)
+        var key = new RowKey("tcp", MessageBytes, 1);
+        Measurement row = Measurement.OfRoundTrips(key, seconds, RoundTrip, cancellationToken);
+        return row with { Remark = "round trips, blocking send(2) and recv(2)" };
+
+        void RoundTrip()
         {
-            cancellationToken.ThrowIfCancellationRequested();
-            long at = Stopwatch.GetTimestamp();
             Send(socket, message);
             if (!TryReceive(socket, message))
             {
                 throw new IOException("the echo of the round-trip row closed its connection");
             }
-
-            latencies.RecordSince(at);
-            elapsed = Stopwatch.GetElapsedTime(started).TotalSeconds;
         }
-
-        Usage usage = Counters.AtEnd().Since(before);
-        var key = new RowKey("tcp", MessageBytes, 1);
-        return Measurement.Of(key, latencies.Count / elapsed, latencies, usage) with
-        {
-            Remark = "round trips, blocking send(2) and recv(2)",
-        };
     }
 
     public void Dispose()

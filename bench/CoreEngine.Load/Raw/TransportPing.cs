@@ -111,27 +111,14 @@ internal static class TransportPing
             }
         }
 
-        Rally(side, WarmSeconds, new Latencies(), cancellationToken);
-        var latencies = new Latencies();
-        Counters before = Counters.AtStart();
-        double elapsed = Rally(side, seconds, latencies, cancellationToken);
-        Usage usage = Counters.AtEnd().Since(before);
-        var key = new RowKey(LayerOf(kind), PingPong.MessageBytes, 1);
-        return Measurement.Of(key, latencies.Count / elapsed, latencies, usage) with
-        {
-            Remark = "round trips, the engine's transport",
-        };
-    }
-
-    private static double Rally(
-        Side side, double seconds, Latencies latencies, CancellationToken cancellationToken)
-    {
-        long started = Stopwatch.GetTimestamp();
-        double elapsed = 0;
         ulong sequence = 0;
-        while (elapsed < seconds)
+        var key = new RowKey(LayerOf(kind), PingPong.MessageBytes, 1);
+        _ = Measurement.OfRoundTrips(key, WarmSeconds, RoundTrip, cancellationToken);
+        Measurement row = Measurement.OfRoundTrips(key, seconds, RoundTrip, cancellationToken);
+        return row with { Remark = "round trips, the engine's transport" };
+
+        void RoundTrip()
         {
-            long at = Stopwatch.GetTimestamp();
             side.Send(++sequence);
             while (!side.Transport.TryReceive(out _, out _))
             {
@@ -143,12 +130,7 @@ internal static class TransportPing
 
                 cancellationToken.ThrowIfCancellationRequested();
             }
-
-            latencies.RecordSince(at);
-            elapsed = Stopwatch.GetElapsedTime(started).TotalSeconds;
         }
-
-        return elapsed;
     }
 
     /// <summary>One end: a ring to park in, and a transport. Of the thread that made it.</summary>

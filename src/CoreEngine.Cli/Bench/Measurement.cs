@@ -1,4 +1,7 @@
+using System;
+using System.Diagnostics;
 using System.Globalization;
+using System.Threading;
 
 namespace CoreEngine.Cli.Bench;
 
@@ -40,6 +43,9 @@ internal sealed record Measurement
 
     /// <summary>The same in the follower that allocates most; negative where there is none.</summary>
     internal double FollowerBytesPerOp { get; init; } = -1;
+
+    /// <summary>The same in the process that allocates most.</summary>
+    internal double WorstBytesPerOp => double.Max(BytesPerOp, FollowerBytesPerOp);
 
     /// <summary>Collections during the measured time, in all processes that can be asked.</summary>
     internal int Collections { get; init; }
@@ -110,4 +116,24 @@ internal sealed record Measurement
         WritesPerSecond = 0,
         Durability = "none",
     };
+
+    /// <summary>Times one round trip after another on this thread.</summary>
+    internal static Measurement OfRoundTrips(
+        RowKey key, double seconds, Action roundTrip, CancellationToken cancellationToken)
+    {
+        var latencies = new Latencies();
+        Counters before = Counters.AtStart();
+        long started = Stopwatch.GetTimestamp();
+        double elapsed = 0;
+        while (elapsed < seconds)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            long at = Stopwatch.GetTimestamp();
+            roundTrip();
+            latencies.RecordSince(at);
+            elapsed = Stopwatch.GetElapsedTime(started).TotalSeconds;
+        }
+
+        return Of(key, latencies.Count / elapsed, latencies, Counters.AtEnd().Since(before));
+    }
 }

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics;
-using System.Globalization;
 using System.Linq;
 using System.Net;
 using System.Threading;
@@ -25,11 +24,11 @@ internal sealed class RemoteBench(RemoteBenchSettings settings, Action<string> p
     private static readonly double[] Shares = [0.05, 0.1, 0.2, 0.35, 0.5, 0.65, 0.8, 0.9, 1.0];
 
     private readonly RemoteCluster _cluster = new(settings.Peers, settings.Local);
-    private readonly Dictionary<RowKey, Row> _rows = [];
+    private readonly RowSet _rows = new(progress);
     private readonly List<OpenRun> _open = [];
     private uint _run;
 
-    internal IEnumerable<Row> Rows => _rows.Values
+    internal IEnumerable<Row> Rows => _rows.All
         .OrderByDescending(static row => row.Key.Layer == PingLayer)
         .ThenBy(static row => row.Key.Payload)
         .ThenBy(static row => row.Key.Outstanding);
@@ -54,12 +53,12 @@ internal sealed class RemoteBench(RemoteBenchSettings settings, Action<string> p
         {
             IPEndPoint leader = _cluster.Leader(cancellationToken).Address;
             progress($"repetition {repetition} of {settings.Repetitions}, leader at {leader}");
-            Add(Ping(leader, cancellationToken));
+            _rows.Add(Ping(leader, cancellationToken));
             foreach (int payload in settings.Payloads)
             {
                 foreach (int outstanding in settings.Outstanding)
                 {
-                    Add(Closed(leader, payload, outstanding, cancellationToken));
+                    _rows.Add(Closed(leader, payload, outstanding, cancellationToken));
                 }
             }
         }
@@ -70,12 +69,6 @@ internal sealed class RemoteBench(RemoteBenchSettings settings, Action<string> p
         }
 
         Difference = _cluster.Compare(cancellationToken);
-    }
-
-    private static (int Connections, int Pipeline) Dealt(int outstanding)
-    {
-        int connections = int.Clamp(outstanding / PerConnection, 1, ConnectionsMax);
-        return (connections, outstanding / connections);
     }
 
     /// <summary>The network and the server's front, without the engine.</summary>
@@ -95,47 +88,20 @@ internal sealed class RemoteBench(RemoteBenchSettings settings, Action<string> p
             elapsed = Stopwatch.GetElapsedTime(started).TotalSeconds;
         }
 
-        return RowOf(new RowKey(PingLayer, 0, 1), latencies, latencies.Count / elapsed) with
-        {
-            Durability = "none",
-            Remark = "round trips",
-        };
+        Measurement row = Measurement.Of(new RowKey(PingLayer, 0, 1), latencies.Count / elapsed, latencies);
+        return row with { WritesPerSecond = -1, Remark = "round trips" };
     }
 
     private Measurement Closed(IPEndPoint leader, int payload, int outstanding, CancellationToken cancellationToken)
     {
-        (int connections, int pipeline) = Dealt(outstanding);
+        int connections = int.Clamp(outstanding / PerConnection, 1, ConnectionsMax);
         Action? pin = settings.Pin();
         RespCaller[] callers = [.. Enumerable.Range(0, connections)
-            .Select(_ => new RespCaller(leader, payload, pipeline, settings.Local, pin))];
-        try
-        {
-            Array.ForEach(callers, static caller => caller.Start());
-            var latencies = new Latencies();
-            Stretch.Pass(settings.WarmSeconds, cancellationToken);
-            long before = callers.Sum(static caller => caller.Done);
-            long wrongBefore = callers.Sum(static caller => caller.Refused + caller.Unknown);
-            long started = Stopwatch.GetTimestamp();
-            Array.ForEach(callers, caller => caller.Measure(latencies));
-            Stretch.Pass(settings.Seconds, cancellationToken);
-            Array.ForEach(callers, static caller => caller.Measure(null));
-            double elapsed = Stopwatch.GetElapsedTime(started).TotalSeconds;
-            long wrong = callers.Sum(static caller => caller.Refused + caller.Unknown) - wrongBefore;
-            long done = callers.Sum(static caller => caller.Done) - before - wrong;
-            Array.ForEach(callers, static caller => caller.Stop());
-            string error = Array.Find(callers, static caller => caller.LastError.Length > 0)?.LastError ?? "";
-            var key = new RowKey(ClosedLayer, payload, connections * pipeline);
-            return RowOf(key, latencies, done / elapsed) with
-            {
-                Refused = callers.Sum(static caller => caller.Refused),
-                Unknown = callers.Sum(static caller => caller.Unknown),
-                Remark = $"{connections} connections x {pipeline} pipelined {error}".Trim(),
-            };
-        }
-        finally
-        {
-            Array.ForEach(callers, static caller => caller.Dispose());
-        }
+            .Select(_ => new RespCaller(leader, payload, outstanding / connections, settings.Local, pin))];
+        var key = new RowKey(ClosedLayer, payload, outstanding);
+        Measurement row = RespCaller.Measure(
+            key, callers, settings.WarmSeconds, settings.Seconds, serverCosts: null, cancellationToken);
+        return row with { Durability = Durability };
     }
 
     private void RunOpen(CancellationToken cancellationToken)
@@ -152,20 +118,5 @@ internal sealed class RemoteBench(RemoteBenchSettings settings, Action<string> p
             _open.Add(run);
             progress(run.Line);
         }
-    }
-
-    private Measurement RowOf(RowKey key, Latencies latencies, double rate) =>
-        Measurement.Of(key, rate, latencies) with { WritesPerSecond = -1, Durability = Durability };
-
-    private void Add(Measurement measurement)
-    {
-        if (!_rows.TryGetValue(measurement.Key, out Row? row))
-        {
-            row = new Row(measurement.Key);
-            _rows.Add(measurement.Key, row);
-        }
-
-        row.Add(measurement);
-        progress(string.Create(CultureInfo.InvariantCulture, $"  {Report.Line(measurement)}"));
     }
 }

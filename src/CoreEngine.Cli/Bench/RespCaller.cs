@@ -1,6 +1,7 @@
 using System;
 using System.Diagnostics;
 using System.IO;
+using System.Linq;
 using System.Net;
 using System.Runtime.ExceptionServices;
 using System.Threading;
@@ -38,14 +39,57 @@ internal sealed class RespCaller : IDisposable
 
     internal long Done => _load.Done;
 
-    internal long Refused => _load.Refused;
-
-    internal long Unknown => _load.Unknown;
-
     /// <summary>The last error of the server; for people.</summary>
     internal string LastError => _load.LastError;
 
-    internal void Measure(Latencies? latencies) => Volatile.Write(ref _latencies, latencies);
+    /// <summary>Runs a closed loop on several connections, and disposes of them. Only commits count.</summary>
+    /// <param name="key">The row; it gets the number that the connections really have in flight.</param>
+    /// <param name="callers">Not started yet.</param>
+    /// <param name="warmSeconds">Before the measured time.</param>
+    /// <param name="seconds">The measured time.</param>
+    /// <param name="serverCosts">Reads the servers' counters; null if they are on other machines.</param>
+    /// <param name="cancellationToken">Ends the run.</param>
+    internal static Measurement Measure(
+        RowKey key,
+        RespCaller[] callers,
+        double warmSeconds,
+        double seconds,
+        Func<Counters>? serverCosts,
+        CancellationToken cancellationToken)
+    {
+        try
+        {
+            Array.ForEach(callers, static caller => caller.Start());
+            var latencies = new Latencies();
+            Stretch.Pass(warmSeconds, cancellationToken);
+            Counters? costs = serverCosts?.Invoke();
+            long before = Committed();
+            long started = Stopwatch.GetTimestamp();
+            Array.ForEach(callers, caller => Volatile.Write(ref caller._latencies, latencies));
+            Stretch.Pass(seconds, cancellationToken);
+            Array.ForEach(callers, static caller => Volatile.Write(ref caller._latencies, null));
+            double elapsed = Stopwatch.GetElapsedTime(started).TotalSeconds;
+            long done = Committed() - before;
+            Usage? usage = serverCosts?.Invoke().Since(costs!.Value);
+            Array.ForEach(callers, static caller => caller.Stop());
+            string error = Array.Find(callers, static caller => caller.LastError.Length > 0)?.LastError ?? "";
+            int pipeline = callers[0]._started.Length;
+            return Measurement.Of(key with { Outstanding = callers.Length * pipeline }, done / elapsed, latencies) with
+            {
+                CpuUsPerOp = (usage?.CpuUs / done) ?? -1,
+                WritesPerSecond = (usage?.Writes / elapsed) ?? -1,
+                Refused = callers.Sum(static caller => caller._load.Refused),
+                Unknown = callers.Sum(static caller => caller._load.Unknown),
+                Remark = $"{callers.Length} connections x {pipeline} pipelined {error}".Trim(),
+            };
+        }
+        finally
+        {
+            Array.ForEach(callers, static caller => caller.Dispose());
+        }
+
+        long Committed() => callers.Sum(static caller => caller.Done - caller._load.Refused - caller._load.Unknown);
+    }
 
     internal void Start() => _thread.Start();
 

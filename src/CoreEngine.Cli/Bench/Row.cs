@@ -79,10 +79,31 @@ internal sealed class Row(RowKey key)
         }
     }
 
-    private double Median(Func<Measurement, double> of)
+    private double Median(Func<Measurement, double> figure) => new Series(_repetitions.Select(figure)).Median;
+}
+
+/// <summary>Collects measurements into rows, and reports each one as progress.</summary>
+internal sealed class RowSet(Action<string>? progress = null)
+{
+    private readonly List<Row> _rows = [];
+
+    /// <summary>In the order of their first measurement.</summary>
+    internal IReadOnlyList<Row> All => _rows;
+
+    internal bool IsBroken => _rows.Exists(static row => row.IsBroken);
+
+    /// <param name="measurement">One repetition; it is also the result.</param>
+    /// <param name="key">Its row, if that differs from its own key.</param>
+    internal Measurement Add(Measurement measurement, RowKey? key = null)
     {
-        double[] sorted = [.. _repetitions.Select(of).Order()];
-        int middle = sorted.Length / 2;
-        return sorted.Length % 2 == 1 ? sorted[middle] : (sorted[middle - 1] + sorted[middle]) / 2;
+        key ??= measurement.Key;
+        if (_rows.Find(known => known.Key == key) is not { } row)
+        {
+            _rows.Add(row = new Row(key.Value));
+        }
+
+        row.Add(measurement);
+        progress?.Invoke($"  {Report.Line(measurement)}");
+        return measurement;
     }
 }

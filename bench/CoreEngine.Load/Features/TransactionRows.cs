@@ -3,7 +3,6 @@ using System.CommandLine;
 using System.Diagnostics;
 using System.Linq;
 using System.Runtime;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using Work = CoreEngine.Load.Features.StoreLoad.Work;
@@ -11,7 +10,7 @@ using Work = CoreEngine.Load.Features.StoreLoad.Work;
 namespace CoreEngine.Load.Features;
 
 /// <summary>Compares transactions with plain writes to the same store, and two groups with one.</summary>
-internal static class TransactionsCommand
+internal static class TransactionRows
 {
     private const double ThroughputTarget = 0.6;
     private const double LatencyTarget = 3;
@@ -21,27 +20,14 @@ internal static class TransactionsCommand
     private const int QuietMethods = 10;
     private const int MemorySamples = 10;
 
-    internal static Command Create()
-    {
-        var memory = new Option<int>("--memory")
-        {
-            Description = "instead, run this many million transactions and report the heap's growth",
-        };
-        Command command = FeatureCommands.Of(
-            "transactions",
-            "transactions against plain writes, and two groups against one",
-            new Option<long>("--callers") { Description = "calls in flight, spread over the three replicas" },
-            256,
-            (run, stop) => RunAsync(run, run.Arguments!.GetValue(memory), stop));
-        command.Options.Add(memory);
-        return command;
-    }
+    internal static readonly Option<int> Memory =
+        Options.Of<int>("--memory", "instead, run this many million transactions and report the heap's growth");
 
-    private static async Task RunAsync(FeatureRun run, int millions, CancellationToken stop)
+    internal static async Task RunAsync(FeatureRun run)
     {
-        await using var load = new StoreLoad((int)run.Size, stop);
-        await load.OpenAsync(run.Directory);
-        if (millions > 0)
+        await using var load = new StoreLoad((int)run.Size, run.Stop);
+        await load.OpenAsync(run.Home);
+        if (run.Get(Memory) is > 0 and int millions)
         {
             await MeasureMemoryAsync(run, load, millions * 1_000_000L);
             return;
@@ -55,32 +41,23 @@ internal static class TransactionsCommand
     {
         Work[] works = [Work.Put, Work.Increment, Work.Transfer, Work.TwoGroupTransfer];
         await WarmUpAsync(load, works);
-        var rounds = Array.ConvertAll(works, static _ => new (double Rate, double CpuUs, double Bytes)[Rounds]);
-        for (int round = 0; round < Rounds; round++)
+        var runner = new Runner<Throughput>(Rounds);
+        Array.ForEach(works, work => runner.Add($"{work}", () => Throughput.OfAsync(() =>
         {
-            for (int turn = 0; turn < works.Length; turn++)
-            {
-                int i = (round + turn) % works.Length;
-                (long start, TimeSpan cpu, long bytes) =
-                    (Stopwatch.GetTimestamp(), Environment.CpuUsage.TotalTime, GC.GetTotalAllocatedBytes());
-                double count = await load.RunAsync(
-                    _ => works[i], _ => Stopwatch.GetElapsedTime(start).TotalSeconds < RoundSeconds(run));
-                rounds[i][round] = (
-                    count / Stopwatch.GetElapsedTime(start).TotalSeconds,
-                    (Environment.CpuUsage.TotalTime - cpu).TotalMicroseconds / count,
-                    (GC.GetTotalAllocatedBytes() - bytes) / count);
-            }
+            var clock = Stopwatch.StartNew();
+            return load.RunAsync(_ => work, _ => clock.Elapsed.TotalSeconds < RoundSeconds(run));
+        })));
+        await runner.RunAsync(run.Stop);
+        foreach (string work in runner.Names)
+        {
+            run.Print($"{work}: {runner.Of(work, static one => one.Rate).Median:N0}/s, "
+                + $"{runner.Of(work, static one => one.CpuUs).Median:N0} us of CPU, "
+                + $"{runner.Of(work, static one => one.Bytes).Median:N0} B allocated; "
+                + $"to Put {runner.Ratio(work, nameof(Work.Put), static one => one.Rate)}");
         }
 
-        for (int i = 0; i < works.Length; i++)
-        {
-            run.Print($"{works[i]}: {Median(r => rounds[i][r].Rate):N0}/s, {Median(r => rounds[i][r].CpuUs):N0} us of "
-                + $"CPU, {Median(r => rounds[i][r].Bytes):N0} B allocated; "
-                + $"to Put {Describe(r => rounds[i][r].Rate / rounds[0][r].Rate)}");
-        }
-
-        bool isMet = Median(r => rounds[1][r].Rate / rounds[0][r].Rate) >= ThroughputTarget;
-        run.Print($"target: Increment reaches {ThroughputTarget} of Put: {(isMet ? "met" : "MISSED")}");
+        bool isMet = runner.Ratio(nameof(Work.Increment), nameof(Work.Put), one => one.Rate).Median >= ThroughputTarget;
+        run.Print($"target: Increment reaches {ThroughputTarget} of Put: {Verdict.Of(isMet)}");
     }
 
     /// <summary>Runs all kinds of work until the JIT compiler is nearly done. The pauses give it a core.</summary>
@@ -100,16 +77,15 @@ internal static class TransactionsCommand
 
     private static async Task MeasureLatencyAsync(FeatureRun run, StoreLoad load)
     {
-        var p50 = new (double One, double Two)[Rounds];
-        for (int round = 0; round < Rounds; round++)
-        {
-            p50[round] = (await P50Async(Work.Transfer), await P50Async(Work.TwoGroupTransfer));
-        }
-
-        bool isMet = Median(r => p50[r].Two / p50[r].One) <= LatencyTarget;
-        run.Print($"p50 of one caller: Transfer {Median(r => p50[r].One):N0} us, TwoGroupTransfer "
-            + $"{Median(r => p50[r].Two):N0} us; ratio {Describe(r => p50[r].Two / p50[r].One)}");
-        run.Print($"target: two groups take at most {LatencyTarget} times as long: {(isMet ? "met" : "MISSED")}");
+        var runner = new Runner<double>(Rounds) { IsOrderFixed = true };
+        runner.Add("one", () => P50Async(Work.Transfer));
+        runner.Add("two", () => P50Async(Work.TwoGroupTransfer));
+        await runner.RunAsync(run.Stop);
+        (Series one, Series two) = (new(runner["one"]), new(runner["two"]));
+        bool isMet = two.Over(one).Median <= LatencyTarget;
+        run.Print($"p50 of one caller: Transfer {one.Median:N0} us, TwoGroupTransfer {two.Median:N0} us; "
+            + $"ratio {two.Over(one)}");
+        run.Print($"target: two groups take at most {LatencyTarget} times as long: {Verdict.Of(isMet)}");
 
         async Task<double> P50Async(Work work)
         {
@@ -144,14 +120,8 @@ internal static class TransactionsCommand
         // The first tenth fills the retention of versions and outcomes.
         double growth = heap[^3..].Average() / heap[1..4].Average();
         run.Print($"heap of the last three samples to samples 2 to 4: {growth:F2}");
-        run.Print($"target: at most {GrowthTarget}: {(growth <= GrowthTarget ? "met" : "MISSED")}");
+        run.Print($"target: at most {GrowthTarget}: {Verdict.Of(growth <= GrowthTarget)}");
     }
 
     private static double RoundSeconds(FeatureRun run) => run.Seconds / Rounds;
-
-    private static double Median(Func<int, double> ofRound) =>
-        Enumerable.Range(0, Rounds).Select(ofRound).Order().ElementAt(Rounds / 2);
-
-    private static string Describe(Func<int, double> ofRound) =>
-        Ratios.Describe(Enumerable.Range(0, Rounds).Select(ofRound));
 }

@@ -5,6 +5,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Load.Cluster;
 using Spectre.Console;
 
@@ -54,7 +55,8 @@ internal record BenchRun(ParseResult Arguments, string Home, IAnsiConsole Output
             Directory.CreateDirectory(home);
             return await benchmark(run) ? 0 : 1;
         }
-        catch (Exception error) when (error is IOException or OperationCanceledException or EngineOpenException)
+        catch (Exception error) when (
+            error is IOException or OperationCanceledException or EngineOpenException or ClusterException)
         {
             Progress($"aborted: {error.Message}");
             return 1;

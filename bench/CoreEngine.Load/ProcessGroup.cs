@@ -11,15 +11,14 @@ using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Load;
 
-/// <summary>The server processes of a cluster. Disposal kills them and removes their directory.</summary>
+/// <summary>The processes of an etcd or dotNext cluster. Disposal kills them and removes their directory.</summary>
 internal sealed class ProcessGroup(string directory) : IDisposable
 {
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly List<ChildProcess> _members = [];
-
-    internal string Home { get; } = Directory.CreateDirectory(directory).FullName;
+    private readonly DirectoryInfo _home = Directory.CreateDirectory(directory);
 
     internal IReadOnlyList<ChildProcess> Members => _members;
 
@@ -72,16 +71,9 @@ internal sealed class ProcessGroup(string directory) : IDisposable
         throw new IOException($"{name} has no leader: {LastLines}");
     }
 
-    internal void Kill()
-    {
-        _members.ForEach(static member => member.Kill());
-        _members.ForEach(static member => member.Dispose());
-        _members.Clear();
-    }
-
     public void Dispose()
     {
-        Kill();
-        Directory.Delete(Home, recursive: true);
+        _members.ForEach(static member => member.Dispose());
+        _home.Delete(recursive: true);
     }
 }

@@ -49,7 +49,7 @@ internal static class OutageRows
         {
             await cluster.StartAsync();
             run.Print($"{path}: {await cluster.FillAsync(run.Size):N0} writes");
-            cluster.Kill();
+            await cluster.KillAsync();
             runner.Add(name, cluster.MeasureRestartAsync);
         }
     }

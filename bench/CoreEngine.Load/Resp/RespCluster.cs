@@ -4,14 +4,11 @@ using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Net;
-using System.Net.Sockets;
-using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
-using CoreEngine.Load.Cluster;
 
 namespace CoreEngine.Load.Resp;
 
@@ -21,36 +18,25 @@ namespace CoreEngine.Load.Resp;
 /// <param name="stop">Ends every wait.</param>
 internal sealed class RespCluster(string directory, string tool, CancellationToken stop) : IDisposable
 {
-    private const int Replicas = 3;
-
     private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan ProbePace = TimeSpan.FromMilliseconds(20);
 
-    private readonly ProcessGroup _servers = new(directory);
-    private readonly IPEndPoint[] _clients = FreePorts.Addresses(Replicas);
+    private readonly ServerCluster _servers = new(
+        Directory.CreateDirectory(directory).FullName,
+        new() { CreateReplica = id => ServerProcess.OnLoopback(directory, id, tool) });
+
     private IPEndPoint _leader = new(IPAddress.Loopback, 0);
     private string _durability = "";
 
-    internal IReadOnlyList<ChildProcess> Processes => _servers.Members;
+    internal IReadOnlyList<ChildProcess> Processes => [.. _servers.Replicas.Select(static replica => replica.Process)];
 
-    /// <summary>Formats directories, writes configurations, starts the processes and waits for a leader.</summary>
+    /// <summary>Starts the processes and waits for a leader.</summary>
     internal async Task StartAsync()
     {
-        foreach (EngineOptions options in LocalCluster.Format(directory))
-        {
-            await File.WriteAllTextAsync(ConfigOf(options.Replica), JsonSerializer.Serialize(new
-            {
-                replica = options.Replica,
-                directory = options.Directory,
-                listen = $"{options.Listen}",
-                client = $"{_clients[options.Replica - 1]}",
-                peers = options.Peers.Select(peer => new { replica = peer.Replica, address = $"{peer.Address}" }),
-            }), stop);
-        }
-
-        StartServers();
-        _leader = await _servers.FindLeaderAsync(
-            "the served cluster", _clients, client => Task.FromResult(IsLeader(client)), stop);
+        await _servers.StartAsync().WaitAsync(stop);
+        ReplicaView leader = ServerCluster.LeaderOf(await _servers.WaitAsync(
+            static views => ServerCluster.LeaderOf(views) is not null, "no leader is known", StartPatience, stop))!;
+        (_leader, _durability) = (_servers.Endpoints[(int)leader.Replica - 1], leader.Acknowledgement);
     }
 
     /// <summary>Writes at least so many 16-byte values, and returns how many it wrote.</summary>
@@ -75,13 +61,14 @@ internal sealed class RespCluster(string directory, string tool, CancellationTok
     internal async Task<double> MeasureRestartAsync()
     {
         long started = Stopwatch.GetTimestamp();
-        StartServers();
-        long[] written = await Task.WhenAll(_clients.Select(FirstWriteAsync));
-        Kill();
+        Task starting = _servers.StartAsync();
+        long[] written = await Task.WhenAll(_servers.Replicas.Select(FirstWriteAsync));
+        await starting;
+        await KillAsync();
         return Stopwatch.GetElapsedTime(started, written.Min()).TotalSeconds;
     }
 
-    internal void Kill() => _servers.Kill();
+    internal Task KillAsync() => _servers.KillAsync();
 
     /// <summary>A closed loop at the leader.</summary>
     internal Measurement Measure(RowKey key, double warmSeconds, double seconds)
@@ -94,20 +81,15 @@ internal sealed class RespCluster(string directory, string tool, CancellationTok
         return row with { Durability = _durability };
     }
 
-    public void Dispose() => _servers.Dispose();
-
-    private string ConfigOf(uint replica) => Path.Combine(directory, $"replica-{replica}.json");
-
-    private void StartServers()
+    public void Dispose()
     {
-        for (uint replica = 1; replica <= Replicas; replica++)
-        {
-            _servers.Start([tool, "run", "--config", ConfigOf(replica)]);
-        }
+        _servers.Dispose();
+        Directory.Delete(directory, recursive: true);
     }
 
-    private async Task<long> FirstWriteAsync(IPEndPoint client)
+    private async Task<long> FirstWriteAsync(ServerProcess server)
     {
+        IPEndPoint client = server.Client;
         using var pace = new PeriodicTimer(ProbePace);
         long started = Stopwatch.GetTimestamp();
         string last;
@@ -131,25 +113,6 @@ internal sealed class RespCluster(string directory, string tool, CancellationTok
         }
         while (Stopwatch.GetElapsedTime(started) < StartPatience && await pace.WaitForNextTickAsync(stop));
 
-        throw new IOException($"{client} acknowledges no write: {last}{Environment.NewLine}{_servers.LastLines}");
+        throw new IOException($"{client} acknowledges no write: {last}{Environment.NewLine}{server.Tail()}");
     }
-
-    private bool IsLeader(IPEndPoint client)
-    {
-        try
-        {
-            using var link = RespConnection.Connect(client);
-            link.Send("INFO");
-            string[] lines = (link.Read().String ?? "").Split('\n', StringSplitOptions.TrimEntries);
-            _durability = lines.FirstOrDefault(IsAcknowledgement, ":").Split(':', 2)[1].Trim();
-            return lines.Any(static line => line is "role:leader" or "role:Leader" or "role:master");
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
-    }
-
-    private static bool IsAcknowledgement(string line) =>
-        line.StartsWith("acknowledgement:", StringComparison.Ordinal);
 }

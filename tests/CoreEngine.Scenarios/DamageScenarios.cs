@@ -180,8 +180,8 @@ internal static class DamageScenarios
             script.UntilEqual();
         }
 
-        Rot(script, rotten, OfflineDisk.EndOfData(
-            OfflineDisk.NewestSegment(rotten)) / LogFormat.PageBytes - 1, pages: 1);
+        int lastPage = OfflineDisk.EndOfData(OfflineDisk.NewestSegment(rotten)) / LogFormat.PageBytes - 1;
+        Rot(script, rotten, lastPage, pages: 1);
         script.Until(() => !rotten.IsCorrupt, "a leader has confirmed what there is");
         _ = script.Commit(1);
         script.UntilEqual();

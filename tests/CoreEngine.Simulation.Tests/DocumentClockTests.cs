@@ -51,8 +51,10 @@ public sealed class DocumentClockTests
             Start(script);
         }
 
-        script.Until(() => DocumentConvergence.AreEqual(
-            world, DocumentConvergence.All(world)), "all converge", 5 * Script.Second);
+        script.Until(
+            () => DocumentConvergence.AreEqual(world, DocumentConvergence.All(world)),
+            "all converge",
+            5 * Script.Second);
 
         // Of concurrent writes the later one wins, although the other replica wrote more often.
         script.Cut(1, 2);
@@ -72,7 +74,11 @@ public sealed class DocumentClockTests
 
         DocumentReplication document = script[1].Document!.Replication!;
         _ = document.Machine.State.PrepareOrdered(
-            Assign("ordered").Operations, 0, new ByteBuffer(), out OrderedChange? change, null,
+            Assign("ordered").Operations,
+            0,
+            new ByteBuffer(),
+            out OrderedChange? change,
+            null,
             document.WallTimestamp());
         Assert.InRange((long)HybridClock.MillisecondsOf(change!.Timestamp), 1, (world.Wall / Script.Millisecond) + 500);
     }

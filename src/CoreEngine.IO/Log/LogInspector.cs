@@ -207,7 +207,8 @@ internal static class LogWalk
 
         if (scanner.Corruptions.Count > 0)
         {
-            return (LogOpenStatus.Damaged, $"{scanner.Corruptions.Count} corrupt: {string.Join("; ", scanner.Corruptions)}");
+            string corruptions = string.Join("; ", scanner.Corruptions);
+            return (LogOpenStatus.Damaged, $"{scanner.Corruptions.Count} corrupt: {corruptions}");
         }
 
         return (LogOpenStatus.Opened, scanner.Report.IsTailTorn

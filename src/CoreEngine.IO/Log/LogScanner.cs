@@ -264,8 +264,8 @@ internal sealed class LogScanner : IDisposable
         for (int page = LogFormat.HeaderPages + 1; page < segmentBytes / LogFormat.PageBytes; page++)
         {
             lsn += LogFormat.StreamBytes;
-            if (Page.TryReadGeneration(_reader.Read(page), out PreviousGeneration left) && left.Salt != use.Salt
-                && left.Base < lsn)
+            if (Page.TryReadGeneration(_reader.Read(page), out PreviousGeneration left)
+                && left.Salt != use.Salt && left.Base < lsn)
             {
                 return new SegmentGeneration(use.Salt, use.HasEvenTags, left.Salt, lsn - left.Base);
             }

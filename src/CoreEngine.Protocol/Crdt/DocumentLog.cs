@@ -64,8 +64,8 @@ internal static class DocumentLog
                 Execute(state, body, timestamp, 0, reply);
                 break;
             case DocumentCommand.TimedOperations when body.Length >= sizeof(ulong):
-                ulong wallTimestamp = ulong.Min(
-                    BinaryPrimitives.ReadUInt64LittleEndian(body), EntryRules.TimestampMax / 2);
+                ulong wallTimestamp =
+                    ulong.Min(BinaryPrimitives.ReadUInt64LittleEndian(body), EntryRules.TimestampMax / 2);
                 Execute(state, body[sizeof(ulong)..], timestamp, wallTimestamp, reply);
                 break;
             case DocumentCommand.Interval:

@@ -38,8 +38,8 @@ internal readonly record struct RepairStatus(
             CultureInfo.InvariantCulture,
             $"no other replica can supply them ({Corrupt} lost them too, {NeverHad} never had them, {Trimmed} keep "
             + $"them in a snapshot only)");
-        string stateLoss = (PossibleLoss & StateLoss.Vote) != 0
-            ? "; follows no leader until every voter has reported its term"
+        string stateLoss =
+            (PossibleLoss & StateLoss.Vote) != 0 ? "; follows no leader until every voter has reported its term"
             : PossibleLoss != StateLoss.None ? "; does not vote until a leader has confirmed the end of the log"
             : string.Empty;
         return $"{lost}; {peers}{stateLoss}; this replica votes as if its log were intact and cannot lead";

@@ -33,10 +33,11 @@ internal static class Bootstrap
     internal static void Replan(RaftState state, ReadOnlySpan<uint> voters, int level, bool mayBegin)
     {
         bool isEmpty = state is { ConfigEpoch: 0, Term: 0, LastIndex: 0, Repair.PossibleLoss: StateLoss.None };
-        if (state.Options.InitialMembers is { } plan
+        bool isNewPlan = state.Options.InitialMembers is { } plan
             ? IsPending(state) && !state.HasPeerBootstrapped
                 && IdDigest(plan) != IdDigest(Configuration.OfVoters(voters))
-            : mayBegin && isEmpty)
+            : mayBegin && isEmpty;
+        if (isNewPlan)
         {
             state.Options.InitialMembers = Configuration.OfVoters(voters, level);
             (state.InitialIncarnations, state.IncarnationDigests) = (new ulong[voters.Length], new uint[voters.Length]);

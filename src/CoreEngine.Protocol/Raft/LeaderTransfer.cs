@@ -125,8 +125,8 @@ internal static class LeaderTransfer
             return ReceiveResult.Accepted;
         }
 
-        bool isRepeated = transfer.IsOpen && transfer.Requester == header.From
-            && transfer.RequestId == header.Correlation;
+        bool isRepeated =
+            transfer.IsOpen && transfer.Requester == header.From && transfer.RequestId == header.Correlation;
         if (header.Term != state.Term || state.Role != Role.Leader || isRepeated)
         {
             return ReceiveResult.Stale;
@@ -305,7 +305,7 @@ internal static class LeaderTransfer
 
     private static bool IsFit(RaftState state, int member) =>
         member != state.Self && MayLead(state, member) && IsInContact(state, member)
-            && state.Peers[member].Incarnation != 0;
+        && state.Peers[member].Incarnation != 0;
 
     private static bool IsFitter(Progress one, Progress other) =>
         one.FlushMicros == 0 || other.FlushMicros == 0

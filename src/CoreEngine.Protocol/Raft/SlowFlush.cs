@@ -89,8 +89,8 @@ internal static class SlowFlush
             }
 
             peers++;
-            bool isInContact = state.NowNs - SlowHeartbeats.ContactNs(
-                state, state.Peers[i]) < state.Options.ElectionMinNs;
+            bool isInContact =
+                state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[i]) < state.Options.ElectionMinNs;
             if (isInContact && state.Peers[i].FlushMicros != 0)
             {
                 known[count++] = state.Peers[i].FlushMicros;

@@ -36,8 +36,8 @@ internal sealed class CheckedClients(ByzantineWorld world)
         replica.Wake();
         Receipt receipt = isPlain
             ? await replica.Group.ProposeAsync(command, reply).ConfigureAwait(false)
-            : await replica.Group.Runtime.Inbox.ProposeMemoryAsync(
-                terms, command, reply, default).ConfigureAwait(false);
+            : await replica.Group.Runtime.Inbox.ProposeMemoryAsync(terms, command, reply, default)
+                .ConfigureAwait(false);
         world.Trace.Add(world.Now, TraceKind.Answered, replica.Address, value, (ulong)receipt.Outcome);
         if (!replica.IsHonest)
         {

@@ -112,8 +112,8 @@ internal sealed class MemberOperator(World world)
         MemberIntent.RemoveLeader => Remove(seen, world.Leader?.Id ?? 0, bits),
         MemberIntent.Replace => Replace(seen, first, bits),
         MemberIntent.Witness => Appoint(seen, Find(seen, first, static row => row is { Kind: MemberKind.Voter })),
-        MemberIntent.Data => Set(
-            Find(seen, first, static row => row is { Kind: MemberKind.Witness }), MemberKind.Voter),
+        MemberIntent.Data =>
+            Set(Find(seen, first, static row => row is { Kind: MemberKind.Witness }), MemberKind.Voter),
         _ => Rank(seen, Find(seen, first, static row => row is { IsVoter: true }), bits),
     };
 

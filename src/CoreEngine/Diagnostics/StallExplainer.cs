@@ -68,8 +68,8 @@ internal static class StallExplainer
             return Report(failing, nowNs - since, string.Join("; ", causes.OfType<string>()));
         }
 
-        return Report(
-            failing, failing == ProgressCondition.None ? 0 : nowNs - since, Text(failing, at, status, sample));
+        long stalledNs = failing == ProgressCondition.None ? 0 : nowNs - since;
+        return Report(failing, stalledNs, Text(failing, at, status, sample));
     }
 
     /// <summary>Returns the failing condition and when it began.</summary>

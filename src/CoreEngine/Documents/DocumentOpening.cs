@@ -93,8 +93,8 @@ internal sealed class DocumentOpening(
             Rights = new RightsLease(
                 loop.Shard, new Group(control), (DocumentMachine)log.Machine, options.RightsLease, clock),
         };
-        document.ControlClient = new ControlClient(
-            new ControlClientPort(loop, control, document), new ControlClientOptions(
+        var port = new ControlClientPort(loop, control, document);
+        document.ControlClient = new ControlClient(port, new ControlClientOptions(
             document.Id,
             document.Name,
             loop.Shard.Replica,
@@ -199,9 +199,9 @@ internal sealed class DocumentOpening(
             host.Options.Report(
                 LogEvent.CorruptionFound,
                 $"{Identity} is corrupt here and will be downloaded from the other replicas: {corruption.Message}");
-            return await host.OpenGroupAsync(
-                name, CreateMachine(), local with { DiscardsState = true },
-                CancellationToken.None).ConfigureAwait(false);
+            return await host
+                .OpenGroupAsync(name, CreateMachine(), local with { DiscardsState = true }, CancellationToken.None)
+                .ConfigureAwait(false);
         }
     }
 }

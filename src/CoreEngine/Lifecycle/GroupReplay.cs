@@ -91,9 +91,8 @@ internal sealed class GroupReplay(
         _stop.Token.ThrowIfCancellationRequested();
 
         // The open log's index does not reflect corruption that appeared after startup.
-        bool isKnown = found.Corruptions.TrueForAll(
-            corruption => recovery.Corruptions.Exists(
-                known => (known.Lsn, known.EndLsn) == (corruption.Lsn, corruption.EndLsn)));
+        bool isKnown = found.Corruptions.TrueForAll(corruption =>
+            recovery.Corruptions.Exists(known => (known.Lsn, known.EndLsn) == (corruption.Lsn, corruption.EndLsn)));
         if (found.Peek(id) is not { } group || (!isKnown && (group.IsCorrupt || group.Copies is not null)))
         {
             return "its log is corrupt";

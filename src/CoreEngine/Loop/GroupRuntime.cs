@@ -270,8 +270,8 @@ internal sealed class GroupRuntime : IGroupControl
 
         Inbox.Compressor.Agreed(Suffix.Configurations.Base);
         FrontierValues frontiers = Frontiers.Values;
-        ProgressSample sample = View.Sample.Next(
-            _loop.Shard.Now, _lastFrontiers, Context, status.Leader, QueueHeldSince);
+        ProgressSample sample =
+            View.Sample.Next(_loop.Shard.Now, _lastFrontiers, Context, status.Leader, QueueHeldSince);
         _lastFrontiers = frontiers;
         BootstrapWait.Log(_loop.Shard, Context, View.Sample, sample);
         _loop.Shard.Counters.Count(View.Sample.Core, sample.Core);

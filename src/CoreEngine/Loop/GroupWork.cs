@@ -41,9 +41,8 @@ internal sealed class GroupWork(EngineLoop loop)
 
     /// <summary>Whether the group has work left at the end of a turn, and must stay active.</summary>
     internal bool HasUnfinished(GroupRuntime group) => group.Fault is null
-        && (HasWork(
-            group) || group.QueueHeldSince != 0 || IsDelayed(group) || group.Reads.IsHeld || group.Applier.HasMore
-            || group.Log.IsLoading || group.Snapshots.IsBusy || !group.Outputs.IsEmpty
+        && (HasWork(group) || group.QueueHeldSince != 0 || IsDelayed(group) || group.Reads.IsHeld
+            || group.Applier.HasMore || group.Log.IsLoading || group.Snapshots.IsBusy || !group.Outputs.IsEmpty
             || group.Checkpoints is { Proofs.IsBusy: true } || group.Feed is { IsBusy: true });
 
     /// <summary>The durable position from which the log may serve a group; <see cref="ulong.MaxValue"/> if the group

@@ -166,7 +166,7 @@ internal sealed class ReclaimJob(
 
     private bool IsIntact(RecoveredGroup? closed) =>
         closed is { Error: null, IsDisconnected: false }
-            && (loop.Shard.Log.Corrupt.Count == 0 || IsIntact(closed.Suffix));
+        && (loop.Shard.Log.Corrupt.Count == 0 || IsIntact(closed.Suffix));
 
     private bool IsIntact(LogSuffix suffix) =>
         suffix.Holes.Count == 0 && suffix.LastIndex == line.Last && suffix.BaseIndex <= line.Trimmed;

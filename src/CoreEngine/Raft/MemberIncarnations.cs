@@ -20,9 +20,10 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
 
     /// <summary>Whether a replica is a member with the data directory of this incarnation.</summary>
     internal static bool HasIncarnation(Configuration members, uint replica, ulong incarnation) =>
-        members.Find(replica) is { Incarnation: var listed } && (listed == incarnation
-            || (members.ForcedEpoch != 0 && listed == ForcedRecovery.IncarnationAfter(
-                incarnation, members.ForcedEpoch)));
+        members.Find(replica) is { Incarnation: var listed }
+        && (listed == incarnation
+            || (members.ForcedEpoch != 0
+                && listed == ForcedRecovery.IncarnationAfter(incarnation, members.ForcedEpoch)));
 
     /// <summary>Accepts the incarnations of a group's new configuration.</summary>
     /// <param name="leader">The current leader; 0 if none is known.</param>

@@ -42,9 +42,8 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     internal bool HasSpace => _batches.Count < BatchesMax && _now.Count < ImmediateMax;
 
     /// <summary>When the next turn is needed. Monotonic nanoseconds.</summary>
-    internal long Deadline =>
-        long.Min(_indexed?.DeadlineNs ?? long.MaxValue, long.Min(
-            ApplyDeadlineNs, _isRefreshing ? long.MaxValue : _refreshAt));
+    internal long Deadline => long.Min(
+        _indexed?.DeadlineNs ?? long.MaxValue, long.Min(ApplyDeadlineNs, _isRefreshing ? long.MaxValue : _refreshAt));
 
     /// <summary>Whether a batch is waiting for a leader, which each turn must check for.</summary>
     internal bool IsHeld

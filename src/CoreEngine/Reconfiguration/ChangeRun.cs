@@ -105,8 +105,8 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
     {
         (uint id, string address, ulong planned, _) = plan.Add[index];
         ulong linked = id == _self ? host.Incarnation : await host.Loop.Requests
-            .CallAsync(
-                () => host.Loop.Peers.LinkedIncarnation(id), static () => 0UL, cancellationToken).ConfigureAwait(false);
+            .CallAsync(() => host.Loop.Peers.LinkedIncarnation(id), static () => 0UL, cancellationToken)
+            .ConfigureAwait(false);
         plan.Add[index] = plan.Add[index] with { Incarnation = plan.IsResumed ? planned : linked };
         if (linked == 0 || !(hasBegun || await IsListeningAsync(Peer.Parse(id, address)).ConfigureAwait(false)))
         {

@@ -249,8 +249,8 @@ internal static class GroupOpening
         if (recovered.IsCorrupt && isAlone)
         {
             throw new EngineOpenException(
-                $"acknowledged entries of group '{wanted.Name}' are corrupt ({DescribeLoss(recovered)}), and there is no "
-                + "other replica to ask for them; restore the directory from a copy")
+                $"acknowledged entries of group '{wanted.Name}' are corrupt ({DescribeLoss(recovered)}), and there is "
+                + "no other replica to ask for them; restore the directory from a copy")
             {
                 IsCorruption = true,
             };

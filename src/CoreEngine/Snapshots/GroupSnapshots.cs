@@ -79,8 +79,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         get
         {
             long age = group.Options.Snapshots.Age.Ticks * 100;
-            bool isAging = age > 0 && !IsDue && _sinceNs != 0 && !_isUnsupported && _taking is null
-                && _restoring is null;
+            bool isAging =
+                age > 0 && !IsDue && _sinceNs != 0 && !_isUnsupported && _taking is null && _restoring is null;
             return isAging && group.Pause is null ? _sinceNs + age : long.MaxValue;
         }
     }

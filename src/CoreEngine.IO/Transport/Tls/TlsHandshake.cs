@@ -45,36 +45,41 @@ internal static class TlsHandshake
     }
 
     internal static SslClientAuthenticationOptions ClientOptions(
-        Credentials own, PeerCertificateValidator validator, string host) => new()
-    {
-        TargetHost = host,
-        ClientCertificateContext = own.Context,
-        EnabledSslProtocols = Protocol,
-        CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
-        CertificateChainPolicy = own.NewPolicy(),
-        RemoteCertificateValidationCallback = validator.Validate,
-        AllowTlsResume = false,
-        AllowRenegotiation = false,
-    };
+        Credentials own, PeerCertificateValidator validator, string host) =>
+        new()
+        {
+            TargetHost = host,
+            ClientCertificateContext = own.Context,
+            EnabledSslProtocols = Protocol,
+            CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
+            CertificateChainPolicy = own.NewPolicy(),
+            RemoteCertificateValidationCallback = validator.Validate,
+            AllowTlsResume = false,
+            AllowRenegotiation = false,
+        };
 
     internal static SslServerAuthenticationOptions ServerOptions(
-        Credentials own, PeerCertificateValidator validator) => new()
-    {
-        ServerCertificateContext = own.Context,
-        ClientCertificateRequired = true,
-        EnabledSslProtocols = Protocol,
-        CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
-        CertificateChainPolicy = own.NewPolicy(),
-        RemoteCertificateValidationCallback = validator.Validate,
-        AllowTlsResume = false,
-        AllowRenegotiation = false,
-    };
+        Credentials own, PeerCertificateValidator validator) =>
+        new()
+        {
+            ServerCertificateContext = own.Context,
+            ClientCertificateRequired = true,
+            EnabledSslProtocols = Protocol,
+            CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
+            CertificateChainPolicy = own.NewPolicy(),
+            RemoteCertificateValidationCallback = validator.Validate,
+            AllowTlsResume = false,
+            AllowRenegotiation = false,
+        };
 
     private static string VersionText => "it does not support TLS 1.3, which replicas require";
 
     [SuppressMessage("Reliability", "CA2000", Justification = "stream and wire go with the session")]
     private static TlsSession Authenticate(
-        SocketPort port, Credentials own, PeerCertificateValidator validator, TimeSpan timeout,
+        SocketPort port,
+        Credentials own,
+        PeerCertificateValidator validator,
+        TimeSpan timeout,
         Action<SslStream> authenticate)
     {
         var wire = new TlsWire(port);

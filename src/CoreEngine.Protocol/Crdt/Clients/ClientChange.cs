@@ -19,8 +19,8 @@ internal readonly record struct ChangeId(ulong Writer, ulong Timestamp)
 
     internal static bool TryRead(scoped ref ByteReader source, out ChangeId id)
     {
-        bool read = source.TryTake(
-            sizeof(ulong), out ReadOnlySpan<byte> writer) & source.TryVarint(out ulong timestamp);
+        bool read = source.TryTake(sizeof(ulong), out ReadOnlySpan<byte> writer)
+            & source.TryVarint(out ulong timestamp);
         id = read ? new ChangeId(BinaryPrimitives.ReadUInt64LittleEndian(writer), timestamp) : default;
         return id.Writer != 0 && timestamp is > 0 and <= EntryRules.TimestampMax / 2;
     }

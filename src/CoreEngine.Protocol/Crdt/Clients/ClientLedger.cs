@@ -75,8 +75,9 @@ internal static class ClientLedger
     }
 
     private static ChangeStatus StatusOf(ChangeId id, ulong last, ulong forgotten) =>
-        id.Timestamp <= last ? ChangeStatus.Applied : id.Timestamp <= forgotten ? ChangeStatus.Expired
-            : ChangeStatus.New;
+        id.Timestamp <= last ? ChangeStatus.Applied
+        : id.Timestamp <= forgotten ? ChangeStatus.Expired
+        : ChangeStatus.New;
 
     private static void Sweep(Mutation mutation, int ledger)
     {

@@ -32,8 +32,10 @@ internal sealed class Mutation(DocumentState state)
     /// <summary>The transaction's HLC timestamp, above every one that this replica has seen.</summary>
     internal ulong Timestamp { get; private set; }
 
-    /// <summary>The timestamp of last-writer-wins entries: <see cref="Timestamp"/>, or the wall clock while a clock
-    /// jump has left that in the future. It only orders concurrent writes: a write removes those it has seen.</summary>
+    /// <summary>
+    /// The timestamp of last-writer-wins entries: <see cref="Timestamp"/>, or the wall clock while a clock jump has
+    /// left that in the future. It only orders concurrent writes: a write removes those it has seen.
+    /// </summary>
     internal ulong WriteTimestamp { get; private set; }
 
     /// <summary>The highest timestamp that a rule has written into a value; 0 if none has.</summary>

@@ -7,8 +7,8 @@ using CoreEngine.Protocol.Crdt.Control;
 namespace CoreEngine.Documents;
 
 /// <summary>Gives a document's control client access to the clock, the local log and the control group.</summary>
-internal sealed class ControlClientPort(
-    EngineLoop loop, GroupRuntime control, DocumentReplication document) : IControlPort
+internal sealed class ControlClientPort(EngineLoop loop, GroupRuntime control, DocumentReplication document)
+    : IControlPort
 {
     private readonly ControlRequest _request = new(loop.Shard, control);
 

@@ -109,8 +109,8 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
             verdict = ControlReply.Read(reply);
             if (verdict.Verdict == ControlVerdict.Done)
             {
-                return await AwaitVisibleAsync(
-                    attempt, receipt, verdict.Value, cancellationToken).ConfigureAwait(false);
+                return await AwaitVisibleAsync(attempt, receipt, verdict.Value, cancellationToken)
+                    .ConfigureAwait(false);
             }
 
             if (verdict.Verdict != ControlVerdict.Stale)

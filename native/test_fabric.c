@@ -85,9 +85,9 @@ static void close_side(struct side *side) {
 }
 
 /* 1: the data came up at the target; 0: not within the time; negative: the write failed. */
-static int write_through(struct side *side, struct side *other, struct ce_fab_write write, double patience) {
+static int write_through(struct side *side, struct side *other, struct ce_fab_write write, double timeout) {
     struct ce_fab_event events[16];
-    double end = seconds() + patience;
+    double end = seconds() + timeout;
     int started = -EAGAIN;
     while (seconds() < end) {
         started = started == -EAGAIN ? ce_fab_write(side->fab, &write) : started;

@@ -112,7 +112,7 @@ internal readonly record struct CoreStatus(
 }
 
 /// <summary>Figures for diagnosing a group's progress. Times are monotonic nanoseconds.</summary>
-/// <param name="QuorumHeardNs">When a quorum, including this replica, was last heard from.</param>
+/// <param name="QuorumContactNs">When a quorum, including this replica, was last heard from.</param>
 /// <param name="DiskWaitsSinceNs">When the disk last made progress; 0 if no write is pending.</param>
 /// <param name="Elections">The number of this replica's campaigns.</param>
 /// <param name="ReadRounds">Leader: the read rounds started in this term.</param>
@@ -122,7 +122,7 @@ internal readonly record struct CoreStatus(
 /// <param name="IsQuiescent">Whether silence is expected; see <see cref="Raft.Quiescence"/>.</param>
 /// <param name="MissingInitialMembers">The initial members that bootstrap waits for, one bit each in ID order.</param>
 internal readonly record struct CoreProgress(
-    long QuorumHeardNs,
+    long QuorumContactNs,
     long DiskWaitsSinceNs,
     ulong Elections,
     ulong ReadRounds,

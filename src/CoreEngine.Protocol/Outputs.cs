@@ -17,7 +17,7 @@ internal enum PersistKind : byte
     Truncate,
 
     /// <summary>The group's first configuration, which has no log entry.</summary>
-    Founding,
+    Bootstrap,
 
     /// <summary>Copies of the lost entries <c>First..Last</c>: <see cref="Log.LogSuffix.Copies"/>.</summary>
     Copies,

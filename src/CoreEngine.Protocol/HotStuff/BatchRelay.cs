@@ -28,8 +28,8 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
                 continue;
             }
 
-            bool isPatient = isOwn && next.Length > CoreOptions.SmallBytes;
-            if (IsRetryDue(queue, isNewTerm, isPatient, state.Options.RetryNsFor(next.Length, timeoutNs)))
+            bool shouldWait = isOwn && next.Length > CoreOptions.SmallBytes;
+            if (IsRetryDue(queue, isNewTerm, shouldWait, state.Options.RetryNsFor(next.Length, timeoutNs)))
             {
                 Retransmit(queue, next, isOwn);
             }
@@ -59,9 +59,9 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
         return false;
     }
 
-    /// <param name="isPatient">Whether to wait while other origins have their turn. A relay must not, because the
+    /// <param name="shouldWait">Whether to wait while other origins have their turn. A relay must not, because the
     /// origin may have hidden the batch from the leader.</param>
-    private bool IsRetryDue(BatchQueue queue, bool isNewTerm, bool isPatient, long intervalNs)
+    private bool IsRetryDue(BatchQueue queue, bool isNewTerm, bool shouldWait, long intervalNs)
     {
         if (queue.RetryAt == 0 || isNewTerm)
         {
@@ -70,9 +70,9 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
 
         bool isAdvancing = _height != state.Root.Height
             && state.Root.Height <= queue.WaitingSince.Height + (ulong)state.Committee.Count;
-        if (queue.RetryAt == 0 || (isPatient && isAdvancing))
+        if (queue.RetryAt == 0 || (shouldWait && isAdvancing))
         {
-            queue.RetryAt = state.Now + (isPatient ? intervalNs : state.Options.RetryNs);
+            queue.RetryAt = state.Now + (shouldWait ? intervalNs : state.Options.RetryNs);
         }
 
         return state.IsDue(ref queue.RetryAt, intervalNs);

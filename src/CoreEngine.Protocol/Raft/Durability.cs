@@ -41,7 +41,7 @@ internal static class Durability
 
     /// <summary>Writes the first configuration, ordered before all later writes.</summary>
     internal static void WriteBootstrap(RaftState state, Outputs outputs) => outputs.Write(
-        new PersistItem(PersistKind.Founding, state.NextTicket++, state.Term, 0, 0, 0, 0));
+        new PersistItem(PersistKind.Bootstrap, state.NextTicket++, state.Term, 0, 0, 0, 0));
 
     /// <summary>Drops the entries after <paramref name="index"/> from memory and writes a truncation marker.</summary>
     internal static void Truncate(RaftState state, ulong index, Outputs outputs)

@@ -18,16 +18,16 @@ internal static class ProgressFacts
     internal static CoreProgress Of(RaftState state)
     {
         bool waits = state.DurableTicket + 1 < state.NextTicket;
-        long heardNs = SlowHeartbeats.CoverAll(state) ? state.NowNs : QuorumHeardNs(state);
+        long contactNs = SlowHeartbeats.CoverAll(state) ? state.NowNs : QuorumContactNs(state);
         return new CoreProgress(
-            heardNs,
+            contactNs,
             waits ? state.DiskProgressNs : 0,
             state.Campaign,
             state.Round,
             LagMax(state),
             state.CommitProof.Stamp,
             Lease.Holds(state, state.NowNs),
-            state.IsQuiescent || (heardNs == state.NowNs && SlowHeartbeats.AreOn(state)),
+            state.IsQuiescent || (contactNs == state.NowNs && SlowHeartbeats.AreOn(state)),
             Bootstrap.IsPending(state) ? MissingInitialMembers(state) : 0);
     }
 
@@ -60,20 +60,20 @@ internal static class ProgressFacts
         return silent != 0 ? silent : unconfirmed;
     }
 
-    private static long QuorumHeardNs(RaftState state)
+    private static long QuorumContactNs(RaftState state)
     {
-        Span<ulong> heard = stackalloc ulong[Limits.ReplicasMax];
-        heard = heard[..state.Quorum.Count];
-        for (int i = 0; i < heard.Length; i++)
+        Span<ulong> contacts = stackalloc ulong[Limits.ReplicasMax];
+        contacts = contacts[..state.Quorum.Count];
+        for (int i = 0; i < contacts.Length; i++)
         {
             // Add one, because zero means unknown.
             Progress peer = state.Peers[i];
             bool isInContact = i == state.Self
                 || (state.Role == Role.Leader && SlowHeartbeats.ContactNs(state, peer) != peer.ContactNs);
-            heard[i] = (ulong)(isInContact ? state.NowNs : peer.LastMessageNs) + 1;
+            contacts[i] = (ulong)(isInContact ? state.NowNs : peer.LastMessageNs) + 1;
         }
 
-        ulong reached = state.Quorum.Reached(heard);
+        ulong reached = state.Quorum.Reached(contacts);
         return reached == 0 ? 0 : (long)(reached - 1);
     }
 

@@ -10,7 +10,7 @@ internal enum PeerLiveness : byte
     Silent = 0,
 
     /// <summary>The node's messages arrive, but it does not receive ours.</summary>
-    Heard,
+    OneWay,
 
     /// <summary>Messages arrive in both directions.</summary>
     Alive,

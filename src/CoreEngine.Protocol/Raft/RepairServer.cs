@@ -38,7 +38,7 @@ internal static class RepairServer
             state.Log.Pin(range.First);
             SendEntries(state, member, round, range.First, range.Count, EntrySource.Suffix, outputs);
         }
-        else if (state.Repair.Served.Place >= 0)
+        else if (state.Repair.Served.Member >= 0)
         {
             Reply(state, member, round, body.First, RepairVerdict.Busy, outputs);
         }

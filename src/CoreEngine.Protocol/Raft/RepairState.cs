@@ -60,7 +60,7 @@ internal sealed class RepairState
     internal (ulong First, ulong Last) Copies { get; set; }
 
     /// <summary>The peer request that waits for a disk read; its member index is -1 if there is none.</summary>
-    internal (int Place, ulong First, ulong Last, ulong Term, ulong Round) Served { get; set; } = (-1, 0, 0, 0, 0);
+    internal (int Member, ulong First, ulong Last, ulong Term, ulong Round) Served { get; set; } = (-1, 0, 0, 0, 0);
 
     /// <summary>The total number of entries repaired.</summary>
     internal long Repaired { get; set; }

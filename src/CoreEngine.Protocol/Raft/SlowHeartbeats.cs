@@ -46,11 +46,11 @@ internal static class SlowHeartbeats
     }
 
     /// <summary>Leader: resumes normal heartbeats to the follower and counts its silence from the given time.</summary>
-    internal static void End(RaftState state, Progress peer, long heardNs)
+    internal static void End(RaftState state, Progress peer, long contactNs)
     {
         if (IsCovered(state, peer))
         {
-            peer.ContactNs = long.Max(peer.ContactNs, heardNs);
+            peer.ContactNs = long.Max(peer.ContactNs, contactNs);
         }
 
         peer.AcceptsSlowHeartbeats = false;

@@ -10,7 +10,7 @@ namespace CoreEngine.Simulation.Documents;
 /// others tell its writer that they know another one.</remarks>
 internal sealed class CausalityChecker(World world)
 {
-    private readonly Dictionary<(int Actor, ulong Life), List<Written>> _written = [];
+    private readonly Dictionary<(int Actor, ulong BootId), List<Written>> _written = [];
 
     /// <param name="replica">Who has moved.</param>
     /// <param name="state">What it shows.</param>
@@ -39,7 +39,7 @@ internal sealed class CausalityChecker(World world)
         }
     }
 
-    private void Note((int Actor, ulong Life) writer, ulong last, VersionVector before)
+    private void Note((int Actor, ulong BootId) writer, ulong last, VersionVector before)
     {
         if (!_written.TryGetValue(writer, out List<Written>? written))
         {

@@ -12,7 +12,7 @@ internal sealed class DocumentOperator(World world)
     private const long PeriodNs = 200_000_000;
 
     private Task<MembershipOutcome>? _asked;
-    private (uint Replica, int Life) _askedAt;
+    private (uint Replica, int BootId) _askedAt;
     private long _nextNs;
 
     /// <summary>The configuration of the control group's leader: a replica that was to join may have a newer one from
@@ -55,7 +55,7 @@ internal sealed class DocumentOperator(World world)
     {
         // Who was asked may be gone: its answer never comes.
         SimulatedReplica asked = world[uint.Max(1, _askedAt.Replica)];
-        bool isWaiting = _asked is { IsCompleted: false } && asked.IsSound && asked.BootId == _askedAt.Life;
+        bool isWaiting = _asked is { IsCompleted: false } && asked.IsSound && asked.BootId == _askedAt.BootId;
         if (world.Now < _nextNs || isWaiting)
         {
             return;

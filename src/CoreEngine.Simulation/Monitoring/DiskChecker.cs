@@ -13,14 +13,14 @@ internal sealed class DiskChecker(World world)
     /// <summary>Segments that a running replica may write while it works off an excess.</summary>
     private const int GraceSegments = 4;
 
-    private readonly (int Life, ulong Segment, int TimesOver)[] _seen =
+    private readonly (int BootId, ulong Segment, int TimesOver)[] _seen =
         new (int, ulong, int)[world.Options.Replicas + 1];
 
     /// <summary>Measures after each new segment.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         SegmentedLog log = replica.Loop!.Shard.Log;
-        ref (int Life, ulong Segment, int TimesOver) seen = ref _seen[replica.Id];
+        ref (int BootId, ulong Segment, int TimesOver) seen = ref _seen[replica.Id];
         if (seen.Segment == log.Segments.Newest.Sequence)
         {
             return;
@@ -36,7 +36,7 @@ internal sealed class DiskChecker(World world)
 
         // Corrupt entries cannot be copied before they are repaired.
         bool isOver = used > bound && !disk.Faults.WasHarmed && !disk.Faults.HasFailedReads;
-        int timesOver = isOver && seen.Life == replica.BootId ? seen.TimesOver + 1 : 0;
+        int timesOver = isOver && seen.BootId == replica.BootId ? seen.TimesOver + 1 : 0;
         seen = (replica.BootId, log.Segments.Newest.Sequence, timesOver);
         world.Check(
             Monitor.BoundedDisk,

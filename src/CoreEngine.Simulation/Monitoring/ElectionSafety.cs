@@ -8,7 +8,7 @@ namespace CoreEngine.Simulation.Monitoring;
 internal sealed class ElectionSafety(World world)
 {
     private readonly Dictionary<ulong, uint> _leaders = [];
-    private readonly Dictionary<(uint Replica, ulong Life, ulong Term), uint> _votes = [];
+    private readonly Dictionary<(uint Replica, ulong Incarnation, ulong Term), uint> _votes = [];
     private readonly (ulong Term, uint Candidate)[] _newest = new (ulong, uint)[world.Options.Replicas + 1];
 
     /// <summary>Elections won so far.</summary>

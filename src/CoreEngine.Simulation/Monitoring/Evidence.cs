@@ -15,9 +15,9 @@ namespace CoreEngine.Simulation.Monitoring;
 /// <param name="configurationOf">What a leader's term means by an epoch; null when nothing.</param>
 internal sealed class Evidence(Func<ulong, ulong, Configuration?> configurationOf)
 {
-    private readonly Dictionary<(ulong Term, uint Replica, ulong Life), ulong> _durable = [];
-    private readonly Dictionary<(ulong Term, uint Replica, ulong Life), ulong> _rounds = [];
-    private readonly HashSet<(ulong Term, uint Candidate, uint Voter, ulong Life)> _votes = [];
+    private readonly Dictionary<(ulong Term, uint Replica, ulong Incarnation), ulong> _durable = [];
+    private readonly Dictionary<(ulong Term, uint Replica, ulong Incarnation), ulong> _rounds = [];
+    private readonly HashSet<(ulong Term, uint Candidate, uint Voter, ulong Incarnation)> _votes = [];
     private readonly HashSet<ulong> _terms = [];
     private readonly Dictionary<ulong, ulong> _highest = [];
 
@@ -95,7 +95,7 @@ internal sealed class Evidence(Func<ulong, ulong, Configuration?> configurationO
         ulong term,
         ulong epoch,
         ulong voters,
-        Dictionary<(ulong Term, uint Replica, ulong Life), ulong> said,
+        Dictionary<(ulong Term, uint Replica, ulong Incarnation), ulong> said,
         ulong least,
         string claim)
     {

@@ -9,7 +9,7 @@ namespace CoreEngine.Simulation.Monitoring;
 /// </summary>
 internal sealed class FrontierChecker(World world)
 {
-    private readonly (int Life, ulong Term, FrontierValues Values)[] _seen =
+    private readonly (int BootId, ulong Term, FrontierValues Values)[] _seen =
         new (int, ulong, FrontierValues)[world.Options.Replicas + 1];
 
     /// <returns>True when a tail was truncated since the last look.</returns>

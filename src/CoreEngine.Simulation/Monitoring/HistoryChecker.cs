@@ -11,7 +11,7 @@ internal sealed class HistoryChecker(World world)
     private readonly Dictionary<ulong, (ulong Value, ulong Before)> _history = [];
     private readonly Dictionary<ulong, ulong> _placed = [];
     private readonly Dictionary<ulong, ulong> _digests = [];
-    private readonly (int Life, int Count)[] _seen = new (int, int)[world.Options.Replicas + 1];
+    private readonly (int BootId, int Count)[] _seen = new (int, int)[world.Options.Replicas + 1];
 
     /// <summary>Values whose proposers were told Committed, with their index.</summary>
     internal Dictionary<ulong, ulong> Acknowledged { get; } = [];
@@ -23,13 +23,13 @@ internal sealed class HistoryChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         IReadOnlyList<(ulong Index, ulong Value)> entries = replica.Machine.Entries;
-        ref (int Life, int Count) seen = ref _seen[replica.Id];
-        if (seen.Life == replica.BootId && seen.Count == entries.Count)
+        ref (int BootId, int Count) seen = ref _seen[replica.Id];
+        if (seen.BootId == replica.BootId && seen.Count == entries.Count)
         {
             return;
         }
 
-        int first = seen.Life == replica.BootId ? seen.Count : 0;
+        int first = seen.BootId == replica.BootId ? seen.Count : 0;
         for (int i = first; i < entries.Count; i++)
         {
             ulong before = i == 0 ? 0 : entries[i - 1].Index;

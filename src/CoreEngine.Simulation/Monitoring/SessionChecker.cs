@@ -13,7 +13,7 @@ internal sealed class SessionChecker(World world)
 {
     private readonly Dictionary<(ulong Session, ulong Sequence), Known> _known = [];
     private readonly Dictionary<ulong, (ulong Digest, uint Replica)> _tables = [];
-    private readonly (int Life, ulong Applied)[] _seen = new (int, ulong)[world.Options.Replicas + 1];
+    private readonly (int BootId, ulong Applied)[] _seen = new (int, ulong)[world.Options.Replicas + 1];
 
     /// <summary>Answers that came from the table.</summary>
     internal long Repeats { get; private set; }

@@ -11,7 +11,7 @@ namespace CoreEngine.Simulation.Monitoring;
 /// </summary>
 internal sealed class SnapshotChecker(World world)
 {
-    private readonly (int Life, ulong Trimmed, long Taken, long Restored, long Installed, ulong Dropped)[] _seen =
+    private readonly (int BootId, ulong Trimmed, long Taken, long Restored, long Installed, ulong Dropped)[] _seen =
         new (int, ulong, long, long, long, ulong)[world.Options.Replicas + 1];
 
     /// <summary>Segments that each replica has compressed in this life.</summary>

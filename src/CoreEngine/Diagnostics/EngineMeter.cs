@@ -130,7 +130,7 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         Duration(
             "coreengine.quorum.silence",
             "Time since the last contact with a quorum, of the groups led here: time in a partition.",
-            () => Max((n, s) => s.Role == Role.Leader && !n.Core.IsQuiescent ? Since(n.Core.QuorumHeardNs) : 0));
+            () => Max((n, s) => s.Role == Role.Leader && !n.Core.IsQuiescent ? Since(n.Core.QuorumContactNs) : 0));
         Duration(
             "coreengine.leaderless",
             "How long nobody has led, of the group that waits longest.",

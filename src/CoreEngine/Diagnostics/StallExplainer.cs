@@ -89,15 +89,15 @@ internal static class StallExplainer
             return (ProgressCondition.Medium, core.DiskWaitsSinceNs);
         }
 
-        if (status.Role == Role.Leader && !core.IsQuiescent && nowNs - core.QuorumHeardNs >= timeouts.ContactNs)
+        if (status.Role == Role.Leader && !core.IsQuiescent && nowNs - core.QuorumContactNs >= timeouts.ContactNs)
         {
-            return (ProgressCondition.Quorum, core.QuorumHeardNs);
+            return (ProgressCondition.Quorum, core.QuorumContactNs);
         }
 
         if (IsOver(sample.LeaderlessSinceNs, timeouts.LeaderNs, nowNs))
         {
             // Every live member replies to a candidate, so silence means that they are unreachable.
-            bool isReached = nowNs - core.QuorumHeardNs < 2 * timeouts.LeaderNs;
+            bool isReached = nowNs - core.QuorumContactNs < 2 * timeouts.LeaderNs;
             return (isReached ? ProgressCondition.Authority : ProgressCondition.Quorum, sample.LeaderlessSinceNs);
         }
 

@@ -35,7 +35,7 @@ internal sealed class CoreAdapter(EngineLoop loop, RecoveredLedger recovered, Le
     }
 
     public CoreProgress Progress =>
-        new(_driver.Links.QuorumHeardNs, _driver.Writes.WaitingSinceNs, 0, 0, 0, _driver.Ledger.State.Stamp);
+        new(_driver.Links.QuorumContactNs, _driver.Writes.WaitingSinceNs, 0, 0, 0, _driver.Ledger.State.Stamp);
 
     public void Tick(long monotonicNs, long wallNs, Outputs outputs)
     {

@@ -21,7 +21,7 @@ internal sealed class GroupLinks(
 
     internal List<PeerReport> Peers { get; } = [];
 
-    internal long QuorumHeardNs { get; private set; }
+    internal long QuorumContactNs { get; private set; }
 
     /// <summary>A quorum has reported within an election timeout.</summary>
     internal bool HasQuorum { get; private set; }
@@ -133,14 +133,14 @@ internal sealed class GroupLinks(
     private void CountQuorum()
     {
         KeyRing ring = ledger.State.Ring;
-        int heard = ring.IndexOf(shard.Replica) >= 0 ? 1 : 0;
+        int inContact = ring.IndexOf(shard.Replica) >= 0 ? 1 : 0;
         foreach (PeerReport peer in Peers)
         {
-            heard += peer.ValidUntilNs > shard.Now && ring.IndexOf(peer.Replica) >= 0 ? 1 : 0;
+            inContact += peer.ValidUntilNs > shard.Now && ring.IndexOf(peer.Replica) >= 0 ? 1 : 0;
         }
 
-        HasQuorum = heard >= ring.Quorum;
-        QuorumHeardNs = HasQuorum ? shard.Now : QuorumHeardNs;
+        HasQuorum = inContact >= ring.Quorum;
+        QuorumContactNs = HasQuorum ? shard.Now : QuorumContactNs;
     }
 }
 

@@ -12,7 +12,7 @@ internal sealed class ForwardDeduplicator
     /// <summary>Boot IDs remembered per sender.</summary>
     internal const int BootsKept = 4;
 
-    private (ulong Life, ulong Sequence)[] _seen = [];
+    private (ulong BootId, ulong Sequence)[] _seen = [];
 
     /// <summary>Records a frame. Returns false if it is a duplicate or was overtaken.</summary>
     /// <param name="slot">The sender's slot, from 0.</param>
@@ -23,14 +23,14 @@ internal sealed class ForwardDeduplicator
             Array.Resize(ref _seen, (slot + 1) * BootsKept);
         }
 
-        Span<(ulong Life, ulong Sequence)> seen = _seen.AsSpan(slot * BootsKept, BootsKept);
+        Span<(ulong BootId, ulong Sequence)> seen = _seen.AsSpan(slot * BootsKept, BootsKept);
         int known = 0;
-        while (known < BootsKept - 1 && seen[known].Life != bootId)
+        while (known < BootsKept - 1 && seen[known].BootId != bootId)
         {
             known++;
         }
 
-        if (seen[known].Life == bootId && sequence <= seen[known].Sequence)
+        if (seen[known].BootId == bootId && sequence <= seen[known].Sequence)
         {
             return false;
         }

@@ -246,7 +246,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     {
         bool isReceived = _loop.Shard.Now - node.ContactNs < _timeoutNs;
         bool isEchoed = _loop.Shard.Now - node.EchoedNs < _timeoutNs;
-        PeerLiveness level = !isReceived ? PeerLiveness.Silent : isEchoed ? PeerLiveness.Alive : PeerLiveness.Heard;
+        PeerLiveness level = !isReceived ? PeerLiveness.Silent : isEchoed ? PeerLiveness.Alive : PeerLiveness.OneWay;
         if (level == node.Level && !hasRestarted)
         {
             return;

@@ -42,7 +42,7 @@ internal sealed class RaftRecords : IProtocolRecovery
         PersistKind.HardState => StageHardState(loop, group, item),
         PersistKind.Copies => loop.Shard.Log.TryAppend(group.Suffix.Copies),
         PersistKind.Settled => LostState.TryStageRepairComplete(loop.Shard.Log, group.Id, loop.UnknownRanges),
-        PersistKind.Founding => StageBootstrap(loop, group),
+        PersistKind.Bootstrap => StageBootstrap(loop, group),
         _ => throw new InvariantException($"no such persist item: {item.Kind}"),
     };
 

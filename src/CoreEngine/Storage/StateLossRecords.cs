@@ -14,7 +14,7 @@ namespace CoreEngine.Storage;
 /// </remarks>
 internal sealed class StateLossRecords
 {
-    private readonly Queue<(uint Group, StateLoss Doubt)> _unwritten = new();
+    private readonly Queue<(uint Group, StateLoss Loss)> _unwritten = new();
 
     internal void Add(uint group, StateLoss loss)
     {
@@ -31,9 +31,9 @@ internal sealed class StateLossRecords
     internal bool TryStage(SegmentedLog log)
     {
         Span<byte> record = stackalloc byte[RecordHeader.Bytes];
-        while (_unwritten.TryPeek(out (uint Group, StateLoss Doubt) pending))
+        while (_unwritten.TryPeek(out (uint Group, StateLoss Loss) pending))
         {
-            RecordHeader.Seal(record, 0, RecordType.Doubt, 0, pending.Group, (ulong)pending.Doubt, 0);
+            RecordHeader.Seal(record, 0, RecordType.Doubt, 0, pending.Group, (ulong)pending.Loss, 0);
             if (!log.TryAppend(record))
             {
                 log.IsTrimSuspended = true;

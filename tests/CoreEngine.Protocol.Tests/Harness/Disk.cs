@@ -48,7 +48,7 @@ internal sealed class Disk
         }
 
         Invariant.Holds(item.Ticket > LastStaged);
-        Configuration? first = item.Kind == PersistKind.Founding ? log.Configurations.Base : null;
+        Configuration? first = item.Kind == PersistKind.Bootstrap ? log.Configurations.Base : null;
         var write = new Write(item, records, first);
         _staged.Add(write);
         Put(Visible, write);

@@ -57,15 +57,15 @@ internal static class EndOfActor
             return has > had;
         }
 
-        (ulong, ulong Life) here = report.Boots!.Find(actor, common + 1);
-        (ulong, ulong Life) there = best.Boots!.Find(actor, common + 1);
+        (ulong, ulong BootId) here = report.Boots!.Find(actor, common + 1);
+        (ulong, ulong BootId) there = best.Boots!.Find(actor, common + 1);
         ulong chosen = fence.Boots?.At(actor, common + 1) ?? 0;
-        if (here.Life == chosen || there.Life == chosen)
+        if (here.BootId == chosen || there.BootId == chosen)
         {
-            return here.Life == chosen;
+            return here.BootId == chosen;
         }
 
         ulong own = writer?.At(actor, common + 1) ?? 0;
-        return here.Life == own || there.Life == own ? there.Life == own : here.CompareTo(there) < 0;
+        return here.BootId == own || there.BootId == own ? there.BootId == own : here.CompareTo(there) < 0;
     }
 }

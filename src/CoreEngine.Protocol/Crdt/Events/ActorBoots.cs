@@ -12,7 +12,7 @@ internal sealed class ActorBoots
     /// <summary>Boots kept per actor. The writes of a directory copy older than that may be applied twice.</summary>
     private const int KeptMax = 64;
 
-    private List<(ulong First, ulong Life)>?[] _actors = [];
+    private List<(ulong First, ulong BootId)>?[] _actors = [];
 
     internal void Begin(int actor, ulong first, ulong bootId)
     {
@@ -31,10 +31,10 @@ internal sealed class ActorBoots
     }
 
     /// <summary>The ID of the boot in which an event was written; 0 if unknown.</summary>
-    internal ulong At(int actor, ulong sequence) => Find(actor, sequence).Life;
+    internal ulong At(int actor, ulong sequence) => Find(actor, sequence).BootId;
 
     /// <summary>The boot in which an event was written, with its first sequence; zeros if unknown.</summary>
-    internal (ulong First, ulong Life) Find(int actor, ulong sequence)
+    internal (ulong First, ulong BootId) Find(int actor, ulong sequence)
     {
         (ulong, ulong) found = default;
         foreach ((ulong First, ulong) begun in Of(actor))
@@ -102,10 +102,10 @@ internal sealed class ActorBoots
     internal void Adopt(ActorBoots other, int actor, ulong since = 0)
     {
         Forget(actor);
-        List<(ulong First, ulong Life)> boots = other.Of(actor);
+        List<(ulong First, ulong BootId)> boots = other.Of(actor);
         for (int i = other.IndexAt(actor, since); i < boots.Count; i++)
         {
-            Begin(actor, boots[i].First, boots[i].Life);
+            Begin(actor, boots[i].First, boots[i].BootId);
         }
     }
 
@@ -124,12 +124,12 @@ internal sealed class ActorBoots
         target.Varint((ulong)count);
         for (int actor = 0; actor < _actors.Length; actor++)
         {
-            List<(ulong First, ulong Life)> boots = Of(actor);
+            List<(ulong First, ulong BootId)> boots = Of(actor);
             for (int i = IndexAt(actor, common[actor]); i < boots.Count; i++)
             {
                 target.Varint((ulong)actor);
                 target.Varint(boots[i].First);
-                System.Buffers.Binary.BinaryPrimitives.WriteUInt64LittleEndian(target.Take(8), boots[i].Life);
+                System.Buffers.Binary.BinaryPrimitives.WriteUInt64LittleEndian(target.Take(8), boots[i].BootId);
             }
         }
     }
@@ -165,7 +165,7 @@ internal sealed class ActorBoots
     /// <summary>The list index of the boot that contains a sequence; 0 if the sequence precedes all boots.</summary>
     private int IndexAt(int actor, ulong sequence)
     {
-        List<(ulong First, ulong Life)> boots = Of(actor);
+        List<(ulong First, ulong BootId)> boots = Of(actor);
         int index = 0;
         while (index + 1 < boots.Count && boots[index + 1].First <= sequence)
         {
@@ -183,7 +183,7 @@ internal sealed class ActorBoots
         }
     }
 
-    private List<(ulong First, ulong Life)> Of(int actor) =>
+    private List<(ulong First, ulong BootId)> Of(int actor) =>
         actor < _actors.Length && _actors[actor] is { } boots ? boots : None;
 
     private static readonly List<(ulong, ulong)> None = [];

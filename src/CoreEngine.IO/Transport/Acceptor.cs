@@ -158,7 +158,7 @@ internal sealed class Acceptor : IDisposable
     /// <summary>The thread of one accepted connection, until its hello has been received.</summary>
     private void Serve(Socket socket, string remote)
     {
-#pragma warning disable CA2000 // Disposed below, unless a shard's doorway has taken it over.
+#pragma warning disable CA2000 // Disposed below, unless a shard has taken it over.
         SocketPort port = new(socket);
 #pragma warning restore CA2000
         Hello hello = default;

@@ -1,10 +1,10 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Runtime.InteropServices;
 using System.Threading;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Fuzz;
 
@@ -37,24 +37,24 @@ internal sealed class InstrumentedCopy : IDisposable
     /// <returns>Its exit code and last output if it crashed or hung, otherwise null.</returns>
     internal string? RunWorker(Target target, string directory, string[] flags, CancellationToken stop)
     {
-        var start = new ProcessStartInfo(Path.Combine(Folder, "CoreEngine.Fuzz"), flags)
+        var log = new Queue<string>();
+        using var worker = ChildProcess.Start([Path.Combine(Folder, "CoreEngine.Fuzz"), .. flags], new()
         {
-            WorkingDirectory = directory,
-            RedirectStandardError = true,
+            Directory = directory,
+            OnOutput = Console.WriteLine,
+            OnError = line => Keep(log, line),
             Environment =
             {
                 [Worker.TargetVariable] = target.Name,
                 ["TMPDIR"] = directory,
                 ["DOTNET_ROOT"] = Path.GetFullPath("../../..", RuntimeEnvironment.GetRuntimeDirectory()),
             },
-        };
-        using Process worker = Process.Start(start)!;
+        });
         using CancellationTokenRegistration kill = stop.Register(() => worker.Kill(entireProcessTree: true));
-        string log = string.Join('\n', ReadLog(worker.StandardError).TakeLast(LogLinesMax));
-        worker.WaitForExit();
-        return worker.ExitCode == 0 || stop.IsCancellationRequested
+        int code = worker.WaitAsync().GetAwaiter().GetResult();
+        return code == 0 || stop.IsCancellationRequested
             ? null
-            : $"the worker exited with code {worker.ExitCode}:\n{log}";
+            : $"the worker exited with code {code}:\n{string.Join('\n', log)}";
     }
 
     public void Dispose() => Directory.Delete(Folder, recursive: true);
@@ -64,15 +64,17 @@ internal sealed class InstrumentedCopy : IDisposable
         !type.StartsWith("CoreEngine.Simulation.", StringComparison.Ordinal)
         || type.StartsWith("CoreEngine.Simulation.Histories.", StringComparison.Ordinal);
 
-    /// <summary>Omits libFuzzer's progress lines.</summary>
-    private static IEnumerable<string> ReadLog(StreamReader reader)
+    /// <summary>Keeps the last lines, without libFuzzer's progress lines.</summary>
+    private static void Keep(Queue<string> log, string line)
     {
-        while (reader.ReadLine() is { } line)
+        if (!line.StartsWith('#'))
         {
-            if (!line.StartsWith('#'))
-            {
-                yield return line;
-            }
+            log.Enqueue(line);
+        }
+
+        if (log.Count > LogLinesMax)
+        {
+            _ = log.Dequeue();
         }
     }
 }

@@ -1,8 +1,8 @@
 using System;
-using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Runtime.InteropServices;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Fuzz;
 
@@ -38,15 +38,14 @@ internal static unsafe class LibFuzzer
         string archive = FindArchive() ?? throw new FileNotFoundException(
             "libFuzzer was not found; install libclang-rt-dev, or set COREENGINE_LIBFUZZER to the path of "
             + "libclang_rt.fuzzer_no_main.a");
-        using Process linker = Process.Start("c++",
+        ChildResult linker = ChildProcess.Run(
         [
-            "-shared", "-o", Path.Combine(folder, LibraryName),
+            "c++", "-shared", "-o", Path.Combine(folder, LibraryName),
             "-Wl,--whole-archive", archive, "-Wl,--no-whole-archive",
         ]);
-        linker.WaitForExit();
         if (linker.ExitCode != 0)
         {
-            throw new IOException($"c++ could not link {archive}");
+            throw new IOException($"c++ could not link {archive}:\n{linker.Errors}");
         }
     }
 

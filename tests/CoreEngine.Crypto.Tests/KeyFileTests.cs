@@ -1,8 +1,8 @@
 using System;
-using System.Diagnostics;
 using System.IO;
 using System.Runtime.Versioning;
 using System.Text;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Crypto.Frost;
 using CoreEngine.Model.Signing;
 using Xunit;
@@ -23,7 +23,7 @@ public sealed class KeyFileTests : IDisposable
 
     public void Dispose() => Directory.Delete(_path, recursive: true);
 
-    [OpenSslFact]
+    [InstalledFact("openssl")]
     public void OpenSsl_reads_our_keys_and_verifies_a_threshold_signature()
     {
         Assert.Equal(OpenSsl("pkey -in replica-1.key -pubout"), OpenSsl("pkey -pubin -in replica-1.pub"));
@@ -35,7 +35,7 @@ public sealed class KeyFileTests : IDisposable
             "Success", OpenSsl("pkeyutl -verify -pubin -inkey threshold.pub -rawin -in message -sigfile signature"));
     }
 
-    [OpenSslFact]
+    [InstalledFact("openssl")]
     public void We_read_the_keys_of_OpenSsl_or_say_why_not()
     {
         OpenSsl("genpkey -algorithm ed25519 -text -out replica-1.key");
@@ -150,22 +150,6 @@ public sealed class KeyFileTests : IDisposable
     private void AssertFails<T>(string pattern)
         where T : Exception => Assert.Matches(pattern, Assert.Throws<T>(() => KeyFiles.Load(_path, 1)).Message);
 
-    private string OpenSsl(string arguments)
-    {
-        using Process process = Process.Start(
-            new ProcessStartInfo("openssl", arguments) { WorkingDirectory = _path, RedirectStandardOutput = true })!;
-        string output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        Assert.Equal(0, process.ExitCode);
-        return output;
-    }
-}
-
-public sealed class OpenSslFactAttribute : FactAttribute
-{
-    public OpenSslFactAttribute()
-    {
-        string[] folders = (Environment.GetEnvironmentVariable("PATH") ?? string.Empty).Split(Path.PathSeparator);
-        Skip = Array.Exists(folders, folder => File.Exists(Path.Combine(folder, "openssl"))) ? null : "needs openssl";
-    }
+    private string OpenSsl(string arguments) =>
+        ChildProcess.Run(["openssl", .. arguments.Split(' ')], new() { Directory = _path }).RequireSuccess();
 }

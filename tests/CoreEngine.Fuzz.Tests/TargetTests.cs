@@ -21,7 +21,7 @@ public sealed class TargetTests
     public void A_target_passes_its_corpus(string name)
     {
         Target target = AllTargets.List.Single(one => one.Name == name);
-        List<byte[]> inputs = [[], .. new Corpus(CorpusFolder()).Read(target)];
+        List<byte[]> inputs = [[], .. new Corpus(Path.Combine(SourceTree.Root, "fuzz", "corpus")).Read(target)];
         bool[] verdicts = [.. inputs.Select(input => IsAccepted(target, input))];
         target.Reset?.Invoke();
 
@@ -94,17 +94,5 @@ public sealed class TargetTests
         string? failure = Trial.Run(target, input, out bool isAccepted);
         Assert.True(failure is null, $"{Convert.ToBase64String(input)}: {failure}");
         return isAccepted;
-    }
-
-    private static string CorpusFolder()
-    {
-        DirectoryInfo? folder = new(AppContext.BaseDirectory);
-        while (folder is not null && !File.Exists(Path.Combine(folder.FullName, "CoreEngine.sln")))
-        {
-            folder = folder.Parent;
-        }
-
-        Assert.NotNull(folder);
-        return Path.Combine(folder.FullName, "fuzz", "corpus");
     }
 }

@@ -1,9 +1,8 @@
 using System;
-using System.Diagnostics;
 using System.IO;
 using System.Linq;
-using System.Threading.Tasks;
 using System.Xml.Linq;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Mutants.Weaver;
 
@@ -72,23 +71,18 @@ internal static class TestTrial
     {
         string report = Path.ChangeExtension(assembly, "trx");
         File.Delete(report);
-        string[] arguments =
+        string[] command =
         [
-            "test", assembly, "--nologo", "--filter", $"FullyQualifiedName~{test}",
+            "dotnet", "test", assembly, "--nologo", "--filter", $"FullyQualifiedName~{test}",
             "--logger", $"trx;LogFileName={report}",
         ];
-        var start = new ProcessStartInfo("dotnet", arguments)
+        ChildResult run;
+        try
         {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        start.Environment[MutantWeaver.Variable] = active;
-        using Process process = Process.Start(start)!;
-        Task<string[]> log =
-            Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
-        if (!process.WaitForExit(Timeout))
+            run = ChildProcess.Run(command, new() { Environment = { [MutantWeaver.Variable] = active } }, Timeout);
+        }
+        catch (TimeoutException)
         {
-            process.Kill(entireProcessTree: true);
             return new Outcome(-1, 0, null, $"the test did not end within {Timeout}");
         }
 
@@ -96,8 +90,7 @@ internal static class TestTrial
             .Descendants().Where(static element => element.Name.LocalName == "UnitTestResult")
             .ToLookup(static result => (string?)result.Attribute("outcome"));
         string? failure = results["Failed"].Select(Describe).FirstOrDefault();
-        string printed = string.Concat(log.GetAwaiter().GetResult());
-        return new Outcome(process.ExitCode, results["Passed"].Count(), failure, printed);
+        return new Outcome(run.ExitCode, results["Passed"].Count(), failure, run.Output + run.Errors);
     }
 
     private static string Describe(XElement result)

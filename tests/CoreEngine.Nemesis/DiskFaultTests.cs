@@ -127,7 +127,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     /// <param name="inject">What is to fail, in strace's words.</param>
     private static async Task FailAsync(Stage stage, ServerProcess replica, string inject)
     {
-        using CallTrace trace = await CallTrace.AttachAsync(
+        using Strace trace = await CallTrace.AttachAsync(
             replica.ProcessId(), stage.Scratch.Sub("calls"), Writes, inject);
         int code = await replica.ExitAsync();
         DiskCall[] calls = await trace.ReadFromFailureAsync();

@@ -9,7 +9,6 @@ using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Nemesis.Cluster;
-using CoreEngine.Nemesis.Machine;
 using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
 using Xunit;

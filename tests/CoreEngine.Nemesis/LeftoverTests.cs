@@ -1,9 +1,9 @@
 // Goal: what a killed run has left on the machine is gone after the next one's start, and nothing of a living one is.
 // Method: things under the name of a process that has ended, beside the same things under our own.
-using System.Diagnostics;
 using System.Globalization;
 using System.IO;
 using System.Linq;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Machine;
 using Xunit;
 
@@ -38,8 +38,8 @@ public sealed class LeftoverTests
 
     private static int EndedProcess()
     {
-        using Process process = Process.Start("true");
-        process.WaitForExit();
+        using var process = ChildProcess.Start(["true"]);
+        process.Process.WaitForExit();
         return process.Id;
     }
 }

@@ -4,7 +4,6 @@
 using System;
 using System.IO;
 using System.Linq;
-using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Cluster;
@@ -60,7 +59,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
 
         string[] traces =
             [.. stage.Cluster.Replicas.Select(replica => NemesisCluster.TraceFile(stage.Scratch, replica.Replica))];
-        (int code, string output) = await CheckAsync(stage, traces);
+        (int code, string output) = await CheckAsync(traces);
         Assert.True(code == 0, output);
         Assert.Contains("every step is allowed", output, StringComparison.Ordinal);
 
@@ -69,7 +68,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
         await File.WriteAllLinesAsync(
             traces[0],
             lines.Where(static line => !line.Contains("\"name\":\"Persisted\"", StringComparison.Ordinal)));
-        (int forged, string found) = await CheckAsync(stage, traces);
+        (int forged, string found) = await CheckAsync(traces);
         Assert.True(forged == 1, found);
         Assert.Contains("VIOLATION", found, StringComparison.Ordinal);
         notes.WriteLine($"{judged}; {output.ReplaceLineEndings(" ")}");
@@ -141,14 +140,9 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     }
 
     /// <summary>Runs the tool's own judge over the traces.</summary>
-    private static async Task<(int Code, string Output)> CheckAsync(Stage stage, string[] traces)
+    private static async Task<(int Code, string Output)> CheckAsync(string[] traces)
     {
-        var output = new StringBuilder();
-        using ChildProcess check = ToolProcess.Start(
-            ["check", "--trace", .. traces],
-            Path.Combine(stage.Scratch.Path, "check.log"),
-            line => output.AppendLine(line));
-        int code = await check.WaitAsync();
-        return (code, output.ToString());
+        ChildResult check = await ChildProcess.RunAsync(ToolProcess.Command(["check", "--trace", .. traces]));
+        return (check.ExitCode, check.Output);
     }
 }

@@ -120,7 +120,7 @@ internal static class Program
                 TimeSpan part = left < Episode ? left : Episode;
                 Say("  " + await MixedRun.RunAsync(seed + (ulong)episodes, hotStuff, fabric, part, Say, stop));
             }
-            catch (Exception error) when (error is ClusterException or TimeoutException)
+            catch (Exception error) when (error is ClusterException or TimeoutException or IOException)
             {
                 Say($"FAILED with seed {seed + (ulong)episodes}: {error.Message}");
                 return 1;

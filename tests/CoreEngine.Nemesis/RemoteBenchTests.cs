@@ -1,7 +1,6 @@
 // Goal: 'coreengine bench --peers' measures replicas that run on other machines. Method: each replica in a network
 // namespace of its own, with an address that is no loopback address and links by TLS; the tool runs in one more.
 using System;
-using System.Collections.Concurrent;
 using System.Globalization;
 using System.IO;
 using System.Threading.Tasks;
@@ -24,18 +23,15 @@ public sealed class RemoteBenchTests
         NetworkLab network = stage.Make(() => new NetworkLab(stage.Scratch, Replicas, isPlain: true));
         NemesisCluster cluster = await stage.StartReplicasAsync(
             new ClusterShape { Replicas = Replicas, Network = network });
-        var said = new ConcurrentQueue<string>();
         string[] arguments =
         [
             "bench", "--peers", string.Join(',', cluster.Endpoints), "--bind", "br0", "--cores", "0",
             "--seconds", "0.3", "--repetitions", "1", "--payloads", "16", "--outstanding", "1", "64",
         ];
-        using ChildProcess bench = ToolProcess.Start(
-            arguments, stage.Scratch.Sub("bench.log"), said.Enqueue, network.ThroughHub());
-        int code = await bench.WaitAsync().WaitAsync(NemesisCluster.Patience);
+        ChildResult bench = await ChildProcess.RunAsync(
+            [.. network.ThroughHub(), .. ToolProcess.Command(arguments)], timeout: NemesisCluster.Patience);
 
-        string output = string.Join('\n', said);
-        Assert.True(code == 0, $"{output}\n{bench.Tail()}");
+        string output = bench.RequireSuccess();
         Assert.Contains("remote-resp", output, StringComparison.Ordinal);
         Assert.Contains("the replicas agree", output, StringComparison.Ordinal);
 

@@ -2,7 +2,6 @@
 // Method: the tree's packages are packed into a folder that is the only feed of a project outside of the tree, with a
 // package cache of its own; that project holds the example, letter by letter, and names only CoreEngine.
 using System;
-using System.Collections.Generic;
 using System.Globalization;
 using System.IO;
 using System.Linq;
@@ -44,12 +43,12 @@ public class ConsumerTests(Feed feed)
     {
         string consumer = await BuildAsync("example", ReadmeExample.Read(ReadmeExample.First));
 
-        ShellResult first = await RunAsync(consumer);
+        ChildResult first = await RunAsync(consumer);
         Assert.True(first.ExitCode == 0, $"{first}");
         ulong index = IndexOf(first);
 
         // The second life finds what the first one wrote: the history goes on behind it.
-        ShellResult second = await RunAsync(consumer);
+        ChildResult second = await RunAsync(consumer);
         Assert.True(second.ExitCode == 0, $"{second}");
         Assert.True(IndexOf(second) > index, $"{first}\n{second}");
     }
@@ -65,7 +64,7 @@ public class ConsumerTests(Feed feed)
         string consumer = await BuildAsync("cluster", program);
         for (int first = 1; first <= 4; first += 3)
         {
-            ShellResult[] runs = await RunThreeAsync(consumer);
+            ChildResult[] runs = await RunThreeAsync(consumer);
             Assert.Equal(
                 Enumerable.Range(first, 3).Select(static vote => $"Vote {vote} for alice; snapshot taken: True"),
                 runs.Select(static run => run.Output.Trim()).Order(StringComparer.Ordinal));
@@ -79,7 +78,7 @@ public class ConsumerTests(Feed feed)
         Assert.InRange(ReadmeExample.Lines(program).Count, 10, 15);
         int ports = FreePorts.Below(3);
         program = program.Replace("7200", ports.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal);
-        ShellResult[] runs = await RunThreeAsync(await BuildAsync("document", program));
+        ChildResult[] runs = await RunThreeAsync(await BuildAsync("document", program));
         Assert.All(runs, static run => Assert.StartsWith(
             "gift of 1, gift of 2, gift of 3; Acknowledged at ", run.Output, StringComparison.Ordinal));
     }
@@ -91,14 +90,14 @@ public class ConsumerTests(Feed feed)
         string program = ReadmeExample.Read(ReadmeExample.Simulation);
         Assert.InRange(ReadmeExample.Lines(program).Count, 10, 34);
         string consumer = await BuildAsync("bank", program, "CoreEngine.Simulation");
-        ShellResult sound = await RunAsync(consumer);
+        ChildResult sound = await RunAsync(consumer);
         Assert.True(sound.ExitCode == 0, $"{sound}");
         Assert.Matches(@"^50 seeds, \d+ simulated seconds, .*: passed\s*$", sound.Output);
 
         string forged = program.Replace(
             "_accounts[to] += amount", "_accounts[to] += 2 * amount", StringComparison.Ordinal);
         Assert.NotEqual(program, forged);
-        ShellResult found = await RunAsync(await BuildAsync("forger", forged, "CoreEngine.Simulation"));
+        ChildResult found = await RunAsync(await BuildAsync("forger", forged, "CoreEngine.Simulation"));
         Assert.True(found.ExitCode == 1, $"{found}");
         Assert.Contains("seed 1 failed", found.Output, StringComparison.Ordinal);
         Assert.Contains("money was made or lost", found.Output, StringComparison.Ordinal);
@@ -120,7 +119,7 @@ public class ConsumerTests(Feed feed)
             await using Engine engine = await Engine.OpenAsync(options);
             Console.WriteLine(engine.Backends);
             """);
-        ShellResult run = await RunAsync(consumer);
+        ChildResult run = await RunAsync(consumer);
         Assert.True(run.ExitCode == 0, $"{run}");
 
         // Where no compiler was present the package holds no library, and the engine says that it does without.
@@ -131,21 +130,17 @@ public class ConsumerTests(Feed feed)
     }
 
     /// <summary>Their standard input ends once all three have printed: until then they serve each other.</summary>
-    private static async Task<ShellResult[]> RunThreeAsync(string consumer)
+    private static async Task<ChildResult[]> RunThreeAsync(string consumer)
     {
-        var meeting = new Meeting(3);
-        ShellResult[] runs = await Task.WhenAll(Enumerable.Range(1, 3).Select(replica => Shell.RunAsync(
-            "dotnet",
-            [Path.Combine("app", "Consumer.dll"), replica.ToString(CultureInfo.InvariantCulture)],
-            consumer,
-            new Dictionary<string, string>(),
-            meeting)));
+        string program = Path.Combine("app", "Consumer.dll");
+        ChildResult[] runs = await Shell.RunTogetherAsync(
+            consumer, ["dotnet", program, "1"], ["dotnet", program, "2"], ["dotnet", program, "3"]);
         Assert.All(runs, static run => Assert.True(run.ExitCode == 0, $"{run}"));
         return runs;
     }
 
     /// <summary>The index in a line such as <c>Committed at g1/c1/t1/i2, proven by ...</c>.</summary>
-    private static ulong IndexOf(ShellResult run)
+    private static ulong IndexOf(ChildResult run)
     {
         const string Start = "Committed at ";
         string line = Assert.Single(run.Output.Trim().Split('\n'));
@@ -164,11 +159,11 @@ public class ConsumerTests(Feed feed)
             Path.Combine(directory, "Consumer.csproj"),
             Project.Replace("PACKAGE", package, StringComparison.Ordinal));
         await File.WriteAllTextAsync(Path.Combine(directory, "Program.cs"), program);
-        ShellResult built = await feed.DotnetAsync(directory, "build", "-c", "Release", "-o", "app", "--nologo");
+        ChildResult built = await feed.DotnetAsync(directory, "build", "-c", "Release", "-o", "app", "--nologo");
         Assert.True(built.ExitCode == 0, $"{built}");
         return directory;
     }
 
-    private Task<ShellResult> RunAsync(string directory) =>
+    private Task<ChildResult> RunAsync(string directory) =>
         feed.DotnetAsync(directory, Path.Combine("app", "Consumer.dll"));
 }

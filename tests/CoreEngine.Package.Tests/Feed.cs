@@ -5,6 +5,7 @@ using System.Linq;
 using System.Reflection;
 using System.Threading.Tasks;
 using System.Xml.Linq;
+using CoreEngine.Cli.Cluster;
 using Xunit;
 
 namespace CoreEngine.Package.Tests;
@@ -30,9 +31,6 @@ public sealed class Feed : IDisposable
     private readonly Lazy<Task> _packing;
 
     public Feed() => _packing = new Lazy<Task>(PackAllAsync);
-
-    /// <summary>The folder with the tree's CoreEngine.sln.</summary>
-    internal static string Root { get; } = FindRoot();
 
     /// <summary>The product's version with a build number, as <c>./build.sh pack</c> gives it.</summary>
     internal static string Version { get; } = $"{typeof(Feed).Assembly.GetName().Version!.ToString(3)}.31000000";
@@ -94,15 +92,16 @@ public sealed class Feed : IDisposable
     }
 
     /// <summary>Runs the SDK of this tree; no server of it outlives the call.</summary>
-    internal Task<ShellResult> DotnetAsync(string directory, params string[] arguments) =>
-        Shell.RunAsync("dotnet", arguments, directory, SdkEnvironment);
+    internal Task<ChildResult> DotnetAsync(string directory, params string[] arguments) =>
+        Shell.RunAsync(["dotnet", .. arguments], directory, SdkEnvironment);
 
     public void Dispose() => Directory.Delete(_home, recursive: true);
 
     /// <summary>The dependency as this tree was built with it, from where the build has put it.</summary>
     private void CopyDependency(string dependency)
     {
-        string version = XDocument.Load(Path.Combine(Root, "Directory.Packages.props")).Descendants("PackageVersion")
+        string version = XDocument.Load(Path.Combine(SourceTree.Root, "Directory.Packages.props"))
+            .Descendants("PackageVersion")
             .Single(item => item.Attribute("Include")!.Value == dependency).Attribute("Version")!.Value;
         string name = dependency.ToLowerInvariant();
         File.Copy(
@@ -116,31 +115,17 @@ public sealed class Feed : IDisposable
         Array.ForEach(Dependencies, CopyDependency);
         string configuration = typeof(Feed).Assembly
             .GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
-        ShellResult packed = await Shell.RunAsync(
-            "dotnet",
+        ChildResult packed = await Shell.RunAsync(
             [
-                "msbuild", "tools/Pack.proj", "-nologo", $"-p:Configuration={configuration}",
+                "dotnet", "msbuild", "tools/Pack.proj", "-nologo", $"-p:Configuration={configuration}",
                 $"-p:PackageVersion={Version}", $"-p:PackageOutputPath={Packages}",
             ],
-            Root,
+            SourceTree.Root,
             new Dictionary<string, string> { ["MSBUILDDISABLENODEREUSE"] = "1", ["DOTNET_CLI_UI_LANGUAGE"] = "en" });
         if (packed.ExitCode != 0)
         {
             throw new InvalidOperationException($"packing failed: {packed}");
         }
-    }
-
-    private static string FindRoot()
-    {
-        for (DirectoryInfo? place = new(AppContext.BaseDirectory); place is not null; place = place.Parent)
-        {
-            if (File.Exists(Path.Combine(place.FullName, "CoreEngine.sln")))
-            {
-                return place.FullName;
-            }
-        }
-
-        throw new DirectoryNotFoundException("CoreEngine.sln was not found above the test");
     }
 }
 

@@ -1,9 +1,9 @@
 using System;
-using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using Xunit;
 
 namespace CoreEngine.Package.Tests;
@@ -19,7 +19,7 @@ public class HostedConsumerTests(Feed feed)
     public async Task The_sample_runs_from_the_packages()
     {
         await feed.PackAsync();
-        await RunSampleAsync(CopySample(Feed.Root, NewDirectory("packages")));
+        await RunSampleAsync(CopySample(SourceTree.Root, NewDirectory("packages")));
     }
 
     [Fact]
@@ -27,8 +27,8 @@ public class HostedConsumerTests(Feed feed)
     {
         string home = NewDirectory("source");
         string clone = Path.Combine(home, "engine clone");
-        ShellResult cloned = await Shell.RunAsync(
-            "git", ["clone", "--depth=1", $"file://{Feed.Root}", clone], home, new Dictionary<string, string>());
+        ChildResult cloned = await Shell.RunAsync(
+            ["git", "clone", "--depth=1", $"file://{SourceTree.Root}", clone], home);
         Assert.True(cloned.ExitCode == 0, $"{cloned}");
         await RunSampleAsync(CopySample(clone, home), $"-p:CoreEngineSource={clone}");
         Assert.True(Directory.Exists(Path.Combine(clone, "src/CoreEngine.Hosting/bin")));
@@ -84,13 +84,13 @@ public class HostedConsumerTests(Feed feed)
     private async Task<string> BuildAsync(string page, params string[] examples)
     {
         await feed.PackAsync();
-        string directory = CopySample(Feed.Root, NewDirectory(examples[0]), "*.csproj");
-        string text = await File.ReadAllTextAsync(Path.Combine(Feed.Root, page));
+        string directory = CopySample(SourceTree.Root, NewDirectory(examples[0]), "*.csproj");
+        string text = await File.ReadAllTextAsync(Path.Combine(SourceTree.Root, page));
         await File.WriteAllTextAsync(
             Path.Combine(directory, "appsettings.json"), Regex.Match(text, "(?s)```json(.*?)```").Groups[1].Value);
         await Task.WhenAll(examples.Select(name =>
             File.WriteAllTextAsync(Path.Combine(directory, $"{name}.cs"), ReadmeExample.Read(name, page))));
-        ShellResult built = await feed.DotnetAsync(directory, "build", "-c", "Release", "-o", "app");
+        ChildResult built = await feed.DotnetAsync(directory, "build", "-c", "Release", "-o", "app");
         Assert.True(built.ExitCode == 0, $"{built}");
         return directory;
     }

@@ -30,7 +30,8 @@ public class PackageContentTests(Feed feed)
         Assert.Contains($"lib/net10.0/{project}.dll", package.Names);
         Assert.Contains($"lib/net10.0/{project}.xml", package.Names);
         string readme = Encoding.UTF8.GetString(package.Files["README.md"]);
-        Assert.Equal(await File.ReadAllTextAsync(Path.Combine(Feed.Root, "tools", "package", "README.md")), readme);
+        Assert.Equal(
+            await File.ReadAllTextAsync(Path.Combine(SourceTree.Root, "tools", "package", "README.md")), readme);
         Assert.DoesNotMatch(@"\]\((?!https:)", readme);
 
         using var manifest = new MemoryStream(package.Files[$"{project}.nuspec"]);
@@ -56,7 +57,7 @@ public class PackageContentTests(Feed feed)
     {
         await feed.PackAsync();
         byte[] dll = PackageFile.Open(feed.PackageOf(project)).Files[$"lib/net10.0/{project}.dll"];
-        Assert.Equal(-1, dll.AsSpan().IndexOf(Encoding.UTF8.GetBytes(Feed.Root)));
+        Assert.Equal(-1, dll.AsSpan().IndexOf(Encoding.UTF8.GetBytes(SourceTree.Root)));
 
         byte[] pdb = PackageFile.Open(feed.PackageOf(project, ".snupkg")).Files[$"lib/net10.0/{project}.pdb"];
         using MetadataReaderProvider provider = MetadataReaderProvider.FromPortablePdbImage([.. pdb]);

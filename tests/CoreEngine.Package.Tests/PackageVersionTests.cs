@@ -4,6 +4,7 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using Xunit;
 
 namespace CoreEngine.Package.Tests;
@@ -18,7 +19,7 @@ public sealed class PackageVersionTests : IDisposable
     {
         string readme = Path.Combine("tools", "package", "README.md");
         Array.ForEach([Source, "native/ring.c", "src/CoreEngine.Cli/Bench/Row.cs", "global.json", readme], Change);
-        File.Copy(Path.Combine(Feed.Root, "Directory.Build.props"), Path.Combine(_root, "Directory.Build.props"));
+        File.Copy(Path.Combine(SourceTree.Root, "Directory.Build.props"), Path.Combine(_root, "Directory.Build.props"));
     }
 
     public void Dispose() => Directory.Delete(_root, recursive: true);
@@ -69,10 +70,9 @@ public sealed class PackageVersionTests : IDisposable
 
     private async Task<Version> VersionAsync()
     {
-        ShellResult result = await Shell.RunAsync(
-            "bash",
-            ["-euo", "pipefail", "-c", "source tools/packages.sh; package_version"],
-            Feed.Root,
+        ChildResult result = await Shell.RunAsync(
+            ["bash", "-euo", "pipefail", "-c", "source tools/packages.sh; package_version"],
+            SourceTree.Root,
             new Dictionary<string, string>
             {
                 ["root"] = _root,

@@ -36,7 +36,7 @@ internal static class ReadmeExample
             Simulation => "docs/simulation.md",
             _ => "docs/without-a-host.md",
         };
-        string readme = File.ReadAllText(Path.Combine(Feed.Root, page));
+        string readme = File.ReadAllText(Path.Combine(SourceTree.Root, page));
         int begin = readme.IndexOf(opening, StringComparison.Ordinal);
         int end = readme.IndexOf(closing, StringComparison.Ordinal);
         if (begin < 0 || end < begin)

@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Generic;
 using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
@@ -16,7 +15,7 @@ public class ToolTests(Feed feed)
     {
         string home = feed.NewDirectory("tool");
         await feed.PackAsync();
-        ShellResult installed = await feed.DotnetAsync(home, "tool", "install", "CoreEngine.Cli", "--tool-path", "bin");
+        ChildResult installed = await feed.DotnetAsync(home, "tool", "install", "CoreEngine.Cli", "--tool-path", "bin");
         Assert.True(installed.ExitCode == 0, $"{installed}");
         int port = FreePorts.Below(2);
         await File.WriteAllTextAsync(Path.Combine(home, "replica.json"), $$"""
@@ -27,19 +26,19 @@ public class ToolTests(Feed feed)
         // Keys need the packaged libsodium.
         await RunAsync(home, "keys --replicas 1 --dir keys");
         await RunAsync(home, "format data --replica 1");
-        ShellResult served = await RunAsync(home, "run --config replica.json --stop-with-parent");
+        ChildResult served = await RunAsync(home, "run --config replica.json --stop-with-parent");
         Assert.StartsWith("ready:", served.Output, StringComparison.Ordinal);
-        Assert.Equal(HasNativeLibrary(Path.Combine(Feed.Root, "src", "CoreEngine.Cli", "bin")), HasNativeLibrary(home));
+        Assert.Equal(
+            HasNativeLibrary(Path.Combine(SourceTree.Root, "src", "CoreEngine.Cli", "bin")), HasNativeLibrary(home));
     }
 
     private static bool HasNativeLibrary(string directory) =>
         Directory.GetFiles(directory, "libcoreengine_native.so", SearchOption.AllDirectories).Length > 0;
 
-    private static async Task<ShellResult> RunAsync(string home, string command)
+    private static async Task<ChildResult> RunAsync(string home, string command)
     {
         string tool = Path.Combine(home, "bin", "coreengine");
-        ShellResult result =
-            await Shell.RunAsync(tool, command.Split(' '), home, new Dictionary<string, string>(), new Meeting(1));
+        ChildResult result = (await Shell.RunTogetherAsync(home, [[tool, .. command.Split(' ')]]))[0];
         Assert.True(result.ExitCode == 0, $"{command}: {result}");
         return result;
     }

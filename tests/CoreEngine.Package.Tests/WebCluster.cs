@@ -14,17 +14,16 @@ namespace CoreEngine.Package.Tests;
 internal sealed class WebCluster(Feed feed, string directory, int size) : IDisposable
 {
     private readonly int _ports = FreePorts.Below(2 * size);
-    private readonly List<Process> _processes = [];
-    private readonly ConcurrentQueue<string?> _output = new();
+    private readonly List<ChildProcess> _processes = [];
+    private readonly ConcurrentQueue<string> _output = new();
     private readonly HttpClient _client = new(new SocketsHttpHandler { UseProxy = false });
 
     public void Dispose()
     {
         _client.Dispose();
-        foreach (Process process in _processes)
+        foreach (ChildProcess process in _processes)
         {
             process.Kill(entireProcessTree: true);
-            process.WaitForExit();
             process.Dispose();
         }
     }
@@ -33,29 +32,19 @@ internal sealed class WebCluster(Feed feed, string directory, int size) : IDispo
 
     internal void Start(string program, params string[] arguments)
     {
-        var start = new ProcessStartInfo(program, arguments)
-        {
-            WorkingDirectory = directory,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            Environment = { ["PORT"] = $"{_ports}" },
-        };
-        foreach ((string name, string value) in feed.SdkEnvironment)
-        {
-            start.Environment[name] = value;
-        }
-
+        Dictionary<string, string> variables = new(feed.SdkEnvironment) { ["PORT"] = $"{_ports}" };
         for (int replica = 1; replica <= size; replica++)
         {
-            start.Environment[$"CoreEngine__Peers__{replica}"] = $"localhost:{_ports + size + replica}";
+            variables[$"CoreEngine__Peers__{replica}"] = $"localhost:{_ports + size + replica}";
         }
 
-        Process process = Process.Start(start)!;
-        _processes.Add(process);
-        process.OutputDataReceived += (_, line) => _output.Enqueue(line.Data);
-        process.ErrorDataReceived += (_, line) => _output.Enqueue(line.Data);
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
+        _processes.Add(ChildProcess.Start([program, .. arguments], new()
+        {
+            Directory = directory,
+            Environment = variables,
+            OnOutput = _output.Enqueue,
+            OnError = _output.Enqueue,
+        }));
     }
 
     /// <summary>Repeats a request until the replica is available and its response contains a text.</summary>

@@ -2,10 +2,9 @@ using System;
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
-using System.Net;
-using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using Npgsql;
 
 namespace CoreEngine.Postgres;
@@ -18,8 +17,8 @@ internal sealed class PostgresServer : IAsyncDisposable
 
     private readonly string _directory = Directory.CreateTempSubdirectory("coreengine-postgres-").FullName;
     private readonly string _password = RandomNumberGenerator.GetHexString(32);
-    private readonly int _port = FreePort();
-    private Process? _process;
+    private readonly int _port = FreePorts.Find(1)[0];
+    private ChildProcess? _process;
 
     private PostgresServer()
     {
@@ -55,25 +54,6 @@ internal sealed class PostgresServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Below the ephemeral range, so that no outgoing connection takes it while its server is down.</summary>
-    internal static int FreePort()
-    {
-        for (int attempt = 1; ; attempt++)
-        {
-            int port = Random.Shared.Next(15_000, 32_000);
-            try
-            {
-                using var listener = new TcpListener(IPAddress.Loopback, port);
-                listener.Start();
-                return port;
-            }
-            catch (SocketException) when (attempt < 100)
-            {
-                // In use.
-            }
-        }
-    }
-
     /// <summary>Runs statements on a new connection, and returns the first value of the result.</summary>
     [SuppressMessage("Security", "CA2100", Justification = "the tests' own SQL")]
     internal async Task<object?> ExecuteAsync(string sql)
@@ -87,10 +67,10 @@ internal sealed class PostgresServer : IAsyncDisposable
     /// <summary>Sends SIGKILL to the server and all its backends.</summary>
     internal async Task KillAsync()
     {
-        using Process process = _process ?? throw new InvalidOperationException("PostgreSQL is not running.");
+        using ChildProcess process = _process ?? throw new InvalidOperationException("PostgreSQL is not running.");
         _process = null;
         process.Kill(entireProcessTree: true);
-        await process.WaitForExitAsync();
+        await process.Process.WaitForExitAsync();
     }
 
     /// <summary>Starts the stopped server, and waits until it has recovered.</summary>
@@ -103,7 +83,9 @@ internal sealed class PostgresServer : IAsyncDisposable
             if (_process is not { HasExited: false })
             {
                 _process?.Dispose();
-                _process = Launch(Program("postgres"), User, "-D", Database);
+                _process = ChildProcess.Start(
+                    [Program("postgres"), "-D", Database],
+                    new() { User = User, Directory = _directory, OnError = static _ => { } });
             }
 
             try
@@ -128,7 +110,7 @@ internal sealed class PostgresServer : IAsyncDisposable
         {
             // Unlike SIGKILL, this frees the shared memory segment.
             await RunAsync("sh", "", "-c", $"kill -QUIT {_process.Id}");
-            await _process.WaitForExitAsync();
+            await _process.Process.WaitForExitAsync();
         }
 
         _process?.Dispose();
@@ -163,24 +145,7 @@ internal sealed class PostgresServer : IAsyncDisposable
         Programs ?? throw new InvalidOperationException("COREENGINE_POSTGRES is not set. Run ./build.sh postgres."),
         name);
 
-    private async Task RunAsync(string program, string user, params string[] arguments)
-    {
-        using Process process = Launch(program, user, arguments);
-        Task<string> output = process.StandardOutput.ReadToEndAsync();
-        string errors = await process.StandardError.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        if (process.ExitCode != 0)
-        {
-            throw new InvalidOperationException($"{program} exited with {process.ExitCode}: {await output}{errors}");
-        }
-    }
-
-    private Process Launch(string program, string user, params string[] arguments) =>
-        Process.Start(new ProcessStartInfo(program, arguments)
-        {
-            UserName = user,
-            WorkingDirectory = _directory,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        })!;
+    private async Task RunAsync(string program, string user, params string[] arguments) =>
+        (await ChildProcess.RunAsync([program, .. arguments], new() { User = user, Directory = _directory }))
+            .RequireSuccess();
 }

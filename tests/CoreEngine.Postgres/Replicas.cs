@@ -6,6 +6,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Postgres;
 
@@ -20,8 +21,8 @@ internal sealed class Replicas(string connectionString, CancellationToken cancel
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("coreengine-outbox-");
-    private readonly string[] _ports = [.. All.Select(_ => $"{PostgresServer.FreePort()}")];
-    private readonly Dictionary<int, Process> _processes = [];
+    private readonly string[] _ports = [.. FreePorts.Find(All.Length).Select(static port => $"{port}")];
+    private readonly Dictionary<int, ChildProcess> _processes = [];
     private readonly List<Report> _reports = [];
 
     internal Report[] Reports
@@ -38,22 +39,8 @@ internal sealed class Replicas(string connectionString, CancellationToken cancel
     internal void Start(int id)
     {
         string[] arguments = ["replica", $"{id}", Path.Combine(_directory.FullName, $"{id}"), .. _ports];
-        Process process = _processes[id] = Process.Start(new ProcessStartInfo(Environment.ProcessPath!, arguments)
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-        })!;
-        process.OutputDataReceived += (_, line) =>
-        {
-            if (line.Data?.Split(' ') is [string word, string number])
-            {
-                lock (_reports)
-                {
-                    _reports.Add(new(id, word, long.Parse(number, CultureInfo.InvariantCulture)));
-                }
-            }
-        };
-        process.BeginOutputReadLine();
+        _processes[id] = ChildProcess.Start(
+            [Environment.ProcessPath!, .. arguments], new() { OnOutput = line => Record(id, line) });
 
         // A leader that is paused inside a transaction holds the sink's lock until the server ends its session.
         Send(connectionString + ";Options=-c idle_in_transaction_session_timeout=2000", id);
@@ -63,27 +50,22 @@ internal sealed class Replicas(string connectionString, CancellationToken cancel
     {
         foreach (int id in replicas)
         {
-            _processes[id].StandardInput.WriteLine(order);
+            _processes[id].WriteLine(order);
         }
     }
 
     internal void Kill(int id)
     {
-        using Process process = _processes[id];
+        using ChildProcess process = _processes[id];
         _ = _processes.Remove(id);
         process.Kill();
-        process.WaitForExit();
+
+        // Its last reports are recorded before this returns.
+        _ = process.WaitAsync().GetAwaiter().GetResult();
     }
 
-    internal async Task SignalAsync(int id, string signal)
-    {
-        using var kill = Process.Start("sh", ["-c", $"kill -{signal} {_processes[id].Id}"]);
-        await kill.WaitForExitAsync(cancellationToken);
-        if (kill.ExitCode != 0)
-        {
-            throw new InvalidOperationException($"Replica {id} could not be sent SIG{signal}.");
-        }
-    }
+    internal async Task SignalAsync(int id, string signal) =>
+        (await ChildProcess.RunAsync(["sh", "-c", $"kill -{signal} {_processes[id].Id}"])).RequireSuccess();
 
     /// <summary>Waits for a report after the first <paramref name="skip"/>. Returns null when the time is up.</summary>
     internal async Task<Report?> TryWaitAsync(int skip, Func<Report, bool> isWanted, TimeSpan limit)
@@ -97,7 +79,7 @@ internal sealed class Replicas(string connectionString, CancellationToken cancel
 
             if (_processes.FirstOrDefault(pair => pair.Value.HasExited) is (int id, { } exited))
             {
-                throw new InvalidOperationException($"Replica {id} exited by itself with {exited.ExitCode}.");
+                throw new InvalidOperationException($"Replica {id} exited by itself with {exited.Process.ExitCode}.");
             }
 
             await Task.Delay(10, cancellationToken);
@@ -130,5 +112,16 @@ internal sealed class Replicas(string connectionString, CancellationToken cancel
     {
         Array.ForEach([.. _processes.Keys], Kill);
         _directory.Delete(recursive: true);
+    }
+
+    private void Record(int id, string line)
+    {
+        if (line.Split(' ') is [string word, string number])
+        {
+            lock (_reports)
+            {
+                _reports.Add(new(id, word, long.Parse(number, CultureInfo.InvariantCulture)));
+            }
+        }
     }
 }

@@ -2,12 +2,12 @@
 // Method: the program that wrote the archives under tests/released-data checks them on this build. It must print what
 // it printed on the release.
 using System;
-using System.Diagnostics;
 using System.Formats.Tar;
 using System.IO;
 using System.IO.Compression;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.IO.Log;
 using Xunit;
 
@@ -74,27 +74,26 @@ public sealed class ReleasedDataTests : IDisposable
         // The wall clock is set back so that the sample's sessions and keys have not expired.
         string dotnet = Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet";
         string program = typeof(ReleasedDataTests).Assembly.Location;
-        var start = new ProcessStartInfo(
-            "faketime", ["-m", "2026-01-01 01:00:00", dotnet, program, "check", archive.Split('-', 2)[1], _root])
+        var options = new ChildOptions
         {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
+            Environment =
+            {
+                ["TZ"] = "UTC",
+                ["FAKETIME_DONT_FAKE_MONOTONIC"] = "1",
+                ["FAKETIME_FORCE_MONOTONIC_FIX"] = "0",
+            },
         };
-        start.Environment["TZ"] = "UTC";
-        start.Environment["FAKETIME_DONT_FAKE_MONOTONIC"] = "1";
-        start.Environment["FAKETIME_FORCE_MONOTONIC_FIX"] = "0";
-        using Process process = Process.Start(start)!;
-        Task<string> output = process.StandardOutput.ReadToEndAsync();
-        string log = await process.StandardError.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        Assert.True(process.ExitCode == 0, log);
+        ChildResult result = await ChildProcess.RunAsync(
+            ["faketime", "-m", "2026-01-01 01:00:00", dotnet, program, "check", archive.Split('-', 2)[1], _root],
+            options);
+        string output = result.RequireSuccess();
         foreach ((string expected, string actual) in (await File.ReadAllLinesAsync($"{path}.txt"))
-            .Zip((await output).Split('\n')))
+            .Zip(output.Split('\n')))
         {
             Assert.True(expected == actual, $"The release printed:\n{expected}\nThis build printed:\n{actual}");
         }
 
-        Assert.Equal(await File.ReadAllTextAsync($"{path}.txt"), await output);
+        Assert.Equal(await File.ReadAllTextAsync($"{path}.txt"), output);
     }
 
     private void Delete(string pattern) => Array.ForEach(Files(pattern), File.Delete);
@@ -110,6 +109,6 @@ public sealed class ReleasedDataTests : IDisposable
 [AttributeUsage(AttributeTargets.Method)]
 internal sealed class FakeTimeTheoryAttribute : TheoryAttribute
 {
-    public FakeTimeTheoryAttribute() => Skip = Environment.GetEnvironmentVariable("PATH")!.Split(Path.PathSeparator)
-        .Any(static directory => File.Exists(Path.Combine(directory, "faketime"))) ? null : "faketime is not installed";
+    public FakeTimeTheoryAttribute() =>
+        Skip = InstalledFactAttribute.Find("faketime") is null ? "faketime is not installed" : null;
 }

@@ -12,8 +12,9 @@ public static class Polling
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
 
     public static Task UntilAsync(
-        Func<bool> condition, [CallerArgumentExpression(nameof(condition))] string text = "") =>
-        UntilAsync(() => Task.FromResult(condition()), text);
+        Func<bool> condition,
+        [CallerArgumentExpression(nameof(condition))] string text = "",
+        TimeSpan? timeout = null) => UntilAsync(() => Task.FromResult(condition()), text, timeout);
 
     public static async Task UntilAsync(
         Func<Task<bool>> condition,

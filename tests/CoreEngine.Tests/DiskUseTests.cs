@@ -6,6 +6,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Diagnostics;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
@@ -175,14 +176,9 @@ public sealed class DiskUseTests : IDisposable
     public async Task Format_syncs_the_parents_of_a_new_directory()
     {
         string trace = _scratch.Sub("trace");
-        using Process strace = Process.Start(
-            "strace",
-            [
-                "-fy", "--seccomp-bpf", "-e", "trace=fsync", "-o", trace,
-                Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet",
-                Path.Combine(AppContext.BaseDirectory, "CoreEngine.Tests.Host.dll"), "format", Path.Combine(Data, "r1"),
-            ]);
-        await strace.WaitForExitAsync().WaitAsync(Cluster.Patience);
+        string[] format = HostProcess.Command("format", Path.Combine(Data, "r1"));
+        _ = await ChildProcess.RunAsync(
+            ["strace", "-fy", "--seccomp-bpf", "-e", "trace=fsync", "-o", trace, .. format], timeout: Cluster.Patience);
         string calls = await File.ReadAllTextAsync(trace);
         Assert.Contains("/data>", calls, StringComparison.Ordinal);
         Assert.Contains($"{Path.GetFileName(_scratch.Path)}>", calls, StringComparison.Ordinal);

@@ -27,10 +27,8 @@ public sealed class DurabilityTests(ITestOutputHelper notes)
             // Two spare segments are prepared in the background after the start; this is longer.
             host.Run(200, 1);
             Assert.Equal("done 200", await host.ReadAcksAsync(acks));
-            (Strace? trace, string reason) = await Strace.AttachAsync(
-                host.Id, scratch.Sub("trace"), Calls, "pwritev2:error=EIO:when=5");
-            Assert.True(trace is not null, reason);
-            using (trace)
+            string flags = $"-s 40 -e trace={Calls} -e inject=pwritev2:error=EIO:when=5";
+            using (Strace trace = await Strace.AttachAsync(host.Id, scratch.Sub("trace"), flags, Cluster.Patience))
             {
                 host.Run(100_000, 1);
                 string? fault = await host.ReadAcksAsync(acks);
@@ -99,10 +97,8 @@ public sealed class DurabilityTests(ITestOutputHelper notes)
         var acks = new Dictionary<ulong, ulong>();
         using HostProcess host = await HostProcess.StartAsync(directory);
         Assert.Contains("RWF_DSYNC,", host.Backends, StringComparison.Ordinal);
-        (Strace? trace, string reason) = await Strace.AttachAsync(
-            host.Id, scratch.Sub("trace"), "pwritev2,write", null);
-        Assert.True(trace is not null, reason);
-        using (trace)
+        const string Flags = "-s 40 -e trace=pwritev2,write";
+        using (Strace trace = await Strace.AttachAsync(host.Id, scratch.Sub("trace"), Flags, Cluster.Patience))
         {
             host.Run(count, outstanding);
             Assert.Equal($"done {count}", await host.ReadAcksAsync(acks));

@@ -2,8 +2,6 @@
 // larger afterwards; skipped with that reason where mounting is not permitted.
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
-using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Tests.Support;
@@ -18,36 +16,27 @@ public sealed class FullDiskTests
     {
         using var scratch = new ScratchDirectory();
         string directory = scratch.Sub("small");
-        Mount(directory, "size=5m");
-
-        try
+        using var volume = new MountedVolume(directory, "tmpfs", "size=5m");
+        HostProcess.Format(directory);
+        var acks = new Dictionary<ulong, ulong>();
+        await using (Engine engine = await Engine.OpenAsync(HostProcess.Options(directory)))
         {
-            HostProcess.Format(directory);
-            var acks = new Dictionary<ulong, ulong>();
-            await using (Engine engine = await Engine.OpenAsync(HostProcess.Options(directory)))
-            {
-                // Kernels before 6.6 refuse O_DIRECT on tmpfs; either way the description says what it is.
-                Assert.Matches(": (buffered, O_DIRECT refused by the file system|O_DIRECT) [+]", engine.Backends);
-                await FillAsync(engine, acks);
-            }
-
-            // The tool that fills the rest of the disk must not matter either: nothing acknowledged depends on new
-            // space.
-            await HostProcess.VerifyAsync(directory, acks);
-            Assert.True(Run("mount", "-o", "remount,size=64m", directory));
-            await HostProcess.VerifyAsync(directory, acks);
-            await using Engine again = await Engine.OpenAsync(HostProcess.Options(directory));
-            Group group = await again.OpenGroupAsync("test", new RecordingMachine(), GroupOptions.Raft());
-            await group.WaitAsync(Frontier.Applied, 1).WaitAsync(Cluster.Patience);
-            for (ulong i = 0; i < 200; i++)
-            {
-                Receipt receipt = await group.ProposeAsync(RecordingMachine.Command(i, 32 * 1024));
-                Assert.True(receipt.Outcome == Outcome.Committed, receipt.ToString());
-            }
+            // Kernels before 6.6 refuse O_DIRECT on tmpfs; either way the description says what it is.
+            Assert.Matches(": (buffered, O_DIRECT refused by the file system|O_DIRECT) [+]", engine.Backends);
+            await FillAsync(engine, acks);
         }
-        finally
+
+        // The tool that fills the rest of the disk must not matter either: nothing acknowledged depends on new space.
+        await HostProcess.VerifyAsync(directory, acks);
+        volume.Remount("size=64m");
+        await HostProcess.VerifyAsync(directory, acks);
+        await using Engine again = await Engine.OpenAsync(HostProcess.Options(directory));
+        Group group = await again.OpenGroupAsync("test", new RecordingMachine(), GroupOptions.Raft());
+        await group.WaitAsync(Frontier.Applied, 1).WaitAsync(Cluster.Patience);
+        for (ulong i = 0; i < 200; i++)
         {
-            Run("umount", directory);
+            Receipt receipt = await group.ProposeAsync(RecordingMachine.Command(i, 32 * 1024));
+            Assert.True(receipt.Outcome == Outcome.Committed, receipt.ToString());
         }
     }
 
@@ -56,23 +45,15 @@ public sealed class FullDiskTests
     {
         using var scratch = new ScratchDirectory();
         string directory = scratch.Sub("frozen");
-        Mount(directory, "size=16m");
-
-        try
-        {
-            HostProcess.Format(directory);
-            Assert.True(Run("mount", "-o", "remount,ro", directory));
-            EngineOpenException error = await Assert.ThrowsAsync<EngineOpenException>(
-                () => Engine.OpenAsync(HostProcess.Options(directory)).AsTask());
-            Assert.Contains(directory, error.Message, StringComparison.Ordinal);
-            Assert.Contains("write", error.Message, StringComparison.Ordinal);
-            Assert.True(Run("mount", "-o", "remount,rw", directory));
-            await HostProcess.VerifyAsync(directory, []);
-        }
-        finally
-        {
-            Run("umount", directory);
-        }
+        using var volume = new MountedVolume(directory, "tmpfs", "size=16m");
+        HostProcess.Format(directory);
+        volume.Remount("ro");
+        EngineOpenException error = await Assert.ThrowsAsync<EngineOpenException>(
+            () => Engine.OpenAsync(HostProcess.Options(directory)).AsTask());
+        Assert.Contains(directory, error.Message, StringComparison.Ordinal);
+        Assert.Contains("write", error.Message, StringComparison.Ordinal);
+        volume.Remount("rw");
+        await HostProcess.VerifyAsync(directory, []);
     }
 
     private static async Task FillAsync(Engine engine, Dictionary<ulong, ulong> acks)
@@ -102,19 +83,5 @@ public sealed class FullDiskTests
         QueryResult<int> count = await group.QueryAsync<RecordingMachine, int, int>(static (m, _) => m.Heads.Count, 0);
         Assert.True(count.Point.IsGranted, count.Point.ToString());
         Assert.Equal(acks.Count, count.Value);
-    }
-
-    private static void Mount(string directory, string options)
-    {
-        Directory.CreateDirectory(directory);
-        Assert.True(Run("mount", "-t", "tmpfs", "-o", options, "tmpfs", directory));
-    }
-
-    private static bool Run(string program, params string[] arguments)
-    {
-        using Process process = Process.Start(
-            new ProcessStartInfo(program, arguments) { RedirectStandardError = true })!;
-        process.WaitForExit();
-        return process.ExitCode == 0;
     }
 }

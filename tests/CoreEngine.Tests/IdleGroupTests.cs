@@ -92,14 +92,11 @@ public sealed class IdleGroupTests
         leader = cluster.Group(1).Status.Leader;
         EngineLoop loop = cluster.Engine(leader).Host.Loop;
         loop.Post(() => loop.Fail(cluster.Runtime(leader), new EngineFault("stopped by the test", null)));
-        using var patience = new CancellationTokenSource(Cluster.Patience);
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
 
         // Nobody proposes, reads or looks: the others must be told.
-        while (all[leader - 1].Fault is null || !all.Any(static group => IsLed(group)))
-        {
-            Assert.True(await pace.WaitForNextTickAsync(patience.Token));
-        }
+        await UntilAsync(
+            () => all[leader - 1].Fault is not null && all.Any(static group => IsLed(group)),
+            timeout: Cluster.Patience);
 
         // A replica that has not heard of the new leader yet would hand it to the old one, and never know.
         uint next = (uint)Array.FindIndex(all, IsLed) + 1;
@@ -207,13 +204,6 @@ public sealed class IdleGroupTests
         }
     }
 
-    private static async Task RestAsync(Group[] groups)
-    {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!groups.All(static group => group.Runtime.Driver.IsQuiescent))
-        {
-            Assert.True(await pace.WaitForNextTickAsync(patience.Token));
-        }
-    }
+    private static Task RestAsync(Group[] groups) =>
+        UntilAsync(() => groups.All(static group => group.Runtime.Driver.IsQuiescent), timeout: Cluster.Patience);
 }

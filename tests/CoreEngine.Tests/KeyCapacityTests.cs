@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Text.Json.Serialization;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
 using CoreEngine.Model;
@@ -154,15 +153,6 @@ public class KeyCapacityTests
         }
 
         Assert.NotEqual(0, cluster.Runtime(3).Snapshots.Installed);
-    }
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
-        while (!condition())
-        {
-            await Task.Delay(10, timeout.Token);
-        }
     }
 
     private static async Task CommitAsync(Group group, int first, int count)

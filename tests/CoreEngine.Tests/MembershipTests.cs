@@ -169,38 +169,22 @@ public class MembershipTests
     }
 
     /// <summary>The transport of a replica keeps so many links.</summary>
-    private static async Task UntilLinkedAsync(Cluster cluster, uint at, int links)
-    {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!cluster.Engine(at).Backends.Contains($" {links} peers", StringComparison.Ordinal))
-        {
-            Assert.True(await pace.WaitForNextTickAsync(patience.Token));
-        }
-    }
+    private static Task UntilLinkedAsync(Cluster cluster, uint at, int links) =>
+        Polling.UntilAsync(
+            () => cluster.Engine(at).Backends.Contains($" {links} peers", StringComparison.Ordinal),
+            timeout: Cluster.Patience);
 
     private static async Task<uint> SuccessorAsync(Group group, uint last)
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (group.Status.Leader is 0 || group.Status.Leader == last)
-        {
-            Assert.True(await pace.WaitForNextTickAsync(patience.Token));
-        }
+        await Polling.UntilAsync(
+            () => group.Status.Leader != 0 && group.Status.Leader != last, timeout: Cluster.Patience);
 
         return group.Status.Leader;
     }
 
     /// <summary>The change is committed before the one that was removed has looked at it.</summary>
-    private static async Task UntilRemovedAsync(Group group)
-    {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!group.Members.IsRemoved)
-        {
-            Assert.True(await pace.WaitForNextTickAsync(patience.Token));
-        }
-    }
+    private static Task UntilRemovedAsync(Group group) =>
+        Polling.UntilAsync(() => group.Members.IsRemoved, timeout: Cluster.Patience);
 
     /// <summary>Commits until a member sees the members wanted: every commit moves the group on.</summary>
     private static async Task UntilAsync(Cluster cluster, uint at, Func<Membership, bool> isWanted)

@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.IO;
 using System.Net;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Cli.Cluster;
 

@@ -23,7 +23,7 @@ internal static class DemoCluster
     /// <param name="replicas">Null for the usual number.</param>
     /// <param name="segmentBytes">The size of a log segment.</param>
     internal static ServerCluster Format(
-        DemoDirectory directory,
+        string directory,
         bool withTls = false,
         bool hotStuff = false,
         int partitioned = 0,
@@ -33,7 +33,7 @@ internal static class DemoCluster
         JsonObject settings = withTls ? new() { ["tlsReloadSeconds"] = 1 } : [];
         (settings["electionMinMs"], settings["electionMaxMs"]) = (ElectionMaxMs / 2, ElectionMaxMs);
         settings["proposalTimeoutMs"] = 2000;
-        return new ServerCluster(directory.Path, new()
+        return new ServerCluster(directory, new()
         {
             Replicas = replicas ?? (hotStuff ? 4 : ReplicaCount),
             SegmentBytes = segmentBytes,

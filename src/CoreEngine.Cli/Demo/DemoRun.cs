@@ -40,7 +40,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     /// <exception cref="ClusterException">Something did not happen in time, or ended that should not.</exception>
     internal async Task<DemoResults> RunAsync(CancellationToken stop)
     {
-        _cluster = DemoCluster.Format(directory, options.Tls, hotStuff: options.Byzantine);
+        _cluster = DemoCluster.Format(directory.Path, options.Tls, hotStuff: options.Byzantine);
         screen.Note(string.Create(
             CultureInfo.InvariantCulture,
             $"formatted {Cluster.Replicas.Count} data directories in {directory.Path} ({directory.FileSystem})"));

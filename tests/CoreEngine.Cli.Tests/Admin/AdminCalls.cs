@@ -8,7 +8,6 @@ using System.Text.Json;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Config;
-using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Workload;
 using Xunit;
 
@@ -21,15 +20,14 @@ internal static class AdminCalls
     private static readonly TimeSpan LookEvery = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Runs a command of the tool to its end.</summary>
-    /// <returns>Its exit code, and what it wrote to standard output.</returns>
+    internal static Task<ChildResult> RunToolAsync(params string[] arguments) =>
+        ChildProcess.RunAsync(ToolProcess.Command(arguments));
+
+    /// <returns>The command's exit code, and its standard output without the last line break.</returns>
     internal static async Task<(int Code, string Text)> ToolAsync(params string[] arguments)
     {
-        var lines = new List<string>();
-        string log = Path.GetTempFileName();
-        using ChildProcess process = ToolProcess.Start(arguments, log, lines.Add);
-        int code = await process.WaitAsync();
-        File.Delete(log);
-        return (code, string.Join('\n', lines));
+        ChildResult result = await RunToolAsync(arguments);
+        return (result.ExitCode, result.Output.TrimEnd('\n'));
     }
 
     /// <summary>One 'coreengine admin' with --json at a replica, which must succeed.</summary>
@@ -72,7 +70,7 @@ internal static class AdminCalls
     /// <param name="listen">Where it is to be reached by replicas.</param>
     /// <param name="hasField">Says that it joins in its settings; otherwise who starts it must.</param>
     internal static ServerProcess FormatJoiner(
-        DemoDirectory directory, uint replica, string founder, out IPEndPoint listen, bool hasField = true)
+        ScratchDirectory directory, uint replica, string founder, out IPEndPoint listen, bool hasField = true)
     {
         ReplicaConfig member = ReplicaConfigReader.Load(founder);
         var joiner = ServerProcess.OnLoopback(directory.Path, replica);

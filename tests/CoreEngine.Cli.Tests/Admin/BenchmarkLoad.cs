@@ -1,9 +1,10 @@
 using System;
-using System.Diagnostics;
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Admin;
@@ -68,21 +69,16 @@ internal sealed class BenchmarkLoad : IDisposable
 
     private async Task RunOnceAsync(string port)
     {
-        var start = new ProcessStartInfo(
-            "redis-benchmark", ["-p", port, "-t", "set", "-n", "5000", "-c", "8", "-P", "4", "-r", "1000", "--csv"])
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        using Process process = Process.Start(start)!;
-        await using CancellationTokenRegistration killed = _kill.Token.Register(process.Kill);
-        Task<string> errors = process.StandardError.ReadToEndAsync();
-        string shown = await process.StandardOutput.ReadToEndAsync();
-        shown += await errors;
-        await process.WaitForExitAsync();
+        string command = $"redis-benchmark -p {port} -t set -n 5000 -c 8 -P 4 -r 1000 --csv";
+        var lines = new ConcurrentQueue<string>();
+        using var process = ChildProcess.Start(
+            command.Split(' '), new() { OnOutput = lines.Enqueue, OnError = lines.Enqueue });
+        await using CancellationTokenRegistration killed = _kill.Token.Register(() => process.Kill());
+        int code = await process.WaitAsync();
+        string shown = string.Join('\n', lines);
         bool isRefused = shown.Contains("Error from server: NOLEADER ", StringComparison.Ordinal)
             || shown.Contains("Error from server: ERR refused ", StringComparison.Ordinal);
         Refused += isRefused ? 1 : 0;
-        Assert.True(isRefused || (process.ExitCode == 0 && shown.Contains("\"SET\"", StringComparison.Ordinal)), shown);
+        Assert.True(isRefused || (code == 0 && shown.Contains("\"SET\"", StringComparison.Ordinal)), shown);
     }
 }

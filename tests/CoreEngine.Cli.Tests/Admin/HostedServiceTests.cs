@@ -1,7 +1,6 @@
 // Goal: the tool administers a hosted service by its URL, and protects its token and its files.
 // Method: the tool runs as a process against web hosts in this one.
 using System;
-using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Security.Cryptography;
@@ -23,21 +22,21 @@ public sealed class HostedServiceTests : IDisposable
 {
     private const string Name = "sum\u001b[2J";
 
-    private readonly TemporaryDirectory _files = new();
+    private readonly ScratchDirectory _files = new();
     private readonly int[] _ports = FreePorts.Find(3);
 
-    public HostedServiceTests() => File.WriteAllText(_files.File("token"), "0123456789abcdef\n");
+    public HostedServiceTests() => File.WriteAllText(_files.Sub("token"), "0123456789abcdef\n");
 
     public void Dispose() => _files.Dispose();
 
     [Fact]
     public async Task A_service_is_inspected_backed_up_and_restored_under_another_name()
     {
-        string backup = _files.File("backup");
+        string backup = _files.Sub("backup");
         await using (WebApplication app = await StartAsync(1, "shop", isSecure: true))
         {
             await UntilAsync(async () => (await Sum(app).ProposeAsync(5L)).Status == CommandStatus.Applied);
-            string[] at = [.. At(app), "--tls-trust", _files.File("cert"), "--tls-name", "shop.test"];
+            string[] at = [.. At(app), "--tls-trust", _files.Sub("cert"), "--tls-name", "shop.test"];
             await ExpectAsync(0, @"(?m)^groups .*name=sum\\u001b\[2J .*role=Leader", ["admin", "status", .. at]);
             await ExpectAsync(0, @"bytes at index", ["admin", "snapshot", "--group", Name, .. at]);
             await ExpectAsync(2, "TLS handshake", ["admin", "status", .. at[..^2]]);
@@ -49,7 +48,7 @@ public sealed class HostedServiceTests : IDisposable
             await app.StopAsync();
         }
 
-        string[] restore = ["restore", backup, "--directory", _files.File("2"), "--replica", "2", "--cluster", "copy"];
+        string[] restore = ["restore", backup, "--directory", _files.Sub("2"), "--replica", "2", "--cluster", "copy"];
         await ExpectAsync(2, "--from-cluster", restore);
         await ExpectAsync(0, "restored", [.. restore, "--from-cluster", "shop", "--segment-bytes", "1048576"]);
         await using WebApplication copy = await StartAsync(2, "copy");
@@ -71,7 +70,7 @@ public sealed class HostedServiceTests : IDisposable
             await lost.StopAsync();
         }
 
-        Directory.Delete(_files.File("3"), recursive: true);
+        Directory.Delete(_files.Sub("3"), recursive: true);
         await using WebApplication empty = await StartAsync(3, "shop", joins: true);
         await ExpectAsync(0, "^{\"result\":", ["admin", "replace", "3", .. third, "--json", .. At(first)]);
         await ExpectAsync(0, "(?s)(kind=voter.*){3}change +none", ["admin", "members", .. At(first)]);
@@ -96,10 +95,10 @@ public sealed class HostedServiceTests : IDisposable
             app.MapPost("/cut/snapshot", () => Results.Text("{\"progress\":\"one\"}\n", "application/x-ndjson"));
             app.MapPost("/cut/backup", () => "not a backup");
         });
-        string[] At(string path) => ["--url", $"{app.Urls.Single()}/{path}", "--token-file", _files.File("token")];
+        string[] At(string path) => ["--url", $"{app.Urls.Single()}/{path}", "--token-file", _files.Sub("token")];
         await ExpectAsync(2, "redirects are not followed", ["admin", "status", .. At("moved")]);
         await ExpectAsync(1, "(?s)one.*unknown: the reply broke off", ["admin", "snapshot", .. At("cut")]);
-        await ExpectAsync(1, "backup", ["backup", _files.File("backup"), .. At("cut")]);
+        await ExpectAsync(1, "backup", ["backup", _files.Sub("backup"), .. At("cut")]);
         Assert.Empty(Directory.GetFiles(_files.Path, "backup*"));
         Assert.Equal(0, followed);
         await app.StopAsync();
@@ -128,7 +127,7 @@ public sealed class HostedServiceTests : IDisposable
     {
         // Constructing the client sends nothing.
         System.CommandLine.ParseResult parsed = Cli.Admin.AdminTool.Create()
-            .Parse(["status", "--token-file", _files.File("token"), "--url", .. target.Split(' ')]);
+            .Parse(["status", "--token-file", _files.Sub("token"), "--url", .. target.Split(' ')]);
         Exception? error = Record.Exception(() => new Cli.Admin.HostedService(parsed).Dispose());
         Assert.Equal(isAccepted ? null : typeof(BadInputException), error?.GetType());
     }
@@ -138,23 +137,20 @@ public sealed class HostedServiceTests : IDisposable
     {
         await ExpectAsync(0, @"coreengine admin add", ["admin", "add", "--help"]);
         string id = Convert.ToHexStringLower(SHA256.HashData("shop"u8))[..32];
-        await ExpectAsync(0, id, ["format", _files.File("1"), "--cluster", "shop", "--segment-bytes", "1048576"]);
-        await ExpectAsync(2, "exactly 32", ["certificates", "--cluster", id[1..], "--out", _files.File("tls")]);
+        await ExpectAsync(0, id, ["format", _files.Sub("1"), "--cluster", "shop", "--segment-bytes", "1048576"]);
+        await ExpectAsync(2, "exactly 32", ["certificates", "--cluster", id[1..], "--out", _files.Sub("tls")]);
     }
 
     private static IGroup<Adder> Sum(WebApplication app) => app.Services.GetRequiredService<IGroup<Adder>>();
 
-    private string[] At(WebApplication app) => ["--url", app.Urls.Single(), "--token-file", _files.File("token")];
+    private string[] At(WebApplication app) => ["--url", app.Urls.Single(), "--token-file", _files.Sub("token")];
 
     /// <summary>Matches standard output, followed by standard error.</summary>
     private async Task ExpectAsync(int code, string pattern, string[] arguments)
     {
-        List<string> lines = [];
-        string log = _files.File($"{Guid.NewGuid()}.log");
-        using ChildProcess process = ToolProcess.Start(arguments, log, lines.Add);
-        int actual = await process.WaitAsync();
-        string text = string.Join('\n', lines.Concat(File.Exists(log) ? await File.ReadAllLinesAsync(log) : []));
-        Assert.True(code == actual, $"{string.Join(' ', arguments)} exits with {actual}: {text}");
+        ChildResult result = await AdminCalls.RunToolAsync(arguments);
+        string text = (result.Output + result.Errors).TrimEnd('\n');
+        Assert.True(code == result.ExitCode, $"{string.Join(' ', arguments)} exits with {result.ExitCode}: {text}");
         Assert.Matches(pattern, text);
         Assert.DoesNotContain('\u001b', text);
     }
@@ -188,7 +184,7 @@ public sealed class HostedServiceTests : IDisposable
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         X509Certificate2 certificate = new CertificateRequest("CN=shop.test", key, HashAlgorithmName.SHA256)
             .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
-        File.WriteAllText(_files.File("cert"), certificate.ExportCertificatePem());
+        File.WriteAllText(_files.Sub("cert"), certificate.ExportCertificatePem());
         return certificate;
     }
 }

@@ -2,10 +2,8 @@
 // added and becomes a voter with all data, one is removed and knows it, and a senseless wish is refused with a reason.
 using System;
 using System.Globalization;
-using System.IO;
 using System.Net;
 using System.Text.Json;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
@@ -18,20 +16,19 @@ public sealed class MembersTests : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
-    private readonly string _path = Path.Combine(AppContext.BaseDirectory, $"members-{Environment.ProcessId}");
+    private readonly ScratchDirectory _scratch = new(AppContext.BaseDirectory);
 
     [Fact]
     public async Task Cli_Admin_AddsSnapshotsAndRemoves()
     {
-        var directory = DemoDirectory.Create(_path);
-        using ServerCluster cluster = DemoCluster.Format(directory);
+        using ServerCluster cluster = DemoCluster.Format(_scratch.Path);
         await cluster.StartAsync();
         ServerProcess asked = await cluster.FindLeaderAsync(Patience, default);
         using RespConnection client = await RespConnection.ConnectAsync(asked.Client, Patience, default);
         Assert.Equal("OK", (await client.CallAsync("SET", "greeting", "hello")).String);
         await AdminCalls.VotersAsync(asked, 1, 2, 3);
 
-        using ServerProcess joiner = AdminCalls.FormatJoiner(directory, 4, asked.ConfigFile, out IPEndPoint listen);
+        using ServerProcess joiner = AdminCalls.FormatJoiner(_scratch, 4, asked.ConfigFile, out IPEndPoint listen);
         await joiner.StartAsync();
         JsonElement before = await AdminCalls.AdminAsync(asked, "members");
         JsonElement added = await AdminCalls.AdminAsync(asked, "add", "4", $"localhost:{listen.Port}");
@@ -59,8 +56,7 @@ public sealed class MembersTests : IDisposable
     [Fact]
     public async Task Cli_Admin_ForceRecoverRightAfterARestartIncludesTheDocument()
     {
-        var directory = DemoDirectory.Create(_path);
-        using ServerCluster cluster = DemoCluster.Format(directory);
+        using ServerCluster cluster = DemoCluster.Format(_scratch.Path);
         await cluster.StartAsync();
         ServerProcess survivor = await cluster.FindLeaderAsync(Patience, default);
         await DocumentOpensAsync(survivor);
@@ -72,29 +68,19 @@ public sealed class MembersTests : IDisposable
         await survivor.StartAsync();
         await AdminCalls.AdminAsync(survivor, "force-recover", "--accept-data-loss");
 
-        using ServerProcess joiner = AdminCalls.FormatJoiner(directory, 4, survivor.ConfigFile, out IPEndPoint listen);
+        using ServerProcess joiner = AdminCalls.FormatJoiner(_scratch, 4, survivor.ConfigFile, out IPEndPoint listen);
         await joiner.StartAsync();
         await AdminCalls.AdminAsync(survivor, "add", "4", listen.ToString());
         await DocumentOpensAsync(joiner);
     }
 
-    public void Dispose()
-    {
-        if (Directory.Exists(_path))
-        {
-            Directory.Delete(_path, recursive: true);
-        }
-    }
+    public void Dispose() => _scratch.Dispose();
 
     private static async Task DocumentOpensAsync(ServerProcess at)
     {
-        using var timeout = new CancellationTokenSource(Patience);
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
         using RespConnection client = await RespConnection.ConnectAsync(at.Client, Patience, default);
-        while ((await client.CallAsync("C.INCR", "n")).Type == RespReplyType.Error)
-        {
-            await pace.WaitForNextTickAsync(timeout.Token);
-        }
+        await UntilAsync(
+            async () => (await client.CallAsync("C.INCR", "n")).Type != RespReplyType.Error, timeout: Patience);
     }
 
     private static async Task RefusedAsync(ServerProcess at, string kind, params string[] words)

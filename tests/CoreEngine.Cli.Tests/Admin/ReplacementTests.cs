@@ -14,7 +14,6 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Demo;
-using CoreEngine.Cli.Tests.Server;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Simulation.Checkers;
 using Xunit;
@@ -28,27 +27,26 @@ public sealed class ReplacementTests(ITestOutputHelper output) : IDisposable
     private const int FinalProcess = 1_000_000;
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
-    private readonly string _path = Path.Combine(AppContext.BaseDirectory, $"replacement-{Environment.ProcessId}");
+    private readonly ScratchDirectory _scratch = new(AppContext.BaseDirectory);
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
-    [ToolFact("redis-benchmark")]
+    [InstalledFact("redis-benchmark", Packages = "redis-tools")]
     [Trait("Category", "Long")]
     public async Task Cli_GrowToFiveShrinkToThree_ReplacesEveryFounderUnderLoad()
     {
-        var directory = DemoDirectory.Create(_path);
-        using ServerCluster cluster = DemoCluster.Format(directory);
+        using ServerCluster cluster = DemoCluster.Format(_scratch.Path);
         IReadOnlyList<ServerProcess> founders = cluster.Replicas;
         string settings = founders[0].ConfigFile;
-        using ServerProcess fourth = AdminCalls.FormatJoiner(directory, 4, settings, out IPEndPoint atFourth);
-        using ServerProcess fifth = AdminCalls.FormatJoiner(directory, 5, fourth.ConfigFile, out IPEndPoint atFifth);
-        using ServerProcess sixth = AdminCalls.FormatJoiner(directory, 6, fifth.ConfigFile, out IPEndPoint atSixth);
+        using ServerProcess fourth = AdminCalls.FormatJoiner(_scratch, 4, settings, out IPEndPoint atFourth);
+        using ServerProcess fifth = AdminCalls.FormatJoiner(_scratch, 5, fourth.ConfigFile, out IPEndPoint atFifth);
+        using ServerProcess sixth = AdminCalls.FormatJoiner(_scratch, 6, fifth.ConfigFile, out IPEndPoint atSixth);
         ServerProcess[] heirs = [fourth, fifth, sixth];
         await cluster.StartAsync();
         ServerProcess leader = await cluster.FindLeaderAsync(Patience, default);
         ServerProcess[] others = [.. founders.Where(replica => replica != leader)];
 
         using var stop = new CancellationTokenSource();
-        string history = Path.Combine(_path, "history.jsonl");
+        string history = _scratch.Sub("history.jsonl");
         IPEndPoint[] endpoints = [.. founders.Concat(heirs).Select(static replica => replica.Client)];
         Task load = WorkloadRun.RunAsync(Checked(endpoints, history), TextWriter.Null, stop.Token);
         using (var benchmark = new BenchmarkLoad(others[1].Client))
@@ -71,13 +69,7 @@ public sealed class ReplacementTests(ITestOutputHelper output) : IDisposable
         await JudgeAsync(history, heirs);
     }
 
-    public void Dispose()
-    {
-        if (Directory.Exists(_path))
-        {
-            Directory.Delete(_path, recursive: true);
-        }
-    }
+    public void Dispose() => _scratch.Dispose();
 
     private static WorkloadOptions Checked(IReadOnlyList<IPEndPoint> endpoints, string history) => new()
     {
@@ -134,7 +126,7 @@ public sealed class ReplacementTests(ITestOutputHelper output) : IDisposable
             await AdminCalls.VotersAsync(heir, 4, 5, 6);
         }
 
-        string last = Path.Combine(_path, "last.jsonl");
+        string last = _scratch.Sub("last.jsonl");
         string[] keys = [.. Enumerable.Range(0, Keys).Select(static key => $"checked:{key}")];
         int reads = await FinalReads.RecordAsync(
             last, keys, [.. heirs.Select(static heir => heir.Client)], FinalProcess, default);

@@ -24,12 +24,12 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
     private const int ElectionMinMs = 3_000;
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    private readonly string _path = Path.Combine(AppContext.BaseDirectory, $"rolling-restart-{Environment.ProcessId}");
+    private readonly ScratchDirectory _scratch = new(AppContext.BaseDirectory);
 
     [Fact]
     public async Task Cli_RollingRestart_CostsNoElectionTimeoutAndNoWrite()
     {
-        using ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path));
+        using ServerCluster cluster = DemoCluster.Format(_scratch.Path);
         foreach (ServerProcess replica in cluster.Replicas)
         {
             string config = await File.ReadAllTextAsync(replica.ConfigFile);
@@ -40,7 +40,7 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
 
         await cluster.StartAsync();
         ServerProcess leader = await cluster.FindLeaderAsync(Patience, default);
-        string history = Path.Combine(_path, "history.jsonl");
+        string history = _scratch.Sub("history.jsonl");
         using var stop = new CancellationTokenSource();
         var options = new WorkloadOptions
         {
@@ -83,13 +83,7 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
         Assert.True(killed >= TimeSpan.FromMilliseconds(ElectionMinMs / 2), $"a gap of {killed} after SIGKILL");
     }
 
-    public void Dispose()
-    {
-        if (Directory.Exists(_path))
-        {
-            Directory.Delete(_path, recursive: true);
-        }
-    }
+    public void Dispose() => _scratch.Dispose();
 
     private static async Task AskAdminAsync(ServerCluster cluster)
     {

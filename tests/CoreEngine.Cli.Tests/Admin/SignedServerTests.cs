@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using System.Net;
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
@@ -26,17 +25,16 @@ public sealed class SignedServerTests : IDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
-    private readonly DemoDirectory _directory =
-        DemoDirectory.Create(Path.Combine(AppContext.BaseDirectory, $"signed-{Guid.NewGuid():N}"));
+    private readonly ScratchDirectory _directory = new(AppContext.BaseDirectory);
 
-    private string KeyPath => _directory.File(ServerCluster.KeyFolder);
+    private string KeyPath => _directory.Sub(ServerCluster.KeyFolder);
 
-    public void Dispose() => Directory.Delete(_directory.Path, recursive: true);
+    public void Dispose() => _directory.Dispose();
 
     [Fact]
     public async Task Four_processes_convict_an_equivocating_leader_and_remove_it()
     {
-        using ServerCluster cluster = DemoCluster.Format(_directory, withTls: true, hotStuff: true);
+        using ServerCluster cluster = DemoCluster.Format(_directory.Path, withTls: true, hotStuff: true);
         cluster.Replicas[0].Flags = ["--equivocate"];
         await cluster.StartAsync();
         ServerProcess[] honest = [.. cluster.Replicas.Skip(1)];
@@ -46,7 +44,8 @@ public sealed class SignedServerTests : IDisposable
             return (await CallAsync(honest[1], "CE.ADMIN", "EVIDENCE")).Contains("Double", StringComparison.Ordinal);
         });
         await UntilAsync(async () => await CallAsync(honest[0], "SET", "greeting", "hello") == "OK");
-        List<(string, string Text)> report = await DemoEvidence.CollectAsync(_directory, [honest[1].Client], default);
+        List<(string, string Text)> report = await DemoEvidence.CollectAsync(
+            DemoDirectory.Create(_directory.Path), [honest[1].Client], default);
         Assert.Matches("by replica 1", report[0].Text);
 
         await UntilAsync(async () =>
@@ -89,8 +88,8 @@ public sealed class SignedServerTests : IDisposable
             return Verify(Convert.FromBase64String((string)reply["base64"]!), "mine").Members[0]
                 == KeyFiles.LoadMember(next);
         });
-        await AdminAsync(replica, "proof", "--out", _directory.File("proof"));
-        Verify(await File.ReadAllBytesAsync(_directory.File("proof")), "theirs");
+        await AdminAsync(replica, "proof", "--out", _directory.Sub("proof"));
+        Verify(await File.ReadAllBytesAsync(_directory.Sub("proof")), "theirs");
         Assert.Matches("^ERR .*positive", await CallAsync(replica, "CE.ADMIN", "PROOF", "-1"));
 
         // A new connection reuses the state of a closed one, but not its last write.
@@ -103,7 +102,7 @@ public sealed class SignedServerTests : IDisposable
     [Trait("Category", "Long")]
     public async Task The_Byzantine_demo_leaves_a_history_evidence_and_a_proof_that_verify()
     {
-        (string kept, string history) = (_directory.File("demo"), _directory.File("history.jsonl"));
+        (string kept, string history) = (_directory.Sub("demo"), _directory.Sub("history.jsonl"));
 
         (int code, string text) =
             await ToolAsync("demo", "--byzantine", "--seconds", "5", "--history", history, "--keep", kept);
@@ -119,7 +118,7 @@ public sealed class SignedServerTests : IDisposable
     [Trait("Category", "Long")]
     public async Task An_operator_withdraws_an_approval_then_removes_and_adds_a_member()
     {
-        using ServerCluster cluster = DemoCluster.Format(_directory, withTls: true, hotStuff: true);
+        using ServerCluster cluster = DemoCluster.Format(_directory.Path, withTls: true, hotStuff: true);
         await cluster.StartAsync();
         (ServerProcess first, ServerProcess last) = (cluster.Replicas[0], cluster.Replicas[3]);
         async Task<bool> RepliesAsync(string start, ServerProcess replica, params string[] words) =>

@@ -19,18 +19,18 @@ public sealed class RemoteBenchTests
     [Fact]
     public async Task Rows_and_page_of_a_running_replica_are_written()
     {
-        using var directory = new TemporaryDirectory();
+        using var directory = new ScratchDirectory();
         await using ServedReplica replica = await ServedReplica.StartAsync();
 
         (int code, string output, string notes) = await ShowTests.Run(
             "bench", "--peers", $"{replica.Endpoint}", "--seconds", "0.15", "--repetitions", "1",
             "--payloads", "16", "--outstanding", "1", "32", "--cores", "0", "--bind", "127.0.0.1",
-            "--json", directory.File("rows.json"), "--report", directory.File("page.html"));
+            "--json", directory.Sub("rows.json"), "--report", directory.Sub("page.html"));
 
         Assert.True(code == ExitCode.Ok, output + notes);
         Assert.Contains("remote-resp", output, StringComparison.Ordinal);
         Assert.Contains("the replicas agree", output, StringComparison.Ordinal);
-        using var rows = JsonDocument.Parse(await File.ReadAllTextAsync(directory.File("rows.json")));
+        using var rows = JsonDocument.Parse(await File.ReadAllTextAsync(directory.Sub("rows.json")));
         int[] outstanding = [.. rows.RootElement.EnumerateArray()
             .Where(static row => row.GetProperty("layer").GetString() == "remote-resp")
             .Select(static row => row.GetProperty("outstanding").GetInt32())];
@@ -40,7 +40,7 @@ public sealed class RemoteBenchTests
         Assert.All(rates, static rate => Assert.True(rate > 1));
 
         // Open loops are in it, and it needs nothing from elsewhere.
-        string page = await File.ReadAllTextAsync(directory.File("page.html"));
+        string page = await File.ReadAllTextAsync(directory.Sub("page.html"));
         Assert.Contains("Latency against offered load", page, StringComparison.Ordinal);
         Assert.Contains("<svg", page, StringComparison.Ordinal);
         Assert.DoesNotContain("http", page, StringComparison.Ordinal);

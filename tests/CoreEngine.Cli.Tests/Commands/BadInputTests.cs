@@ -23,7 +23,7 @@ public sealed class BadInputTests
     [Fact]
     public void A_plan_may_use_any_white_space_but_not_any_percentage()
     {
-        using var directory = new TemporaryDirectory();
+        using var directory = new ScratchDirectory();
         string path = Path.Combine(directory.Path, "edited.plan");
         static string Plan(long loss) => $"\r{Simulation.Faults.PlanText.Title}\rseed\t7\rreplicas  3\rfaults-for 1\r"
             + $"network loss {loss} duplicate 0 delay-min 0 delay-max 1 slow 0 slow-max 1\r"

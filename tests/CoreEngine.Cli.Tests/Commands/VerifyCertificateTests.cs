@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Net;
@@ -18,9 +17,9 @@ public sealed class VerifyCertificateTests
     [Fact]
     public async Task The_tool_verifies_a_proof_offline_and_openssl_accepts_its_checkpoint()
     {
-        using var scratch = new TemporaryDirectory();
-        string keys = scratch.File("keys");
-        string export = scratch.File("out");
+        using var scratch = new ScratchDirectory();
+        string keys = scratch.Sub("keys");
+        string export = scratch.Sub("out");
         string file = Path.Combine(keys, "write.proof");
         Assert.Equal(0, await Program.Main(["keys", "--dir", keys]));
         byte[] proof = await ProveAsync(scratch, keys);
@@ -44,7 +43,7 @@ public sealed class VerifyCertificateTests
         Assert.Equal(2, await VerifyAsync(keys));
     }
 
-    private static async Task<byte[]> ProveAsync(TemporaryDirectory scratch, string keys)
+    private static async Task<byte[]> ProveAsync(ScratchDirectory scratch, string keys)
     {
         using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(2));
         Peer[] peers = [.. FreePorts.Find(4).Select((port, i) => new Peer((uint)i + 1, new(IPAddress.Loopback, port)))];
@@ -54,11 +53,11 @@ public sealed class VerifyCertificateTests
             Group group = null!;
             foreach ((uint id, IPEndPoint address) in peers)
             {
-                Engine.Format(scratch.File($"r{id}"), new ClusterId(1, 2), id, 1 << 20);
+                Engine.Format(scratch.Sub($"r{id}"), new ClusterId(1, 2), id, 1 << 20);
                 engines.Add(await Engine.OpenAsync(new EngineOptions
                 {
                     Replica = id,
-                    Directory = scratch.File($"r{id}"),
+                    Directory = scratch.Sub($"r{id}"),
                     Listen = address,
                     SegmentBytes = 1 << 20,
                     Peers = [.. peers.Where(peer => peer.Replica != id)],
@@ -90,9 +89,7 @@ public sealed class VerifyCertificateTests
             "pkeyutl", "-verify", "-rawin", "-pubin", "-inkey", Path.Combine(keys, "threshold.pub"),
             "-in", Path.Combine(export, message), "-sigfile", Path.Combine(export, "checkpoint.sig"),
         ];
-        using Process process = Process.Start("openssl", arguments);
-        await process.WaitForExitAsync();
-        return process.ExitCode;
+        return (await ChildProcess.RunAsync(["openssl", .. arguments])).ExitCode;
     }
 
     private sealed class Stateless : IStateMachine

@@ -21,8 +21,8 @@ public sealed class VerifyTests
     [Fact]
     public async Task SnapshotsAreListed_AndDamagedOnesEndWithOne()
     {
-        using var home = new TemporaryDirectory();
-        string directory = home.File("data");
+        using var home = new ScratchDirectory();
+        string directory = home.Sub("data");
         await WriteAsync(directory);
         foreach (string command in new[] { "verify", "inspect" })
         {
@@ -60,7 +60,7 @@ public sealed class VerifyTests
     [InlineData(true, "warning: .* store 'shop' .* each at its own moment")]
     public async Task ABackupsStoreIsDescribed(bool isOld, string expected)
     {
-        using var home = new TemporaryDirectory();
+        using var home = new ScratchDirectory();
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
         var options = new ShardedStoreOptions
         {
@@ -70,12 +70,12 @@ public sealed class VerifyTests
         };
         await using ShardedStore? store = isOld ? null : await ShardedStore.OpenAsync(cluster[1], "shop", options);
         _ = isOld ? await cluster.OpenGroupAsync("shop@map", static () => new MapMachine(1)) : null;
-        await using (FileStream file = File.Create(home.File("backup")))
+        await using (FileStream file = File.Create(home.Sub("backup")))
         {
             _ = await cluster[1].BackupAsync(file);
         }
 
-        (int code, string output, _) = await ShowTests.Run("verify", home.File("backup"));
+        (int code, string output, _) = await ShowTests.Run("verify", home.Sub("backup"));
 
         Assert.Equal(ExitCode.Ok, code);
         Assert.Matches(expected, output);

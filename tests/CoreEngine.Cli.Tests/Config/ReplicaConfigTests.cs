@@ -22,9 +22,9 @@ public sealed class ReplicaConfigTests : IDisposable
         }
         """;
 
-    private readonly TemporaryDirectory _directory = new();
+    private readonly ScratchDirectory _directory = new();
 
-    public ReplicaConfigTests() => Directory.CreateDirectory(_directory.File("data"));
+    public ReplicaConfigTests() => Directory.CreateDirectory(_directory.Sub("data"));
 
     [Fact]
     public void A_sound_file_is_read_as_written()
@@ -32,7 +32,7 @@ public sealed class ReplicaConfigTests : IDisposable
         ReplicaConfig config = Load(Sound);
 
         Assert.Equal(1u, config.Replica);
-        Assert.Equal(_directory.File("data"), config.Directory);
+        Assert.Equal(_directory.Sub("data"), config.Directory);
         Assert.Equal("127.0.0.1:7101", config.Listen.ToString());
         Assert.Equal("127.0.0.1:7201", config.Client.ToString());
         Assert.Equal(2, config.Peers.Count);
@@ -54,8 +54,8 @@ public sealed class ReplicaConfigTests : IDisposable
     [Fact]
     public void The_sample_beside_the_readme_is_sound()
     {
-        string text = File.ReadAllText(Path.Combine(Repository(), "replica.json"));
-        Directory.CreateDirectory(_directory.File("data/replica-1"));
+        string text = File.ReadAllText(Path.Combine(SourceTree.Root, "replica.json"));
+        Directory.CreateDirectory(_directory.Sub("data/replica-1"));
 
         ReplicaConfig config = Load(text);
 
@@ -69,7 +69,7 @@ public sealed class ReplicaConfigTests : IDisposable
     {
         foreach (string name in new[] { "r.pem", "r.key", "trust.pem" })
         {
-            File.WriteAllText(_directory.File(name), string.Empty);
+            File.WriteAllText(_directory.Sub(name), string.Empty);
         }
 
         ReplicaConfig config = Load(Sound
@@ -82,8 +82,8 @@ public sealed class ReplicaConfigTests : IDisposable
                 StringComparison.Ordinal));
 
         TransportSecurity? security = config.ToEngineOptions(static _ => { }).TransportSecurity;
-        Assert.Equal(_directory.File("r.pem"), security?.CertificateFile);
-        Assert.Equal(_directory.File("trust.pem"), security?.TrustFile);
+        Assert.Equal(_directory.Sub("r.pem"), security?.CertificateFile);
+        Assert.Equal(_directory.Sub("trust.pem"), security?.TrustFile);
         Assert.Equal(TimeSpan.FromSeconds(3), security?.ReloadEvery);
         Assert.Null(Load(Sound).ToEngineOptions(static _ => { }).TransportSecurity);
     }
@@ -233,27 +233,16 @@ public sealed class ReplicaConfigTests : IDisposable
     [Fact]
     public void A_missing_file_is_named()
     {
-        var error = Assert.Throws<BadInputException>(() => ReplicaConfigReader.Load(_directory.File("none.json")));
+        var error = Assert.Throws<BadInputException>(() => ReplicaConfigReader.Load(_directory.Sub("none.json")));
 
         Assert.Contains("none.json does not exist", error.Message, StringComparison.Ordinal);
     }
 
     public void Dispose() => _directory.Dispose();
 
-    private static string Repository()
-    {
-        string? at = AppContext.BaseDirectory;
-        while (at is not null && !File.Exists(Path.Combine(at, "CoreEngine.sln")))
-        {
-            at = Path.GetDirectoryName(at);
-        }
-
-        return at ?? throw new InvalidOperationException("the repository's root was not found");
-    }
-
     private ReplicaConfig Load(string text)
     {
-        string path = _directory.File("replica.json");
+        string path = _directory.Sub("replica.json");
         File.WriteAllBytes(path, Encoding.UTF8.GetBytes(text));
         return ReplicaConfigReader.Load(path);
     }

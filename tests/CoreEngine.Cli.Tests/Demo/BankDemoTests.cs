@@ -1,7 +1,6 @@
 // Goal: the bank demo passes on the real store, and its checks fail on a store that is wrong.
 // Method: the demo itself; and its record, fed by a model of a store with one defect at a time.
 using System;
-using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
@@ -9,6 +8,7 @@ using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo.Bank;
 using CoreEngine.Simulation.Histories;
 using Xunit;
+using static CoreEngine.Cli.Tests.Admin.AdminCalls;
 
 namespace CoreEngine.Cli.Tests.Demo;
 
@@ -23,19 +23,14 @@ public sealed class BankDemoTests
     [Trait("Category", "Long")]
     public async Task The_demo_passes_and_the_check_command_accepts_its_history()
     {
-        string directory = Directory.CreateDirectory(
-            Path.Combine(AppContext.BaseDirectory, $"bank-{Environment.ProcessId}")).FullName;
-        string history = Path.Combine(directory, "bank.jsonl");
-        var lines = new List<string>();
-        using ChildProcess demo = ToolProcess.Start(
-            ["demo", "--bank", "--seconds", "5", "--history", history, "--keep", Path.Combine(directory, "demo")],
-            Path.Combine(directory, "demo.log"),
-            lines.Add);
+        using var scratch = new ScratchDirectory(AppContext.BaseDirectory);
+        string history = scratch.Sub("bank.jsonl");
+        ChildResult demo = await RunToolAsync(
+            "demo", "--bank", "--seconds", "5", "--history", history, "--keep", scratch.Sub("demo"));
 
-        Assert.True(await demo.WaitAsync() == ExitCode.Ok, $"{string.Join('\n', lines)}\n{demo.Tail()}");
+        string[] lines = demo.RequireSuccess().Split('\n');
         Assert.Equal(4, lines.Count(static line => line.StartsWith("PASS", StringComparison.Ordinal)));
         Assert.Equal(ExitCode.Ok, await Program.Main(["check", history]));
-        Directory.Delete(directory, recursive: true);
     }
 
     [Theory]
@@ -47,21 +42,21 @@ public sealed class BankDemoTests
     [InlineData("unresolved", Resolved)]
     public async Task Each_defect_fails_its_checks_at_any_position_in_a_page(string defect, params string[] expected)
     {
-        using var directory = new TemporaryDirectory();
+        using var directory = new ScratchDirectory();
         for (int earlier = 1; earlier <= 33; earlier++)
         {
             Assert.Equal(expected, Simulate(defect, earlier).Write(TextWriter.Null));
         }
 
-        await using (FileStream file = File.Create(directory.File("history.jsonl")))
+        await using (FileStream file = File.Create(directory.Sub("history.jsonl")))
         {
             TransactionFile.Write(file, Simulate(defect, 20).Events);
         }
 
         Assert.Equal(
             expected.Contains(Serializable) ? ExitCode.Fault : ExitCode.Ok,
-            await Program.Main(["check", directory.File("history.jsonl")]));
-        Assert.Equal(ExitCode.BadInput, await Program.Main(["check", directory.File("history.jsonl"), "--edn", "x"]));
+            await Program.Main(["check", directory.Sub("history.jsonl")]));
+        Assert.Equal(ExitCode.BadInput, await Program.Main(["check", directory.Sub("history.jsonl"), "--edn", "x"]));
     }
 
     private static BankReport Simulate(string defect, int earlier)

@@ -4,7 +4,6 @@ using System;
 using System.Globalization;
 using System.IO;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
@@ -20,12 +19,12 @@ public sealed class ThreeProcessTests : IDisposable
     private const int Keys = 200;
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
-    private readonly string _path = Path.Combine(AppContext.BaseDirectory, $"three-processes-{Environment.ProcessId}");
+    private readonly ScratchDirectory _scratch = new(AppContext.BaseDirectory);
 
     [Fact]
     public async Task Cli_ThreeProcesses_KeepWhatWasAcknowledgedThroughEveryKill()
     {
-        using ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path));
+        using ServerCluster cluster = DemoCluster.Format(_scratch.Path);
         await cluster.StartAsync();
         ServerProcess leader = await cluster.FindLeaderAsync(Patience, default);
         await WriteAsync(leader, "first");
@@ -56,12 +55,12 @@ public sealed class ThreeProcessTests : IDisposable
     [Fact]
     public async Task Cli_ThreeProcesses_SpeakTlsAndTakeNewCertificatesWithoutAStop()
     {
-        using ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path), withTls: true);
+        using ServerCluster cluster = DemoCluster.Format(_scratch.Path, withTls: true);
         await cluster.StartAsync();
         ServerProcess leader = await cluster.FindLeaderAsync(Patience, default);
         await WriteAsync(leader, "first");
 
-        string name = Path.Combine(_path, ServerCluster.CertificateFolder);
+        string name = _scratch.Sub(ServerCluster.CertificateFolder);
         var files = new TestCertificateFiles(name);
         ClusterId id = cluster.Id;
         for (uint replica = 1; replica <= DemoCluster.ReplicaCount; replica++)
@@ -105,13 +104,7 @@ public sealed class ThreeProcessTests : IDisposable
         return await reader.ReadToEndAsync();
     }
 
-    public void Dispose()
-    {
-        if (Directory.Exists(_path))
-        {
-            Directory.Delete(_path, recursive: true);
-        }
-    }
+    public void Dispose() => _scratch.Dispose();
 
     private static async Task WriteAsync(ServerProcess replica, string value)
     {

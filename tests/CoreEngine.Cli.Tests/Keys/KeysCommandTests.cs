@@ -13,7 +13,7 @@ public sealed class KeysCommandTests : IDisposable
 {
     private static readonly Command Tool = KeysCommand.Create();
 
-    private readonly TemporaryDirectory _directory = new();
+    private readonly ScratchDirectory _directory = new();
 
     public void Dispose() => _directory.Dispose();
 
@@ -22,14 +22,14 @@ public sealed class KeysCommandTests : IDisposable
     {
         uint[] ids = [1, 2, 5, 9];
         Array.ForEach(ids, id => Run($"{id}", "add", "--replica", $"{id}"));
-        string members = string.Concat(ids.Select(id => File.ReadAllText(_directory.File($"{id}/replica-{id}.pub"))));
-        Array.ForEach(ids, id => File.WriteAllText(_directory.File($"{id}/members.pem"), members));
+        string members = string.Concat(ids.Select(id => File.ReadAllText(_directory.Sub($"{id}/replica-{id}.pub"))));
+        Array.ForEach(ids, id => File.WriteAllText(_directory.Sub($"{id}/members.pem"), members));
         for (int pass = 0; pass < 3; pass++)
         {
-            Array.ForEach(ids, id => Run($"{id}", "dkg", "--replica", $"{id}", "--exchange", _directory.File("mail")));
+            Array.ForEach(ids, id => Run($"{id}", "dkg", "--replica", $"{id}", "--exchange", _directory.Sub("mail")));
         }
 
-        GroupKeys[] keys = [.. ids.Select(id => KeyFiles.Load(_directory.File($"{id}"), id))];
+        GroupKeys[] keys = [.. ids.Select(id => KeyFiles.Load(_directory.Sub($"{id}"), id))];
         VerifyingKey shared = Assert.Single(keys.SelectMany(own => own.Trusted.ThresholdKeys).Distinct());
         Assert.All(keys, own => Assert.Equal(shared, own.ShareFor(own.Trusted.CreateRing(default))!.GroupKey));
         Assert.Empty(Directory.GetFiles(_directory.Path, "*.dkg", SearchOption.AllDirectories));
@@ -40,7 +40,7 @@ public sealed class KeysCommandTests : IDisposable
     {
         Run("keys");
         Run("keys", "deal");
-        GroupKeys keys = KeyFiles.Load(_directory.File("keys"), 4);
+        GroupKeys keys = KeyFiles.Load(_directory.Sub("keys"), 4);
         Assert.Equal(keys.Trusted.ThresholdKeys[1], keys.ShareFor(keys.Trusted.CreateRing(default))!.GroupKey);
     }
 
@@ -57,11 +57,11 @@ public sealed class KeysCommandTests : IDisposable
         Assert.Matches(reason, Assert.Throws<BadInputException>(() => Run("keys", arguments)).Message);
         Assert.Equal(before, Contents());
 
-        string[] Contents() => [.. Directory.GetFiles(_directory.File("keys")).Select(File.ReadAllText)];
+        string[] Contents() => [.. Directory.GetFiles(_directory.Sub("keys")).Select(File.ReadAllText)];
     }
 
     private void Run(string folder, params string[] arguments) => Assert.Equal(
         ExitCode.Ok,
-        Tool.Parse([.. arguments, "--dir", _directory.File(folder)])
+        Tool.Parse([.. arguments, "--dir", _directory.Sub(folder)])
             .Invoke(new InvocationConfiguration { EnableDefaultExceptionHandler = false }));
 }

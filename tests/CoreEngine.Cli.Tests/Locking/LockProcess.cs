@@ -15,23 +15,19 @@ internal sealed class LockProcess : IDisposable
     internal static readonly TimeSpan Limit = TimeSpan.FromMinutes(2);
 
     private readonly Channel<string> _lines = Channel.CreateUnbounded<string>();
-    private readonly string _log = Path.GetTempFileName();
     private readonly ChildProcess _process;
 
     /// <param name="options">The name and options, separated by spaces.</param>
     /// <param name="program">The program and its arguments.</param>
-    internal LockProcess(string options, params string[] program) => _process = ToolProcess.Start(
-        ["lock", .. options.Split(' '), "--", .. program], _log, line => _lines.Writer.TryWrite(line));
+    internal LockProcess(string options, params string[] program) => _process = ChildProcess.Start(
+        ToolProcess.Command(["lock", .. options.Split(' '), "--", .. program]),
+        new() { OnOutput = line => _lines.Writer.TryWrite(line), OnError = static _ => { } });
 
     internal string Errors => _process.Tail();
 
     internal bool HasExited => _process.HasExited;
 
-    public void Dispose()
-    {
-        _process.Dispose();
-        File.Delete(_log);
-    }
+    public void Dispose() => _process.Dispose();
 
     /// <summary>Whether a process exists and is no zombie.</summary>
     internal static bool IsRunning(string process)

@@ -1,5 +1,4 @@
 using System;
-using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
@@ -117,34 +116,30 @@ public sealed class LockToolTests
     [Trait("Category", "Long")]
     public async Task Compose_LK03_A_holder_survives_its_replica_and_stops_first_when_it_has_none_left()
     {
-        string path = Path.Combine(AppContext.BaseDirectory, $"lock-tool-{Environment.ProcessId}");
-        using (ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(path)))
-        {
-            await cluster.StartAsync();
-            ServerProcess leader = await cluster.FindLeaderAsync(LockProcess.Limit, default);
-            ServerProcess[] others = [.. cluster.Replicas.Where(replica => replica != leader)];
-            using var holder = new LockProcess(
-                $"a --connect {leader.Client},{others[0].Client}", "sh", "-c", $"{PrintToken}; read x");
-            _ = await holder.ReadLineAsync();
+        using var scratch = new ScratchDirectory(AppContext.BaseDirectory);
+        using ServerCluster cluster = DemoCluster.Format(scratch.Path);
+        await cluster.StartAsync();
+        ServerProcess leader = await cluster.FindLeaderAsync(LockProcess.Limit, default);
+        ServerProcess[] others = [.. cluster.Replicas.Where(replica => replica != leader)];
+        using var holder = new LockProcess(
+            $"a --connect {leader.Client},{others[0].Client}", "sh", "-c", $"{PrintToken}; read x");
+        _ = await holder.ReadLineAsync();
 
-            // The waiter's timeout is longer than the lease, so the holder must have renewed elsewhere.
-            await leader.KillAsync();
-            using var waiter = new LockProcess($"a --connect {leader.Client},{others[1].Client} --timeout 12", "true");
-            await waiter.ExpectAsync(LockTool.TimedOut);
-            Assert.False(holder.HasExited, holder.Errors);
+        // The waiter's timeout is longer than the lease, so the holder must have renewed elsewhere.
+        await leader.KillAsync();
+        using var waiter = new LockProcess($"a --connect {leader.Client},{others[1].Client} --timeout 12", "true");
+        await waiter.ExpectAsync(LockTool.TimedOut);
+        Assert.False(holder.HasExited, holder.Errors);
 
-            // The other two replicas keep a quorum, but this holder does not know their addresses.
-            await leader.StartAsync();
-            using var cutOff = new LockProcess(
-                $"b --connect {others[0].Client}", "sh", "-c", "trap '' TERM; echo $$; read x");
-            string program = await cutOff.ReadLineAsync();
-            using var next = new LockProcess($"b --connect {others[1].Client}", "test", "!", "-e", $"/proc/{program}");
-            await others[0].KillAsync();
-            await cutOff.ExpectAsync(LockTool.Lost);
-            await next.ExpectAsync(0);
-        }
-
-        Directory.Delete(path, recursive: true);
+        // The other two replicas keep a quorum, but this holder does not know their addresses.
+        await leader.StartAsync();
+        using var cutOff = new LockProcess(
+            $"b --connect {others[0].Client}", "sh", "-c", "trap '' TERM; echo $$; read x");
+        string program = await cutOff.ReadLineAsync();
+        using var next = new LockProcess($"b --connect {others[1].Client}", "test", "!", "-e", $"/proc/{program}");
+        await others[0].KillAsync();
+        await cutOff.ExpectAsync(LockTool.Lost);
+        await next.ExpectAsync(0);
     }
 
     private static int Requests(ServedReplica replica) =>

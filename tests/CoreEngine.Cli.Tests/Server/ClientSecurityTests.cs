@@ -6,7 +6,6 @@ using System.Security.Cryptography.X509Certificates;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Config;
-using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Server;
 using CoreEngine.Model;
 using StackExchange.Redis;
@@ -22,7 +21,7 @@ public sealed class ClientSecurityTests : IDisposable
     private const string Admin = """ "adminPasswordFile": "admin", """;
     private const string Passwords = Admin + """ "clientPasswordFile": "client", """;
 
-    private readonly TemporaryDirectory _files = new();
+    private readonly ScratchDirectory _files = new();
 
     public ClientSecurityTests()
     {
@@ -33,10 +32,10 @@ public sealed class ClientSecurityTests : IDisposable
         request.CertificateExtensions.Add(names.Build());
         using X509Certificate2 certificate =
             request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
-        File.WriteAllText(_files.File("cert"), certificate.ExportCertificatePem());
-        File.WriteAllText(_files.File("key"), key.ExportPkcs8PrivateKeyPem());
-        File.WriteAllText(_files.File("client"), "\uFEFFold\r\n\r\nuser\r\n");
-        File.WriteAllText(_files.File("admin"), "boss\n");
+        File.WriteAllText(_files.Sub("cert"), certificate.ExportCertificatePem());
+        File.WriteAllText(_files.Sub("key"), key.ExportPkcs8PrivateKeyPem());
+        File.WriteAllText(_files.Sub("client"), "\uFEFFold\r\n\r\nuser\r\n");
+        File.WriteAllText(_files.Sub("admin"), "boss\n");
     }
 
     public void Dispose() => _files.Dispose();
@@ -57,9 +56,9 @@ public sealed class ClientSecurityTests : IDisposable
             SET a 1 > +OK | CE.ADMIN FORCE-RECOVER accept-data-loss > -NOPERM | CE.ADMIN BACKUP > -NOPERM
             AUTH admin boss > +OK | CE.ADMIN BACKUP > +OK | AUTH default user > +OK | CE.ADMIN BACKUP NEXT > -NOPERM
             """);
-        await File.WriteAllTextAsync(_files.File("client"), "new");
+        await File.WriteAllTextAsync(_files.Sub("client"), "new");
         Run(wire, "AUTH old > -WRONGPASS | AUTH new > +OK");
-        await File.WriteAllTextAsync(_files.File("client"), string.Empty);
+        await File.WriteAllTextAsync(_files.Sub("client"), string.Empty);
         Run(wire, "AUTH new > +OK | AUTH x > -WRONGPASS | AUTH x > -WRONGPASS | PING > closed");
         using RespWire next = replica.Connect();
         Run(next, "GET a > -NOAUTH");
@@ -94,7 +93,7 @@ public sealed class ClientSecurityTests : IDisposable
     public async Task StackExchangeRedis_WorksOverTls_BeforeAndAfterABackupIsRestored()
     {
         var client = new IPEndPoint(IPAddress.Loopback, FreePorts.Find(1)[0]);
-        using var replica = new ServerProcess(DemoDirectory.Create(_files.File("run")).Path, 1, client);
+        using var replica = new ServerProcess(Directory.CreateDirectory(_files.Sub("run")).FullName, 1, client);
         ReplicaConfig config = Load(Tls + Passwords, $"{client}");
         Array.ForEach(Directory.GetFiles(_files.Path), file =>
             File.Copy(file, Path.Combine(Path.GetDirectoryName(replica.ConfigFile)!, Path.GetFileName(file))));
@@ -107,10 +106,10 @@ public sealed class ClientSecurityTests : IDisposable
             await redis.GetDatabase().StringSetAsync("large", large);
         }
 
-        string file = _files.File("backup");
-        string[] backup = ["backup", file, "--connect", $"{client}", "--tls-trust", _files.File("cert")];
-        Assert.Equal(2, (await ToolAsync([.. backup, "--password-file", _files.File("client")])).Code);
-        backup = [.. backup, "--password-file", _files.File("admin")];
+        string file = _files.Sub("backup");
+        string[] backup = ["backup", file, "--connect", $"{client}", "--tls-trust", _files.Sub("cert")];
+        Assert.Equal(2, (await ToolAsync([.. backup, "--password-file", _files.Sub("client")])).Code);
+        backup = [.. backup, "--password-file", _files.Sub("admin")];
         Assert.Equal(2, (await ToolAsync([.. backup, "--tls-name", "other"])).Code);
         Assert.Empty(Directory.GetFiles(_files.Path, "backup*"));
         Assert.Contains("group 'kv'", (await ToolAsync(backup)).Text, StringComparison.Ordinal);
@@ -150,16 +149,16 @@ public sealed class ClientSecurityTests : IDisposable
         var options = ConfigurationOptions.Parse(
             $"{endpoint},ssl=true,sslHost=127.0.0.1,password=user,connectTimeout=40000,asyncTimeout=40000");
         options.CheckCertificateRevocation = false;
-        options.TrustIssuer(_files.File("cert"));
+        options.TrustIssuer(_files.Sub("cert"));
         return ConnectionMultiplexer.ConnectAsync(options);
     }
 
     private ReplicaConfig Load(string settings, string client = "127.0.0.1:1")
     {
-        File.WriteAllText(_files.File("replica-1.json"), $$"""
+        File.WriteAllText(_files.Sub("replica-1.json"), $$"""
             { {{settings}} "replica": 1, "directory": "replica-1", "listen": "127.0.0.1:{{FreePorts.Find(1)[0]}}",
               "client": "{{client}}", "peers": [], "segmentBytes": 4194304 }
             """);
-        return ReplicaConfigReader.Load(_files.File("replica-1.json"), needsDirectory: false);
+        return ReplicaConfigReader.Load(_files.Sub("replica-1.json"), needsDirectory: false);
     }
 }

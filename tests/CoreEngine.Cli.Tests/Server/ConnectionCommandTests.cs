@@ -3,7 +3,6 @@
 using System;
 using System.Globalization;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using Xunit;
 
@@ -87,15 +86,8 @@ public sealed class ConnectionCommandTests
         Assert.Equal(replica.Parts.Rented, replica.Parts.Returned);
     }
 
-    private static async Task UntilBackAsync(ServedReplica replica)
-    {
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(1));
-        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(30));
-        while (replica.Parts.Returned != replica.Parts.Rented)
-        {
-            await pace.WaitForNextTickAsync(patience.Token);
-        }
-    }
+    private static Task UntilBackAsync(ServedReplica replica) =>
+        UntilAsync(() => replica.Parts.Returned == replica.Parts.Rented, timeout: TimeSpan.FromSeconds(30));
 
     [Fact]
     public async Task What_makes_no_sense_is_refused_and_changes_nothing()

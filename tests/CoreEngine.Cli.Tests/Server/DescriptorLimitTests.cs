@@ -17,7 +17,7 @@ public sealed class DescriptorLimitTests
     public async Task Clients_are_rejected_before_the_log_runs_out_of_descriptors()
     {
         const int Limit = 400;
-        using var directory = new TemporaryDirectory();
+        using var directory = new ScratchDirectory();
         Engine.Format(Path.Combine(directory.Path, "data"), new ClusterId(1, 2), 1, 4 * 1024 * 1024);
         int[] ports = FreePorts.Find(2);
         string config = Path.Combine(directory.Path, "replica.json");

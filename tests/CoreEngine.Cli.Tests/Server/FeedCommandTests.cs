@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Text.Json.Nodes;
-using System.Threading.Channels;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using Xunit;
@@ -86,20 +85,16 @@ public sealed class FeedCommandTests
     public async Task Following_PrintsNewCommandsAsText_UntilTheEngineCloses()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
-        using var files = new TemporaryDirectory();
         using RespWire wire = replica.Connect();
-        var lines = Channel.CreateUnbounded<string>();
-        using ChildProcess tool = ToolProcess.Start(
-            ["feed", "--follow", "--connect", $"{replica.Endpoint}"],
-            files.File("log"),
-            line => lines.Writer.TryWrite(line));
+        using var tool = ChildProcess.Start(
+            ToolProcess.Command(["feed", "--follow", "--connect", $"{replica.Endpoint}"]));
         foreach (string key in new[] { "a", "b" })
         {
             Run(wire, $"SET {key} 1 > +OK");
             Assert.Matches(
                 $"^1-{replica.State.Group.Status.Term}-[0-9]+-[0-9a-f]{{16}} 20[-0-9]+T[0-9:.]+Z "
                 + $"set key=\"{key}\" value=\"1\"$",
-                await lines.Reader.ReadAsync().AsTask().WaitAsync(Timeout));
+                await tool.ReadLineAsync().WaitAsync(Timeout));
         }
 
         await replica.StopEngineAsync();

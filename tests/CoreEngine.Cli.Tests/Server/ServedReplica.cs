@@ -16,11 +16,11 @@ namespace CoreEngine.Cli.Tests.Server;
 /// <summary>A cluster of one in this process, on a real directory, served over RESP on a free port.</summary>
 internal sealed class ServedReplica : IAsyncDisposable
 {
-    private readonly TemporaryDirectory _directory;
+    private readonly ScratchDirectory _directory;
     private readonly Engine _engine;
     private readonly RespServer _server;
 
-    private ServedReplica(TemporaryDirectory directory, Engine engine, ServerState state, RespServer server)
+    private ServedReplica(ScratchDirectory directory, Engine engine, ServerState state, RespServer server)
     {
         State = state;
         _directory = directory;
@@ -42,7 +42,7 @@ internal sealed class ServedReplica : IAsyncDisposable
         IPAddress? listen = null)
     {
         const long SegmentBytes = 4 * 1024 * 1024;
-        var directory = new TemporaryDirectory();
+        var directory = new ScratchDirectory();
         Engine.Format(directory.Path, new ClusterId(1, 2), 1, SegmentBytes);
         var options = new EngineOptions
         {

@@ -1,35 +1,15 @@
 // Goal: the stock tools work against the server as they are.
 // Method: redis-cli and redis-benchmark as processes; without them the tests are skipped, with that reason.
 using System;
-using System.Diagnostics;
-using System.Globalization;
-using System.IO;
-using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Server;
 
-/// <summary>A test that needs a program, and is skipped where it is not installed.</summary>
-[AttributeUsage(AttributeTargets.Method)]
-internal sealed class ToolFactAttribute : FactAttribute
-{
-    public ToolFactAttribute(string tool)
-    {
-        Tool = tool;
-        string path = Environment.GetEnvironmentVariable("PATH") ?? string.Empty;
-        if (!path.Split(':').Any(folder => File.Exists(Path.Combine(folder, tool))))
-        {
-            Skip = $"{tool} is not installed (apt-get install redis-tools)";
-        }
-    }
-
-    public string Tool { get; }
-}
-
 public sealed class StockToolTests
 {
-    [ToolFact("redis-cli")]
+    [InstalledFact("redis-cli", Packages = "redis-tools")]
     public async Task Redis_cli_reads_what_it_wrote()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
@@ -40,7 +20,7 @@ public sealed class StockToolTests
             "role:leader", await RunAsync(replica, "redis-cli", "INFO", "replication"), StringComparison.Ordinal);
     }
 
-    [ToolFact("redis-cli")]
+    [InstalledFact("redis-cli", Packages = "redis-tools")]
     public async Task Redis_cli_changes_and_reads_the_document()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
@@ -50,7 +30,7 @@ public sealed class StockToolTests
         Assert.Equal("5", await RunAsync(replica, "redis-cli", "C.INCRBY", "visits", "5"));
     }
 
-    [ToolFact("redis-benchmark")]
+    [InstalledFact("redis-benchmark", Packages = "redis-tools")]
     public async Task Redis_benchmark_runs_pipelined()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
@@ -65,19 +45,8 @@ public sealed class StockToolTests
 
     private static async Task<string> RunAsync(ServedReplica replica, string tool, params string[] arguments)
     {
-        var start = new ProcessStartInfo(tool) { RedirectStandardOutput = true, RedirectStandardError = true };
-        start.ArgumentList.Add("-p");
-        start.ArgumentList.Add(replica.Endpoint.Port.ToString(CultureInfo.InvariantCulture));
-        foreach (string argument in arguments)
-        {
-            start.ArgumentList.Add(argument);
-        }
-
-        using Process process = Process.Start(start)!;
-        Task<string> errors = process.StandardError.ReadToEndAsync();
-        string output = await process.StandardOutput.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        Assert.Equal((0, string.Empty), (process.ExitCode, (await errors).Trim()));
-        return output.Trim();
+        ChildResult result = await ChildProcess.RunAsync([tool, "-p", $"{replica.Endpoint.Port}", .. arguments]);
+        Assert.Equal((0, string.Empty), (result.ExitCode, result.Errors.Trim()));
+        return result.Output.Trim();
     }
 }

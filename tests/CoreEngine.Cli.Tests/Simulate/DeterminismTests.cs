@@ -2,9 +2,9 @@
 // Method: the tool as processes with different settings; every rolling hash that they print must be the same.
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.IO;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Simulate;
@@ -70,22 +70,8 @@ public sealed class DeterminismTests
     /// <summary>The lines that name a hash: everything else that is printed tells of speed.</summary>
     private static async Task<string> HashesAsync(string tool, int seed, Dictionary<string, string> settings)
     {
-        var start = new ProcessStartInfo("dotnet") { RedirectStandardOutput = true };
-        foreach (string argument in (string[])
-            [tool, "simulate", "--seed", $"{seed}", "--seconds", "5", "--hash-every", "500"])
-        {
-            start.ArgumentList.Add(argument);
-        }
-
-        foreach ((string name, string value) in settings)
-        {
-            start.Environment[name] = value;
-        }
-
-        using Process process = Process.Start(start)!;
-        string output = await process.StandardOutput.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        Assert.True(process.ExitCode == 0, $"exit code {process.ExitCode}:\n{output}");
+        string[] command = ["dotnet", tool, "simulate", "--seed", $"{seed}", "--seconds", "5", "--hash-every", "500"];
+        string output = (await ChildProcess.RunAsync(command, new() { Environment = settings })).RequireSuccess();
         string[] hashes = Array.FindAll(output.Split('\n'), static line => line.Contains("hash ", default));
         return string.Join('\n', hashes);
     }

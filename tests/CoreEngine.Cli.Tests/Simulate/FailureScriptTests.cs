@@ -14,7 +14,7 @@ public sealed class FailureScriptTests
     [Fact]
     public void AFailure_IsPrintedAndSaved_AndReadBack()
     {
-        using var directory = new TemporaryDirectory();
+        using var directory = new ScratchDirectory();
         using var output = new StringWriter();
         var options = new SimulatorOptions
         {
@@ -35,7 +35,7 @@ public sealed class FailureScriptTests
     [Fact]
     public void ASoundSeed_LeavesNoScript()
     {
-        using var directory = new TemporaryDirectory();
+        using var directory = new ScratchDirectory();
         using var output = new StringWriter();
         var options = new SimulatorOptions { Seed = 1, FaultsNs = SimulatorOptions.Second };
         Assert.Null(FailureScript.Write(output, options, directory.Path));
@@ -45,7 +45,7 @@ public sealed class FailureScriptTests
     [Fact]
     public void AFileThatIsNoPlan_IsRefused()
     {
-        using var directory = new TemporaryDirectory();
+        using var directory = new ScratchDirectory();
         string path = Path.Combine(directory.Path, "notes.txt");
         BadInputException missing = Assert.Throws<BadInputException>(() => SimulateCommand.OptionsOfPlan(path));
         Assert.Contains("cannot read the plan", missing.Message, System.StringComparison.Ordinal);

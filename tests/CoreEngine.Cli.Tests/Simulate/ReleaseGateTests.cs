@@ -10,8 +10,8 @@ public sealed class ReleaseGateTests
     [Fact]
     public async Task The_gate_stops_at_the_requested_hours_and_fails_without_every_rare_state()
     {
-        using var directory = new TemporaryDirectory();
-        string notes = directory.File("gate.txt");
+        using var directory = new ScratchDirectory();
+        string notes = directory.Sub("gate.txt");
         Assert.Equal(1, await Program.Main(["simulate", "--release-gate", "--hours", "0.01", "--notes", notes]));
 
         string[] lines = await File.ReadAllLinesAsync(notes);

@@ -27,7 +27,7 @@ public sealed class BrowserTests : IAsyncLifetime
             "--host-resolver-rules=\"MAP * ~NOTFOUND, EXCLUDE 127.0.0.1\""];
         _browser = await Puppeteer.LaunchAsync(new LaunchOptions
         {
-            ExecutablePath = ToolFactAttribute.Find("chromium"),
+            ExecutablePath = InstalledFactAttribute.Find("chromium"),
             Args = Environment.IsPrivilegedProcess ? [.. arguments, "--no-sandbox"] : arguments,
             DefaultViewport = new ViewPortOptions { Width = 1280, Height = 720 },
             Timeout = 120_000,

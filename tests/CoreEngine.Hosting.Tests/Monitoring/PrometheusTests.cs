@@ -1,5 +1,4 @@
 using System;
-using System.Diagnostics;
 using System.Globalization;
 using System.IO;
 using System.Linq;
@@ -7,6 +6,7 @@ using System.Net;
 using System.Net.Http;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
@@ -47,32 +47,24 @@ public sealed class PrometheusTests
         await group.ProposeAsync(new byte[Limits.EntryBytesMax + 1]);
         await group.ProposeAsync([MonitoredCluster.Throw]);
         IPEndPoint address = MonitoredCluster.FreeAddress();
-        using Process prometheus = Start(cluster, address);
-        try
+        using ChildProcess prometheus = Start(cluster, address);
+        await cluster.UntilAsync(async () => prometheus.HasExited || await QueryAsync("up") == 1);
+        await cluster.UntilAsync(async () => await QueryAsync("coreengine_proposal_duration_seconds_count") == 21);
+        Assert.Equal(1, await QueryAsync("sum(coreengine_groups_stopped)"));
+        Assert.Equal(0, await QueryAsync("sum(coreengine_groups_stalled)"));
+        Assert.Equal(1, await QueryAsync("coreengine_refusals_total{operation='propose',code='EntryTooLarge'}"));
+        Assert.Equal(1, await QueryAsync("sum(coreengine_proposals_unknown_total)"));
+        Assert.Equal(21, await QueryAsync("sum(coreengine_proposals_total{replica_id='1'})"));
+        Assert.Equal(shards, await QueryAsync("count(count by (shard_id) (coreengine_leaderless_milliseconds))"));
+        Assert.Equal(shards, await QueryAsync("count(coreengine_leaderless_duration_seconds)"));
+        foreach (string name in new[] { "proposal", "commit", "flush" })
         {
-            await cluster.UntilAsync(async () => prometheus.HasExited || await QueryAsync("up") == 1);
-            await cluster.UntilAsync(async () => await QueryAsync("coreengine_proposal_duration_seconds_count") == 21);
-            Assert.Equal(1, await QueryAsync("sum(coreengine_groups_stopped)"));
-            Assert.Equal(0, await QueryAsync("sum(coreengine_groups_stalled)"));
-            Assert.Equal(1, await QueryAsync("coreengine_refusals_total{operation='propose',code='EntryTooLarge'}"));
-            Assert.Equal(1, await QueryAsync("sum(coreengine_proposals_unknown_total)"));
-            Assert.Equal(21, await QueryAsync("sum(coreengine_proposals_total{replica_id='1'})"));
-            Assert.Equal(shards, await QueryAsync("count(count by (shard_id) (coreengine_leaderless_milliseconds))"));
-            Assert.Equal(shards, await QueryAsync("count(coreengine_leaderless_duration_seconds)"));
-            foreach (string name in new[] { "proposal", "commit", "flush" })
-            {
-                string buckets = $"sum by (le) (coreengine_{name}_duration_seconds_bucket)";
-                string mean = $"sum(coreengine_{name}_duration_seconds_sum) / max({buckets})";
+            string buckets = $"sum by (le) (coreengine_{name}_duration_seconds_bucket)";
+            string mean = $"sum(coreengine_{name}_duration_seconds_sum) / max({buckets})";
 
-                // A median is at most twice the mean, and buckets are at most a factor of 2.5 apart.
-                double limit = double.Max(5 * await QueryAsync(mean), 0.00005);
-                Assert.InRange(await QueryAsync($"histogram_quantile(0.5, {buckets})"), 1e-9, limit);
-            }
-        }
-        finally
-        {
-            prometheus.Kill();
-            await prometheus.WaitForExitAsync();
+            // A median is at most twice the mean, and buckets are at most a factor of 2.5 apart.
+            double limit = double.Max(5 * await QueryAsync(mean), 0.00005);
+            Assert.InRange(await QueryAsync($"histogram_quantile(0.5, {buckets})"), 1e-9, limit);
         }
 
         async Task<double> QueryAsync(string query)
@@ -92,7 +84,7 @@ public sealed class PrometheusTests
         }
     }
 
-    private static Process Start(MonitoredCluster cluster, IPEndPoint address)
+    private static ChildProcess Start(MonitoredCluster cluster, IPEndPoint address)
     {
         string config = Path.Combine(cluster.Root, "prometheus.yml");
         File.WriteAllText(config, $"""
@@ -104,6 +96,6 @@ public sealed class PrometheusTests
             """);
         string[] arguments =
             [$"--config.file={config}", $"--storage.tsdb.path={cluster.Root}/tsdb", $"--web.listen-address={address}"];
-        return Process.Start("prometheus", [.. arguments, "--log.level=error"]);
+        return ChildProcess.Start(["prometheus", .. arguments, "--log.level=error"]);
     }
 }

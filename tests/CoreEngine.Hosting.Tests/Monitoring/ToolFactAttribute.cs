@@ -1,6 +1,5 @@
 using System;
 using System.IO;
-using System.Linq;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests.Monitoring;
@@ -13,14 +12,11 @@ public sealed class ToolFactAttribute : FactAttribute
     {
         Tool = tool;
         bool isIsolated = OperatingSystem.IsLinux() && File.ReadAllLines("/proc/net/route").Length <= 1;
-        if (!isIsolated || Find(tool) is null)
+        if (!isIsolated || InstalledFactAttribute.Find(tool) is null)
         {
             Skip = $"needs {tool} and a private network namespace; run ./build.sh test-monitoring";
         }
     }
 
     public string Tool { get; }
-
-    internal static string? Find(string tool) => Environment.GetEnvironmentVariable("PATH")?.Split(Path.PathSeparator)
-        .Select(directory => Path.Combine(directory, tool)).FirstOrDefault(File.Exists);
 }

@@ -1,9 +1,9 @@
 // Goal: a fabric transport that is disposed under load never takes its process with it, nor does the end of its peer.
 // Method: a process of its own opens, loads and disposes two hundred pairs, each in one of four ways.
 using System;
-using System.Diagnostics;
 using System.Globalization;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.IO.Tests.Transport;
 using Xunit;
 
@@ -32,19 +32,7 @@ public sealed class FabricTurnoverTests
             provider,
             Rounds.ToString(CultureInfo.InvariantCulture),
         ];
-        var start = new ProcessStartInfo("dotnet", arguments) { RedirectStandardError = true };
-        using Process process = Process.Start(start)!;
-        Task<string> told = process.StandardError.ReadToEndAsync();
-        try
-        {
-            await process.WaitForExitAsync().WaitAsync(Patience);
-        }
-        catch (TimeoutException)
-        {
-            process.Kill();
-            throw;
-        }
-
-        Assert.True(process.ExitCode == 0, $"{provider} ended with {process.ExitCode}: {await told}");
+        ChildResult result = await ChildProcess.RunAsync(["dotnet", .. arguments], timeout: Patience);
+        Assert.True(result.ExitCode == 0, $"{provider}: {result}");
     }
 }

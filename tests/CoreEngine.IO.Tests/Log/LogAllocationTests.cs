@@ -4,7 +4,6 @@
 using System;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
-using CoreEngine.IO.Tests.Ring;
 using CoreEngine.Model;
 using Xunit;
 

@@ -1,11 +1,10 @@
 // Goal: the log and the portable ring work together on the real disk. Method: write, close, open, compare byte by byte.
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.Globalization;
 using System.IO;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
-using CoreEngine.IO.Tests.Ring;
 using CoreEngine.Model;
 using Xunit;
 
@@ -96,13 +95,7 @@ public class LogOnDiskTests
     /// <summary>What a segment's file takes of the disk, in units of 512 B.</summary>
     private static long BlocksOf(string directory, ulong segment)
     {
-        var start = new ProcessStartInfo("stat", ["-c", "%b", Path.Combine(directory, LogFormat.SegmentName(segment))])
-        {
-            RedirectStandardOutput = true,
-        };
-        using Process process = Process.Start(start)!;
-        string text = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        return long.Parse(text, CultureInfo.InvariantCulture);
+        string path = Path.Combine(directory, LogFormat.SegmentName(segment));
+        return long.Parse(ChildProcess.Run(["stat", "-c", "%b", path]).Output, CultureInfo.InvariantCulture);
     }
 }

@@ -2,12 +2,12 @@
 // Method: its test program, built with AddressSanitizer and UBSan, on a real file and a real ring; the versions of the
 // system's C library that the built file names.
 using System;
-using System.Diagnostics;
 using System.IO;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using Xunit;
 
 namespace CoreEngine.IO.Tests.Ring;
@@ -17,19 +17,19 @@ public class NativeLibraryTests
     /// <summary>Of glibc: the runtime's own libraries need it. native/README.md names it too.</summary>
     private static readonly Version Oldest = new(2, 27);
 
-    [CompilerFact]
+    [InstalledFact("cmake", "cc", Packages = "cmake gcc")]
     public async Task Native_TheTestProgramFindsNothing_UnderSanitizers()
     {
         using var directory = new ScratchDirectory();
         string build = Path.Combine(directory.Path, "build");
-        await RunAsync("cmake", "-S", Path.Combine(Root(), "native"), "-B", build, "-DCE_TEST=ON");
+        await RunAsync("cmake", "-S", Path.Combine(SourceTree.Root, "native"), "-B", build, "-DCE_TEST=ON");
         await RunAsync("cmake", "--build", build, "--target", "test_native");
         string output = await RunAsync(
             Path.Combine(build, "test_native"), Path.Combine(directory.Path, "file"));
         Assert.EndsWith("0 failures", output.TrimEnd(), StringComparison.Ordinal);
     }
 
-    [CompilerFact]
+    [InstalledFact("cmake", "cc", Packages = "cmake gcc")]
     public void Native_NeedsNoNewerLibcThanTheRuntime()
     {
         // The names of the versions are text in the file, and the loader refuses the file when it lacks one of them.
@@ -41,7 +41,7 @@ public class NativeLibraryTests
             Assert.True(isOld, $"{needed.Value} is newer than {Oldest}: 'objdump -T {Built()}' names what needs it.");
         }
 
-        string manual = File.ReadAllText(Path.Combine(Root(), "native", "README.md"));
+        string manual = File.ReadAllText(Path.Combine(SourceTree.Root, "native", "README.md"));
         Assert.Contains($"glibc {Oldest} or later", manual, StringComparison.Ordinal);
     }
 
@@ -52,42 +52,6 @@ public class NativeLibraryTests
         return Path.Combine(AppContext.BaseDirectory, "runtimes", system, "native", "libcoreengine_native.so");
     }
 
-    private static string Root()
-    {
-        string? directory = AppContext.BaseDirectory;
-        while (directory is not null && !File.Exists(Path.Combine(directory, "CoreEngine.sln")))
-        {
-            directory = Path.GetDirectoryName(directory);
-        }
-
-        return directory ?? throw new InvalidOperationException("The tests do not run from within the repository.");
-    }
-
-    private static async Task<string> RunAsync(string program, params string[] arguments)
-    {
-        var start = new ProcessStartInfo(program, arguments)
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        using Process process = Process.Start(start)!;
-        Task<string> output = process.StandardOutput.ReadToEndAsync();
-        string errors = await process.StandardError.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        Assert.True(process.ExitCode == 0, $"{program}: {errors}{await output}");
-        return await output;
-    }
-
-    /// <summary>A test that builds the C library.</summary>
-    private sealed class CompilerFactAttribute : FactAttribute
-    {
-        public CompilerFactAttribute() => Skip =
-            Exists("cmake") && Exists("cc") ? null : "cmake or a C compiler is missing (apt-get install cmake gcc)";
-
-        private static bool Exists(string program)
-        {
-            string[] places = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
-            return Array.Exists(places, place => File.Exists(Path.Combine(place, program)));
-        }
-    }
+    private static async Task<string> RunAsync(params string[] command) =>
+        (await ChildProcess.RunAsync(command)).RequireSuccess();
 }

@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.Net;
 using CoreEngine.IO.Ring;
-using CoreEngine.IO.Tests.Ring;
 using CoreEngine.IO.Transport;
 using Xunit;
 

@@ -9,7 +9,6 @@ using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Acceptance;
 

@@ -5,7 +5,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Acceptance;
 

@@ -9,7 +9,6 @@ using System.Net.Http.Json;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Acceptance;
 

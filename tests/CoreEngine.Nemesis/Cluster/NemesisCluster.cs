@@ -1,18 +1,13 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Net;
 using System.Net.Sockets;
-using System.Security.Cryptography;
-using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.Workload;
-using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 using CoreEngine.Nemesis.Machine;
 

@@ -7,7 +7,6 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
-using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Cluster;
 

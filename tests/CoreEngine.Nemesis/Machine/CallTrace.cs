@@ -1,7 +1,4 @@
 using System;
-using System.Diagnostics;
-using System.Globalization;
-using System.IO;
 using System.Linq;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
@@ -13,69 +10,33 @@ namespace CoreEngine.Nemesis.Machine;
 internal readonly record struct DiskCall(string Path, string? Offset);
 
 /// <summary>strace on a running process: lets a call fail, and writes down what is called afterwards.</summary>
-internal sealed partial class CallTrace : IDisposable
+internal static partial class CallTrace
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
-
-    private readonly Process _process;
-    private readonly string _output;
-
-    private CallTrace(Process process, string output)
-    {
-        _process = process;
-        _output = output;
-    }
 
     /// <summary>Attaches to all threads of a process.</summary>
     /// <param name="process">Its id.</param>
     /// <param name="output">A file for what is called.</param>
     /// <param name="calls">The calls to write down, separated by commas.</param>
     /// <param name="inject">What to let fail, in strace's words, such as <c>pwritev2:error=EIO:when=5</c>.</param>
-    internal static async Task<CallTrace> AttachAsync(int process, string output, string calls, string inject)
+    internal static Task<Strace> AttachAsync(int process, string output, string calls, string inject)
     {
-        string id = process.ToString(CultureInfo.InvariantCulture);
-
         // With a status filter, strace prints each call on one line even if threads overlap.
-        string[] format = ["-y", "-s", "0", "-e", "status=successful,failed"];
-        var start = new ProcessStartInfo(
-            "strace", ["-f", .. format, "-e", $"trace={calls}", "-e", $"inject={inject}", "-o", output, "-p", id])
-        {
-            RedirectStandardError = true,
-        };
-        Process strace = Process.Start(start)!;
-        string? line = await strace.StandardError.ReadLineAsync().WaitAsync(Patience);
-        if (line?.Contains("attached", StringComparison.Ordinal) is true)
-        {
-            return new CallTrace(strace, output);
-        }
-
-        strace.Dispose();
-        throw new ClusterException($"strace does not attach: {line}");
+        string flags = $"-y -s 0 -e status=successful,failed -e trace={calls} -e inject={inject}";
+        return Strace.AttachAsync(process, output, flags, Patience);
     }
 
     /// <summary>
     /// Waits for the traced process to end, and returns the first call that was made to fail and those after it.
     /// </summary>
     /// <exception cref="ClusterException">None was.</exception>
-    internal async Task<DiskCall[]> ReadFromFailureAsync()
+    internal static async Task<DiskCall[]> ReadFromFailureAsync(this Strace trace)
     {
-        await _process.WaitForExitAsync().WaitAsync(Patience);
-        string[] lines = await File.ReadAllLinesAsync(_output);
+        string[] lines = await trace.ReadAsync();
         int failed = Array.FindIndex(lines, static line => line.Contains("(INJECTED)", StringComparison.Ordinal));
         return failed >= 0
             ? [.. lines[failed..].Where(static line => line.Contains(" = ", StringComparison.Ordinal)).Select(Parse)]
             : throw new ClusterException("no call was made to fail");
-    }
-
-    public void Dispose()
-    {
-        if (!_process.HasExited)
-        {
-            _process.Kill();
-            _process.WaitForExit();
-        }
-
-        _process.Dispose();
     }
 
     private static DiskCall Parse(string line) => CallLine().Match(line) is { Success: true } match

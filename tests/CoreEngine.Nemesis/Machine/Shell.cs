@@ -1,6 +1,4 @@
 using System.ComponentModel;
-using System.Diagnostics;
-using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Nemesis.Machine;
@@ -23,18 +21,9 @@ internal static class Shell
     {
         try
         {
-            var start = new ProcessStartInfo(program, arguments)
-            {
-                RedirectStandardError = true,
-                RedirectStandardOutput = true,
-            };
-            using Process process = Process.Start(start)!;
-            Task<string> errors = process.StandardError.ReadToEndAsync();
-            words = process.StandardOutput.ReadToEnd().Trim();
-            string complaint = errors.GetAwaiter().GetResult().Trim();
-            process.WaitForExit();
-            words = complaint.Length > 0 ? complaint : words;
-            return process.ExitCode == 0;
+            ChildResult result = ChildProcess.Run([program, .. arguments]);
+            words = (string.IsNullOrWhiteSpace(result.Errors) ? result.Output : result.Errors).Trim();
+            return result.ExitCode == 0;
         }
         catch (Win32Exception error)
         {

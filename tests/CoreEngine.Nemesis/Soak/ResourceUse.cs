@@ -5,7 +5,6 @@ using System.IO;
 using System.Linq;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Cluster;
-using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Soak;
 

@@ -5,7 +5,6 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Nemesis.Cluster;
-using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Upgrade;
 

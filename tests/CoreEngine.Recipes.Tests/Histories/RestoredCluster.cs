@@ -4,8 +4,8 @@ using System.IO;
 using System.Linq;
 using System.Net;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
-using CoreEngine.Postgres;
 using CoreEngine.Recipes.Outbox;
 using CoreEngine.Recipes.Tests.Outbox;
 using Xunit;
@@ -32,7 +32,7 @@ internal sealed class RestoredCluster(IEffectSink[] sinks) : IAsyncDisposable
     {
         await StopAsync([.. Running]);
         Array.ForEach(_root.GetDirectories(), directory => directory.Delete(recursive: true));
-        _members = [.. Enumerable.Repeat(0, int.MaxValue).Select(_ => PostgresServer.FreePort()).Distinct().Take(size)
+        _members = [.. Enumerable.Repeat(0, int.MaxValue).Select(_ => FreePorts.Find(1)[0]).Distinct().Take(size)
             .Select((port, i) => new Peer((uint)i + 1, new IPEndPoint(IPAddress.Loopback, port)))];
         foreach (EngineOptions options in _members.Select(OptionsOf))
         {

@@ -5,7 +5,7 @@ using System.Linq;
 using System.Net;
 using System.Net.Http;
 using System.Threading.Tasks;
-using CoreEngine.Postgres;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Recipes.Outbox;
 using Xunit;
 
@@ -14,7 +14,7 @@ namespace CoreEngine.Recipes.Tests.Outbox;
 /// <summary>The loopback server replies with the status code that the body names, or 200.</summary>
 public sealed class HttpSinkTests : IDisposable
 {
-    private readonly string _root = $"http://127.0.0.1:{PostgresServer.FreePort()}/";
+    private readonly string _root = $"http://127.0.0.1:{FreePorts.Find(1)[0]}/";
     private readonly HttpListener _server = new();
     private readonly ConcurrentQueue<(HttpListenerRequest Request, string Body)> _received = [];
 

@@ -44,7 +44,7 @@ public sealed class SurvivalTests(ITestOutputHelper output)
             }
         }
 
-        string manual = File.ReadAllText(Path.Combine(Root(), "docs/guarantees.md"));
+        string manual = File.ReadAllText(Path.Combine(SourceTree.Root, "docs/guarantees.md"));
         Assert.All(rows, row => Assert.Contains(row, manual, StringComparison.Ordinal));
     }
 
@@ -79,16 +79,5 @@ public sealed class SurvivalTests(ITestOutputHelper output)
             script.Until(() => first.IsCompleted, "the first one is committed");
             Assert.Equal(Outcome.Committed, first.Result.Outcome);
         }
-    }
-
-    private static string Root()
-    {
-        string? at = AppContext.BaseDirectory;
-        while (at is not null && !File.Exists(Path.Combine(at, "CoreEngine.sln")))
-        {
-            at = Path.GetDirectoryName(at);
-        }
-
-        return at ?? throw new DirectoryNotFoundException("no directory above the tests holds CoreEngine.sln");
     }
 }

@@ -1,9 +1,9 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.Globalization;
 using System.IO;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using Xunit;
 
@@ -12,9 +12,9 @@ namespace CoreEngine.Tests.Support;
 /// <summary>The test host as a process of its own, on a directory that outlives it.</summary>
 internal sealed class HostProcess : IDisposable
 {
-    private readonly Process _process;
+    private readonly ChildProcess _process;
 
-    private HostProcess(Process process) => _process = process;
+    private HostProcess(ChildProcess process) => _process = process;
 
     internal int Id => _process.Id;
 
@@ -34,17 +34,17 @@ internal sealed class HostProcess : IDisposable
 
     internal static void Format(string directory) => Engine.Format(directory, new ClusterId(5, 5), 1, 1024 * 1024);
 
+    /// <summary>The command line that runs the test host.</summary>
+    internal static string[] Command(params string[] arguments) =>
+    [
+        Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet",
+        Path.Combine(AppContext.BaseDirectory, "CoreEngine.Tests.Host.dll"),
+        .. arguments,
+    ];
+
     internal static async Task<HostProcess> StartAsync(string directory)
     {
-        string program = Path.Combine(AppContext.BaseDirectory, "CoreEngine.Tests.Host.dll");
-        string runner = Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet";
-        var start = new ProcessStartInfo(
-            runner, [program, directory, Cluster.FreeAddress().Port.ToString(CultureInfo.InvariantCulture)])
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-        };
-        var host = new HostProcess(Process.Start(start)!);
+        var host = new HostProcess(ChildProcess.Start(Command(directory, $"{FreePorts.Find(1)[0]}")));
         string ready = await host.ReadAsync() ?? string.Empty;
         Assert.StartsWith("ready ", ready, StringComparison.Ordinal);
         host.Backends = ready;
@@ -52,10 +52,10 @@ internal sealed class HostProcess : IDisposable
     }
 
     internal void Run(int count, int outstanding) =>
-        _process.StandardInput.WriteLine(string.Create(CultureInfo.InvariantCulture, $"run {count} {outstanding}"));
+        _process.WriteLine(string.Create(CultureInfo.InvariantCulture, $"run {count} {outstanding}"));
 
     internal async Task<string?> ReadAsync() =>
-        await _process.StandardOutput.ReadLineAsync().WaitAsync(Cluster.Patience);
+        await _process.ReadLineAsync().WaitAsync(Cluster.Patience);
 
     /// <summary>
     /// Reads acknowledgements, at most so many, until another line or the end of the process comes; returns that
@@ -78,7 +78,7 @@ internal sealed class HostProcess : IDisposable
     internal async Task KillAsync()
     {
         _process.Kill();
-        await _process.WaitForExitAsync().WaitAsync(Cluster.Patience);
+        await _process.WaitAsync().WaitAsync(Cluster.Patience);
     }
 
     /// <summary>
@@ -104,16 +104,7 @@ internal sealed class HostProcess : IDisposable
         }
     }
 
-    public void Dispose()
-    {
-        if (!_process.HasExited)
-        {
-            _process.Kill();
-            _process.WaitForExit();
-        }
-
-        _process.Dispose();
-    }
+    public void Dispose() => _process.Dispose();
 
     private static bool TryParse(string line, Dictionary<ulong, ulong> acks)
     {

@@ -1,6 +1,6 @@
 using System;
-using System.Diagnostics;
 using System.IO;
+using CoreEngine.Cli.Cluster;
 using Xunit;
 
 namespace CoreEngine.Tests.Support;
@@ -11,9 +11,7 @@ internal sealed class MountedVolume : IDisposable
     internal MountedVolume(string directory, string type, string options)
     {
         Path = Directory.CreateDirectory(directory).FullName;
-        using Process mount = Process.Start("mount", ["-t", type, "-o", options, type, Path]);
-        mount.WaitForExit();
-        Assert.Equal(0, mount.ExitCode);
+        _ = ChildProcess.Run(["mount", "-t", type, "-o", options, type, Path]).RequireSuccess();
     }
 
     internal string Path { get; }
@@ -28,9 +26,8 @@ internal sealed class MountedVolume : IDisposable
         file.SetLength(file.Length - except);
     }
 
-    public void Dispose()
-    {
-        using Process umount = Process.Start("umount", ["--lazy", Path]);
-        umount.WaitForExit();
-    }
+    internal void Remount(string options) =>
+        ChildProcess.Run(["mount", "-o", $"remount,{options}", Path]).RequireSuccess();
+
+    public void Dispose() => ChildProcess.Run(["umount", "--lazy", Path]);
 }

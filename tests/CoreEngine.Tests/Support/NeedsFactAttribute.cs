@@ -1,7 +1,6 @@
 using System;
 using System.ComponentModel;
-using System.Diagnostics;
-using System.IO;
+using CoreEngine.Cli.Cluster;
 using Xunit;
 
 namespace CoreEngine.Tests.Support;
@@ -39,29 +38,15 @@ public sealed class NeedsFactAttribute : FactAttribute
 
     private static bool ProbeMount()
     {
-        string directory = Directory.CreateTempSubdirectory("coreengine-mount-").FullName;
-        try
-        {
-            return Works("mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", directory) && Works("umount", directory);
-        }
-        finally
-        {
-            Directory.Delete(directory);
-        }
+        using var scratch = new ScratchDirectory();
+        return Works("mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", scratch.Path) && Works("umount", scratch.Path);
     }
 
-    private static bool Works(string program, params string[] arguments)
+    private static bool Works(params string[] command)
     {
         try
         {
-            var start = new ProcessStartInfo(program, arguments)
-            {
-                RedirectStandardError = true,
-                RedirectStandardOutput = true,
-            };
-            using Process process = Process.Start(start)!;
-            process.WaitForExit();
-            return process.ExitCode == 0;
+            return ChildProcess.Run(command).ExitCode == 0;
         }
         catch (Win32Exception)
         {

@@ -24,7 +24,7 @@ internal sealed class BankCluster : IDisposable
     internal BankCluster(DemoDirectory directory, bool withTls, CancellationToken stop)
     {
         _cluster = DemoCluster.Format(
-            directory, withTls, partitioned: 2, replicas: ReplicaCount, segmentBytes: 1024 * 1024);
+            directory.Path, withTls, partitioned: 2, replicas: ReplicaCount, segmentBytes: 1024 * 1024);
         _replicas = [.. _cluster.Replicas.Select(static process => new BankConnection(process))];
         _stop = CancellationTokenSource.CreateLinkedTokenSource(stop);
         Clients = new BankClients(_replicas, Record);

@@ -49,7 +49,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
     /// <exception cref="ClusterException">Something did not happen in time, or was answered as it must not be.</exception>
     internal async Task<MergeResults> RunAsync(CancellationToken stop)
     {
-        _cluster = DemoCluster.Format(directory, partitioned: 1);
+        _cluster = DemoCluster.Format(directory.Path, partitioned: 1);
         await Cluster.StartAsync();
         foreach (ServerProcess replica in Cluster.Replicas)
         {

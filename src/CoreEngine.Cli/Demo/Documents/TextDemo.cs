@@ -24,7 +24,7 @@ internal sealed class TextDemo(DemoDirectory directory, TextWriter output) : IDi
     /// <returns>The checks that failed.</returns>
     internal async Task<IReadOnlyList<string>> RunAsync(CancellationToken stop)
     {
-        ServerCluster cluster = _cluster = DemoCluster.Format(directory, partitioned: 1);
+        ServerCluster cluster = _cluster = DemoCluster.Format(directory.Path, partitioned: 1);
         await cluster.StartAsync();
         foreach (ServerProcess replica in cluster.Replicas)
         {

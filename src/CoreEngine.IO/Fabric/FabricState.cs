@@ -6,7 +6,7 @@ internal enum FabricState : byte
     /// <summary>The control link is down.</summary>
     Down = 0,
 
-    /// <summary>The peers are exchanging inbox addresses and test writes.</summary>
+    /// <summary>The peers are exchanging the addresses of their RDMA receive buffers, and test writes.</summary>
     Greeting,
 
     /// <summary>A write has arrived in each direction.</summary>

@@ -61,6 +61,6 @@ internal sealed partial class SegmentedLog
     /// <summary>Deletes a spare segment, if there is one, so that other files can use its space.</summary>
     internal void ReleaseSpare() => _spares.Release();
 
-    /// <summary>Sets a feature bit in the superblock, before any further segment is deleted.</summary>
+    /// <summary>Requests a feature bit in the superblock. It is durable before a later trim deletes a file.</summary>
     internal void RequireFeature(uint feature) => _superblockWriter.Require(feature);
 }

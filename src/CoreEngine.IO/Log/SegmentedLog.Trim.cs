@@ -87,12 +87,12 @@ internal sealed partial class SegmentedLog
     internal void Unpin() => _isPinned = false;
 
     /// <summary>
-    /// Decides when a log segment is deleted or recycled. Segments go oldest first, and never the newest. A segment is
-    /// deleted once it ends at or before both <see cref="DurableEnd"/> and <see cref="LogIndex.Needed"/>, the oldest
-    /// LSN that any group, open or not, needs for an untrimmed entry. No deletion begins while the log is pinned
-    /// (<see cref="TryPin"/>) or <see cref="IsTrimSuspended"/> is set. The file is recycled as a spare instead if
-    /// another spare is wanted and the file is full-size, uncompressed and without known corruption
-    /// (<see cref="MayRecycle"/>).
+    /// Decides when a log segment is deleted or recycled (log compaction). Segments go oldest first, and never the
+    /// newest. A segment is deleted once it ends at or before both <see cref="DurableEnd"/> and
+    /// <see cref="LogIndex.Needed"/>, the oldest LSN that any group, open or not, needs for an untrimmed entry. No
+    /// deletion begins while the log is pinned (<see cref="TryPin"/>) or <see cref="IsTrimSuspended"/> is set. The file
+    /// is recycled as a spare instead if another spare is wanted and the file is full-size, uncompressed and without
+    /// known corruption (<see cref="MayRecycle"/>).
     /// </summary>
     /// <remarks>
     /// The order makes a crash harmless at any point:

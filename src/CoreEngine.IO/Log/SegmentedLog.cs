@@ -12,6 +12,8 @@ namespace CoreEngine.IO.Log;
 /// Shard's thread only; allocates nothing per record or batch. <see cref="OnBatch"/> decides when a batch is durable,
 /// and <see cref="PumpTrim"/> when a segment is deleted. The first failed or short write stops the log
 /// (<see cref="Fault"/>). The log never retries: the page cache cannot be trusted after a failed fsync (ATC'20).
+/// Only ENOSPC is excepted: <c>RetryingRing</c> repeats such a write on copy-on-write file systems, and a spare segment
+/// that cannot be prepared marks the log as full.
 /// </remarks>
 internal sealed partial class SegmentedLog : IDisposable
 {

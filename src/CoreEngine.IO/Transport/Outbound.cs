@@ -21,7 +21,7 @@ internal sealed class Outbound
     private const int WithSender = 2;
     private const int Retired = 3;
 
-    /// <summary>The most that one flush sends on the shard's thread; the send thread takes the rest.</summary>
+    /// <summary>A flush stops sending on the shard's thread after this much; the send thread takes the rest.</summary>
     private const int InlineBytesMax = 1024 * 1024;
 
     private readonly Pipe _pipe;

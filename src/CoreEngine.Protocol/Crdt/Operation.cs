@@ -66,7 +66,7 @@ internal readonly ref struct Operation
     /// A removal without it, as in older logs, does nothing then.</summary>
     internal static ReadOnlySpan<byte> EvenIfAbsent => [1];
 
-    /// <summary>The operations of a transaction, without <see cref="AnyResetSize"/>.</summary>
+    /// <summary>The operations of a transaction, without the marker byte <see cref="AnyResetSize"/>.</summary>
     internal static ReadOnlySpan<byte> WithoutPrefix(ReadOnlySpan<byte> transaction) =>
         transaction is [AnyResetSize, ..] ? transaction[1..] : transaction;
 

@@ -8,13 +8,13 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// Bootstraps a group: each initial member learns and persists the incarnations of all of them before it votes or
-/// acknowledges anything (Raft S31).
+/// Bootstraps a group: each initial member learns and persists the incarnations of all of them before it grants a
+/// vote or acknowledges an entry (Raft S31).
 /// </summary>
 /// <remarks>
 /// This makes a wiped disk safe. Suppose two of three members commit an entry and one of them is wiped. If it rejoined
 /// empty, it and the third would be a majority without the entry. But a reformatted directory has a new incarnation,
-/// and an empty replica takes part only if all initial members, or one that has bootstrapped, name that incarnation.
+/// and an empty replica counts only if all initial members, or one that has bootstrapped, name that incarnation.
 /// Bootstrapped members name the old one, so a wiped replica stays a non-member until it is removed and added again.
 /// The cost is that the first start needs every initial member.
 /// Members also compare digests of the incarnations they know, and bootstrap only if all match. Otherwise a disk wiped

@@ -8,7 +8,7 @@ namespace CoreEngine.Protocol.Raft;
 /// </summary>
 /// <remarks>
 /// The index and term of a corrupt entry still count in elections, so no candidate wins without an entry that may be
-/// committed. If those are lost too, the replica does not vote until it has caught up with a leader elected without it.
+/// committed. If those are lost too, the replica does not vote until it has durably caught up with a current leader.
 /// For a wiped disk, see <see cref="Bootstrap"/>.
 /// </remarks>
 internal static class CorruptionRules

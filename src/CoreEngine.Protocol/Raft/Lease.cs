@@ -7,7 +7,7 @@ namespace CoreEngine.Protocol.Raft;
 /// <summary>
 /// Leader leases based on the log (LeaseGuard, arXiv 2512.15659). A leader serves reads locally while a committed entry
 /// of its term is certainly younger than the lease duration. A new leader commits nothing until all earlier entries
-/// have certainly been in its log for that long.
+/// have certainly been in its log for that long, unless the last of them ends the previous lease.
 /// </summary>
 /// <remarks>
 /// Leases cannot overlap: a lease depends on a committed entry, which every later leader has (leader completeness) and

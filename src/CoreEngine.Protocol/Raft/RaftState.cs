@@ -96,7 +96,7 @@ internal sealed class RaftState
     /// <summary>Added to the election timeout; see <see cref="ElectionPriority"/>.</summary>
     internal long PriorityDelayNs;
 
-    /// <summary>When the leader was last heard from, or this replica stepped down.</summary>
+    /// <summary>When the leader was last heard from, or this replica stepped down. Quiescence adjusts it.</summary>
     internal long LeaderContactNs;
 
     /// <summary>Leader: the earliest time of the next periodic heartbeat.</summary>

@@ -10,8 +10,9 @@ namespace CoreEngine.Protocol.Raft;
 /// </summary>
 /// <remarks>
 /// The replica then assumes state loss (see <see cref="CorruptionRules"/>): it does not vote until it has learned the
-/// other members' terms and caught up with a leader. If the leader has changed since the rollback, the replica merely
-/// appears to lag. So never restore one replica's directory from a copy; add a new replica instead.
+/// other members' terms and caught up with a leader. Detection is best effort: the mark is not persisted, so a restart
+/// clears it, and if the leader has changed since the rollback, the replica merely appears to lag. So never restore one
+/// replica's directory from a copy; add a new replica instead.
 /// </remarks>
 internal static class RollbackDetection
 {

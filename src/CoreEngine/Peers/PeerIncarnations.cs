@@ -18,10 +18,10 @@ namespace CoreEngine.Peers;
 /// it when that configuration reaches their log (<c>MemberIncarnations</c>), and the leader catches it up.
 /// 3. A peer that missed the change asks the others whether it was committed (<c>IncarnationResolver</c>).
 /// HotStuff shards identify members by key, and skip this check.
-/// An incarnation is logged on first contact. The log is written in order, so the record is durable before anything
-/// that depends on that peer. Record, in group 0: <c>u32 replica | u32 zero | u64 incarnation</c>, little endian. The
-/// header's index and term repeat both, so that the batch's run list preserves them. Shard's thread only, except
-/// <see cref="Admits"/>.
+/// An incarnation is logged on first contact. The record is staged ahead of the groups' records, or in a later turn if
+/// the batch is full; nothing waits for it. Record, in group 0: <c>u32 replica | u32 zero | u64 incarnation</c>, little
+/// endian. The header's index and term repeat both, so that the batch's run list preserves them. Shard's thread only,
+/// except <see cref="Admits"/>.
 /// </remarks>
 internal sealed class PeerIncarnations
 {

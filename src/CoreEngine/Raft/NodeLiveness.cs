@@ -11,7 +11,7 @@ namespace CoreEngine.Raft;
 
 /// <summary>
 /// Sends one heartbeat per pair of nodes, however many groups they share, to learn which nodes are alive and can hear
-/// this one. Only quiescent groups depend on it (see <see cref="Quiescence"/>).
+/// this one. Groups depend on it while they are quiescent (see <see cref="Quiescence"/>) or use slow heartbeats.
 /// </summary>
 /// <remarks>
 /// A heartbeat carries the sender's boot ID and round, and echoes the newest round received from the addressee. A node

@@ -39,7 +39,7 @@ internal sealed class ControlClient(IControlPort port, ControlClientOptions opti
     /// <summary>True once this instance has proposed a boot. Never reset.</summary>
     private bool _hasBegun;
 
-    /// <summary>The local log index of the last proposed boot; 0 if there is none.</summary>
+    /// <summary>The local log index of the last command that records a process start; 0 if there is none.</summary>
     private ulong _beginsAt;
 
     /// <summary>True once a reply to a report did not show this copy to be outdated. Never reset.</summary>

@@ -3,7 +3,7 @@ using System.Buffers.Binary;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>The outcome of a command to the control group.</summary>
+/// <summary>The outcome of a command to the control group, the Raft group that coordinates documents.</summary>
 internal enum ControlVerdict : byte
 {
     /// <summary>No reply.</summary>

@@ -27,7 +27,8 @@ internal readonly record struct SketchBlock(int First, int Items, int Symbols, i
         (3 * VarintBytesMax) + (symbols * (FixedBytes + VarintBytesMax));
 
     /// <summary>How many symbols to send next: 64, then twice what was sent, so that the round trips grow with the
-    /// logarithm of the difference and at most two thirds of the symbols were not needed.</summary>
+    /// logarithm of the difference and at most two thirds of the symbols were not needed. Past
+    /// <see cref="SymbolsMax"/> a block no longer grows.</summary>
     internal static int SymbolsAfter(int produced) => int.Clamp(2 * int.Min(produced, SymbolsMax), 64, SymbolsMax);
 
     /// <summary>Writes a block. False when the target is too small.</summary>

@@ -87,7 +87,7 @@ internal readonly record struct RunSpot(RunNode Leaf, int Index, int Offset = 0)
     /// <summary>The start of the next run.</summary>
     internal RunSpot Next => new RunSpot(Leaf, Index + 1).Following;
 
-    /// <summary>The character that lies some code points further, at most at the start of the next run.</summary>
+    /// <summary>The position some code points further. The caller must not skip more than remain in the run.</summary>
     internal RunSpot Skip(int count) => count == Remaining ? Next : this with { Offset = Offset + count };
 
     /// <summary>Compares document order. A missing character comes first.</summary>

@@ -47,7 +47,7 @@ internal sealed class ProcessGroup(string directory) : IDisposable
 
     /// <summary>Starts a server. Without options, only <see cref="LastLines"/> of its output are kept.</summary>
     internal void Start(string[] command, ChildOptions? options = null) => _members.Add(
-        ChildProcess.Start(command, options ?? new() { OnOutput = static _ => { }, OnError = static _ => { } }));
+        ChildProcess.Spawn(command, options ?? new() { OnOutput = static _ => { }, OnError = static _ => { } }));
 
     /// <summary>Asks the servers until one of them leads.</summary>
     /// <exception cref="IOException">None does in time, or one has exited.</exception>

@@ -38,7 +38,7 @@ internal sealed class InstrumentedCopy : IDisposable
     internal string? RunWorker(Target target, string directory, string[] flags, CancellationToken stop)
     {
         var log = new Queue<string>();
-        using var worker = ChildProcess.Start([Path.Combine(Folder, "CoreEngine.Fuzz"), .. flags], new()
+        using var worker = ChildProcess.Spawn([Path.Combine(Folder, "CoreEngine.Fuzz"), .. flags], new()
         {
             Directory = directory,
             OnOutput = Console.WriteLine,

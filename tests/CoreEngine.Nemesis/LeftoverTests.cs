@@ -38,7 +38,7 @@ public sealed class LeftoverTests
 
     private static int EndedProcess()
     {
-        using var process = ChildProcess.Start(["true"]);
+        using var process = ChildProcess.Spawn(["true"]);
         process.Process.WaitForExit();
         return process.Id;
     }

@@ -23,7 +23,7 @@ internal static class Shell
         return Task.WhenAll(commands.Select(async (command, i) =>
         {
             var errors = new StringBuilder();
-            using var child = ChildProcess.Start(
+            using var child = ChildProcess.Spawn(
                 command, new() { Directory = directory, OnError = line => errors.AppendLine(line) });
             string output = await child.ReadLineAsync().WaitAsync(Timeout) + "\n";
             printed[i].SetResult();

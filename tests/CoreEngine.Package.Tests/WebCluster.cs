@@ -38,7 +38,7 @@ internal sealed class WebCluster(Feed feed, string directory, int size) : IDispo
             variables[$"CoreEngine__Peers__{replica}"] = $"localhost:{_ports + size + replica}";
         }
 
-        _processes.Add(ChildProcess.Start([program, .. arguments], new()
+        _processes.Add(ChildProcess.Spawn([program, .. arguments], new()
         {
             Directory = directory,
             Environment = variables,

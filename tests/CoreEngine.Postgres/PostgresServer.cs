@@ -83,7 +83,7 @@ internal sealed class PostgresServer : IAsyncDisposable
             if (_process is not { HasExited: false })
             {
                 _process?.Dispose();
-                _process = ChildProcess.Start(
+                _process = ChildProcess.Spawn(
                     [Program("postgres"), "-D", Database],
                     new() { User = User, Directory = _directory, OnError = static _ => { } });
             }

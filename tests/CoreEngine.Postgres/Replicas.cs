@@ -39,7 +39,7 @@ internal sealed class Replicas(string connectionString, CancellationToken cancel
     internal void Start(int id)
     {
         string[] arguments = ["replica", $"{id}", Path.Combine(_directory.FullName, $"{id}"), .. _ports];
-        _processes[id] = ChildProcess.Start(
+        _processes[id] = ChildProcess.Spawn(
             [Environment.ProcessPath!, .. arguments], new() { OnOutput = line => Record(id, line) });
 
         // A leader that is paused inside a transaction holds the sink's lock until the server ends its session.

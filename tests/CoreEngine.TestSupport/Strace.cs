@@ -17,7 +17,7 @@ public sealed class Strace : IDisposable
     private Strace(int process, string output, IEnumerable<string> flags, TimeSpan timeout)
     {
         (_output, _timeout) = (output, timeout);
-        _strace = ChildProcess.Start(
+        _strace = ChildProcess.Spawn(
             ["strace", "-f", .. flags, "-o", output, "-p", $"{process}"],
             new() { OnError = line => _firstLine.TrySetResult(line) });
     }

@@ -36,7 +36,7 @@ internal sealed class ReplicaProcess : IAsyncDisposable
     private ReplicaProcess(ReplicaSettings settings, CancellationToken stop)
     {
         (Settings, _stop) = (settings, stop);
-        _child = ChildProcess.Start(
+        _child = ChildProcess.Spawn(
             ProcessGroup.OwnCommand(["replica", .. settings.ToArguments()]), new() { OnError = Keep });
         (_commands, _replies) = (_child.Process.StandardInput, _child.Process.StandardOutput);
     }

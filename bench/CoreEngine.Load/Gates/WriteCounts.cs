@@ -103,7 +103,7 @@ internal sealed class WriteCounts(GateSheet sheet)
         {
             string output = Path.GetTempFileName();
             var first = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
-            var process = ChildProcess.Start(
+            var process = ChildProcess.Spawn(
                 ["strace", "-f", "-o", output, "-e", "trace=pwritev2,fdatasync,fsync", "-p", $"{target}"],
                 new() { OnError = text => first.TrySetResult(text) });
             var tracer = new Tracer(process, output);

@@ -83,7 +83,7 @@ internal sealed class ChildProcess : IDisposable
     /// <param name="command">The program and its arguments. No shell interprets them.</param>
     /// <param name="options">Null for the defaults.</param>
     /// <exception cref="System.ComponentModel.Win32Exception">The program cannot be started.</exception>
-    internal static ChildProcess Start(IReadOnlyList<string> command, ChildOptions? options = null) =>
+    internal static ChildProcess Spawn(IReadOnlyList<string> command, ChildOptions? options = null) =>
         new(command, options ?? new(), capturesErrors: false);
 
     /// <summary>Runs a program to its end, with empty input, and collects what it prints.</summary>

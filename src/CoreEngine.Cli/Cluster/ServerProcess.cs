@@ -70,7 +70,7 @@ internal sealed class ServerProcess(string directory, uint replica, IPEndPoint c
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _process?.Dispose();
         string[] arguments = [Command, "--config", ConfigFile, "--stop-with-parent", .. Flags];
-        ChildProcess process = _process = ToolProcess.Start(arguments, LogFile, OnLine, Through, Tool);
+        ChildProcess process = _process = ToolProcess.Spawn(arguments, LogFile, OnLine, Through, Tool);
         Task exited = process.WaitAsync();
         if (await Task.WhenAny(ready.Task, exited, Task.Delay(Timeout)) != ready.Task)
         {

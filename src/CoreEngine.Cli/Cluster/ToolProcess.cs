@@ -23,11 +23,11 @@ internal static class ToolProcess
     /// <param name="onLine">Called with every line of standard output, from one thread at a time.</param>
     /// <param name="through">A launcher that executes the tool, such as one that enters a namespace.</param>
     /// <param name="tool">The executable of another build of the tool; null for this build.</param>
-    internal static ChildProcess Start(
+    internal static ChildProcess Spawn(
         IEnumerable<string> arguments,
         string log,
         Action<string> onLine,
         IReadOnlyList<string>? through = null,
-        string? tool = null) => ChildProcess.Start(
+        string? tool = null) => ChildProcess.Spawn(
             [.. through ?? [], .. Command(arguments, tool)], new() { ErrorLog = log, OnOutput = onLine });
 }

@@ -117,7 +117,7 @@ internal sealed class DemoClients : IDisposable
         ];
         _histories.Add(history);
         var line = new ProgressLine();
-        _processes.Add(ToolProcess.Start(arguments, log, text => Take(line, text)));
+        _processes.Add(ToolProcess.Spawn(arguments, log, text => Take(line, text)));
     }
 
     private void Take(ProgressLine line, string text)

@@ -71,7 +71,7 @@ internal sealed class BenchmarkLoad : IDisposable
     {
         string command = $"redis-benchmark -p {port} -t set -n 5000 -c 8 -P 4 -r 1000 --csv";
         var lines = new ConcurrentQueue<string>();
-        using var process = ChildProcess.Start(
+        using var process = ChildProcess.Spawn(
             command.Split(' '), new() { OnOutput = lines.Enqueue, OnError = lines.Enqueue });
         await using CancellationTokenRegistration killed = _kill.Token.Register(() => process.Kill());
         int code = await process.WaitAsync();

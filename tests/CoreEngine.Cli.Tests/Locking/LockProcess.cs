@@ -19,7 +19,7 @@ internal sealed class LockProcess : IDisposable
 
     /// <param name="options">The name and options, separated by spaces.</param>
     /// <param name="program">The program and its arguments.</param>
-    internal LockProcess(string options, params string[] program) => _process = ChildProcess.Start(
+    internal LockProcess(string options, params string[] program) => _process = ChildProcess.Spawn(
         ToolProcess.Command(["lock", .. options.Split(' '), "--", .. program]),
         new() { OnOutput = line => _lines.Writer.TryWrite(line), OnError = static _ => { } });
 

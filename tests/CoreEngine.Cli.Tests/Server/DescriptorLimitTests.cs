@@ -31,7 +31,7 @@ public sealed class DescriptorLimitTests
             """,
             Encoding.Unicode);
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        using var server = ToolProcess.Start(
+        using var server = ToolProcess.Spawn(
             ["run", "--config", config],
             Path.Combine(directory.Path, "log"),
             _ => ready.TrySetResult(),

@@ -86,7 +86,7 @@ public sealed class FeedCommandTests
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
         using RespWire wire = replica.Connect();
-        using var tool = ChildProcess.Start(
+        using var tool = ChildProcess.Spawn(
             ToolProcess.Command(["feed", "--follow", "--connect", $"{replica.Endpoint}"]));
         foreach (string key in new[] { "a", "b" })
         {

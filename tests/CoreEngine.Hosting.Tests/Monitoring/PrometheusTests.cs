@@ -96,6 +96,6 @@ public sealed class PrometheusTests
             """);
         string[] arguments =
             [$"--config.file={config}", $"--storage.tsdb.path={cluster.Root}/tsdb", $"--web.listen-address={address}"];
-        return ChildProcess.Start(["prometheus", .. arguments, "--log.level=error"]);
+        return ChildProcess.Spawn(["prometheus", .. arguments, "--log.level=error"]);
     }
 }

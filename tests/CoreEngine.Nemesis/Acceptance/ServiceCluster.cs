@@ -74,7 +74,7 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
             .. through, $"ASPNETCORE_CONTENTROOT={Path.GetDirectoryName(program)}",
             .. settings.Select(static setting => $"CoreEngine__{setting}"),
         ];
-        _running[replica] = ToolProcess.Start([], scratch.Sub($"{replica}.log"), static _ => { }, through, program);
+        _running[replica] = ToolProcess.Spawn([], scratch.Sub($"{replica}.log"), static _ => { }, through, program);
     }
 
     private string Disk(uint replica) => scratch.Sub($"disk-{replica}");

@@ -55,7 +55,7 @@ internal sealed class ShopCluster : ServiceCluster
     internal async Task<(int Code, string Output)> RunToolAsync(uint at, string[] words, Action<string>? onLine = null)
     {
         List<string> lines = [];
-        using var tool = ToolProcess.Start(
+        using var tool = ToolProcess.Spawn(
             [.. words, "--url", $"{Url(at, "")}", "--token-file", TokenFile],
             Scratch.Sub("tool.log"),
             line =>

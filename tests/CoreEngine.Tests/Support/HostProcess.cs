@@ -44,7 +44,7 @@ internal sealed class HostProcess : IDisposable
 
     internal static async Task<HostProcess> StartAsync(string directory)
     {
-        var host = new HostProcess(ChildProcess.Start(Command(directory, $"{FreePorts.Find(1)[0]}")));
+        var host = new HostProcess(ChildProcess.Spawn(Command(directory, $"{FreePorts.Find(1)[0]}")));
         string ready = await host.ReadAsync() ?? string.Empty;
         Assert.StartsWith("ready ", ready, StringComparison.Ordinal);
         host.Backends = ready;

@@ -9,6 +9,7 @@ using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Workload;
 using CoreEngine.Context;
 using CoreEngine.IO.Fabric;
 using CoreEngine.IO.Log;

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Load.Cluster;
 

@@ -4,7 +4,7 @@ using System.Diagnostics;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Workload;
 using CoreEngine.Model;
 
 namespace CoreEngine.Load.Cluster;

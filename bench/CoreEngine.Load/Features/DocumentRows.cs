@@ -5,6 +5,7 @@ using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Workload;
 using CoreEngine.Model;
 
 namespace CoreEngine.Load.Features;

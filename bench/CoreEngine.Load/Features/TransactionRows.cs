@@ -5,6 +5,7 @@ using System.Linq;
 using System.Runtime;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Workload;
 using Work = CoreEngine.Load.Features.StoreLoad.Work;
 
 namespace CoreEngine.Load.Features;

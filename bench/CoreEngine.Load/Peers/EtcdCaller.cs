@@ -4,7 +4,7 @@ using System.Diagnostics;
 using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Load.Peers;
 

@@ -9,6 +9,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Cluster;
+using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Load.Peers;
 

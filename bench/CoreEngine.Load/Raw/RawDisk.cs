@@ -5,6 +5,7 @@ using System.Linq;
 using System.Runtime.ExceptionServices;
 using System.Threading;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Load.Raw;
 

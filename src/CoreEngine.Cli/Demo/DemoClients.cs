@@ -5,7 +5,6 @@ using System.Linq;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 

@@ -3,9 +3,9 @@ using System.Collections.Generic;
 using System.Globalization;
 using System.IO;
 using System.Linq;
-using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Commands;
+using CoreEngine.Cli.Workload;
 using CoreEngine.Simulation.Checkers;
 
 namespace CoreEngine.Cli.Demo;

@@ -3,7 +3,6 @@ using System.Buffers;
 using System.Linq;
 using System.Text;
 using System.Text.Json;
-using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Cli.Workload;
 

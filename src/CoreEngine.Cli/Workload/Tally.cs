@@ -1,5 +1,4 @@
 using System.Threading;
-using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Cli.Workload;
 

@@ -2,7 +2,6 @@
 // Method: exact percentiles of sorted random durations beside the histogram's.
 using System;
 using System.Linq;
-using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Model;
 using Xunit;

@@ -3,7 +3,7 @@ using System.Linq;
 using System.Threading;
 using HdrHistogram;
 
-namespace CoreEngine.Cli.Bench;
+namespace CoreEngine.Cli.Workload;
 
 /// <summary>A thread-safe latency histogram with an error below 1%. Recording allocates nothing.</summary>
 internal sealed class Latencies

@@ -41,7 +41,8 @@ public sealed class FabricTests(ITestOutputHelper notes)
         await stage.Cluster.FindLeaderAsync(otherThan: old);
         await stage.Load.GoesOnAsync();
         string Connections() => string.Concat(stage.Cluster.Others(old).Select(
-            other => network.Connections(old.Replica, other.Replica) + network.Connections(other.Replica, old.Replica)));
+            other => network.Connections(old.Replica, other.Replica)
+                + network.Connections(other.Replica, old.Replica)));
         await stage.Cluster.WaitAsync(_ => Connections().Length == 0, "connections stayed open", Connections);
         network.Heal();
         await stage.Cluster.CaughtUpAsync(old);

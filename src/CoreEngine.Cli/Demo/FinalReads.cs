@@ -74,7 +74,8 @@ internal static class FinalReads
         }
         catch (IOException error)
         {
-            throw new ClusterException($"the replica at {endpoint} did not answer a final read: {error.Message}", error);
+            throw new ClusterException(
+                $"the replica at {endpoint} did not answer a final read: {error.Message}", error);
         }
     }
 }

@@ -109,7 +109,9 @@ internal sealed class NemesisCluster : IDisposable
     {
         ReplicaView?[] found = await WaitAsync(
             views => ServerCluster.LeaderOf(views) is { } leader && leader.Replica != otherThan?.Replica,
-            otherThan is null ? "no leader that a majority knows" : $"no leader other than replica {otherThan.Replica}");
+            otherThan is null
+                ? "no leader that a majority knows"
+                : $"no leader other than replica {otherThan.Replica}");
         return Replica(ServerCluster.LeaderOf(found)!.Replica);
     }
 

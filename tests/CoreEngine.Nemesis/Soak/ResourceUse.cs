@@ -29,7 +29,8 @@ internal sealed class ResourceUse(ServerProcess replica)
 
     /// <summary>The latest sample.</summary>
     public override string ToString() =>
-        $"replica {replica.Replica}: {string.Join(", ", _series.Select(static one => $"{one.Name} {one.Samples[^1]}"))}";
+        $"replica {replica.Replica}: "
+        + string.Join(", ", _series.Select(static one => $"{one.Name} {one.Samples[^1]}"));
 
     /// <summary>Compares the mean of the first half of the samples with that of the second.</summary>
     /// <returns>True if nothing grew by more than its tolerance.</returns>

@@ -62,7 +62,8 @@ internal sealed class UpgradeRun
                 ServerProcess follower = Cluster.Replicas[(int)leader.Replica % Cluster.Replicas.Count];
                 await Cluster.CallAsync(await Cluster.FindLeaderAsync(), ["CE.ADMIN", "TRANSFER", $"{leader.Replica}"]);
                 await Cluster.WaitAsync(
-                    views => views[leader.Replica - 1] is { IsLeader: true }, $"replica {leader.Replica} does not lead");
+                    views => views[leader.Replica - 1] is { IsLeader: true },
+                    $"replica {leader.Replica} does not lead");
                 await SendSnapshotAsync(leader, follower);
                 await ContinueSessionAsync(follower);
                 await CheckNewCommandsAsync(replica);

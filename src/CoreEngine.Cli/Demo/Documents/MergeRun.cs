@@ -46,7 +46,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
     private ServerCluster Cluster => _cluster!;
 
     /// <summary>Runs all phases.</summary>
-    /// <exception cref="ClusterException">Something did not happen in time, or was answered as it must not be.</exception>
+    /// <exception cref="ClusterException">Something did not happen in time, or a reply was wrong.</exception>
     internal async Task<MergeResults> RunAsync(CancellationToken stop)
     {
         _cluster = DemoCluster.Format(directory.Path, partitioned: 1);
@@ -159,7 +159,8 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
 
         return refused == TooMany
             ? sold
-            : throw new ClusterException($"replica {at.Replica} sold {sold} pieces and refused only {refused} customers");
+            : throw new ClusterException(
+                $"replica {at.Replica} sold {sold} pieces and refused only {refused} customers");
     }
 
     private async Task HealAsync(CancellationToken stop)

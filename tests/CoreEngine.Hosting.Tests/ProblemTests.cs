@@ -119,20 +119,12 @@ public sealed class ProblemTests
         protected override int Apply(string command, CommandContext context) => ++State;
     }
 
-    private sealed class Unsavable : IStateMachine, ISnapshot
+    private sealed class Unsavable : StatelessMachine, ISnapshot
     {
         /// <summary>False fails the write instead, and null nothing.</summary>
         internal bool? FailsInCapture { get; set; }
 
-        public bool InlineSafe => true;
-
-        public ulong StateDigest => 0;
-
-        public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
-        {
-        }
-
-        public ISnapshot Capture() => FailsInCapture == true ? throw new IOException(Cause) : this;
+        public override ISnapshot Capture() => FailsInCapture == true ? throw new IOException(Cause) : this;
 
         public ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken) =>
             FailsInCapture == false ? throw new IOException(Cause) : default;

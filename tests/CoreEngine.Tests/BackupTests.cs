@@ -29,7 +29,7 @@ public sealed class BackupTests
         byte[] backup = await TakeAsync(old.Engine(1));
         await old.CommitAsync(8);
 
-        await using Cluster cluster = Cluster.Unformatted(3, Sharded, joiners: 1);
+        await using Cluster cluster = Cluster.Unformatted(3, Sharded);
         await RestoreAsync(cluster, backup, 1);
         await cluster.StopAsync(1);
         await cluster.StartAsync(1);
@@ -107,7 +107,7 @@ public sealed class BackupTests
         await using var cluster = new SignedCluster { Options = QuickClose };
         await cluster.StartAsync(1, 2, 3);
         await cluster.CommitAsync(cluster[1], 1);
-        byte[] backup = await TakeAsync(cluster.EngineOf(2));
+        byte[] backup = await TakeAsync(cluster.Engine(2));
         ulong before = HistoryTerms.IdOf(HistoryTerms.FirstTerm(
             (DateTime.UtcNow - DateTime.UnixEpoch).Ticks * 100, 0, 0));
         await cluster.CommitAsync(cluster[1], 2);

@@ -344,17 +344,8 @@ public sealed class DiskUseTests : IDisposable
         Assert.All(expected, write => Assert.Equal(write.Value, heads[write.Key.Index]));
     }
 
-    private sealed class FailingSnapshots : IStateMachine
+    private sealed class FailingSnapshots : StatelessMachine
     {
-        public bool InlineSafe => true;
-
-        public ulong StateDigest => 0;
-
-        public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
-        {
-            // Only the log matters here.
-        }
-
-        public ISnapshot Capture() => throw new IOException("the application's store is unavailable");
+        public override ISnapshot Capture() => throw new IOException("the application's store is unavailable");
     }
 }

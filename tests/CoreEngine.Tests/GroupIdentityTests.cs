@@ -43,7 +43,7 @@ public sealed class GroupIdentityTests
     public async Task A_learner_with_another_name_receives_neither_entries_nor_a_snapshot(bool isTrimmed)
     {
         await using Cluster cluster = await Cluster.OpenAsync(
-            1, joiners: 1, group: new() { Snapshots = new() { KeptLogBytes = 0 } });
+            1, group: new() { Snapshots = new() { KeptLogBytes = 0 } });
         _ = await cluster.LeaderAsync();
         if (isTrimmed)
         {

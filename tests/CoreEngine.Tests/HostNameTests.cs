@@ -55,7 +55,7 @@ public sealed class HostNameTests
     [Fact]
     public async Task A_member_is_added_by_name_and_advertises_its_move()
     {
-        await using Cluster cluster = await Cluster.OpenAsync(2, Named, joiners: 1);
+        await using Cluster cluster = await Cluster.OpenAsync(2, Named);
         using var timeout = new CancellationTokenSource(Cluster.Patience);
         cluster.Format(3);
         await cluster.StartAsync(3);

@@ -153,7 +153,7 @@ public sealed class IdleGroupTests
         from number in Enumerable.Range(first, count)
         select cluster.Engine((uint)replica).OpenGroupAsync(
             string.Create(CultureInfo.InvariantCulture, $"group-{number}"),
-            new QuietMachine(),
+            new StatelessMachine(),
             GroupOptions.Raft() with { Group = (uint)number }).AsTask());
 
     private static bool IsLed(Group group) => group.Fault is null && group.Status.Role == "Leader";
@@ -191,17 +191,6 @@ public sealed class IdleGroupTests
         GC.Collect();
         GC.WaitForPendingFinalizers();
         return GC.GetTotalMemory(forceFullCollection: true);
-    }
-
-    private sealed class QuietMachine : IStateMachine
-    {
-        public bool InlineSafe => true;
-
-        public ulong StateDigest => 0;
-
-        public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
-        {
-        }
     }
 
     private static Task RestAsync(Group[] groups) =>

@@ -83,7 +83,7 @@ public class KeyCapacityTests
     {
         await using var cluster = new SignedCluster
         {
-            Group = static (id, options) => id == 4 ? options : options with { MaxIdempotencyKeys = 32_768 },
+            ChangeGroup = static (id, options) => id == 4 ? options : options with { MaxIdempotencyKeys = 32_768 },
         };
         await cluster.StartAsync(1, 2, 3, 4);
 

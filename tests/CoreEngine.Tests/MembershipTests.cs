@@ -16,7 +16,7 @@ public class MembershipTests
     [Fact]
     public async Task A_replica_joins_by_naming_one_peer_and_the_leader_may_leave()
     {
-        await using Cluster cluster = await Cluster.OpenAsync(3, joiners: 1);
+        await using Cluster cluster = await Cluster.OpenAsync(3);
         await cluster.LeaderAsync();
         cluster.Format(4);
         await cluster.StartAsync(4);
@@ -75,7 +75,7 @@ public class MembershipTests
     [Fact]
     public async Task Who_has_left_is_reached_no_more_and_who_has_come_is_after_a_restart_too()
     {
-        await using Cluster cluster = await Cluster.OpenAsync(3, joiners: 1);
+        await using Cluster cluster = await Cluster.OpenAsync(3);
         await cluster.LeaderAsync();
         cluster.Format(4);
         await cluster.StartAsync(4);

@@ -86,7 +86,7 @@ public sealed class ShardTests
     public async Task Another_number_of_shards_or_a_missing_or_foreign_shard_is_refused_and_nothing_is_lost()
     {
         await using Cluster cluster = await Cluster.OpenAsync(
-            1, static options => options with { Shards = 2 }, joiners: 1);
+            1, static options => options with { Shards = 2 });
         await cluster.LeaderAsync();
         await cluster.CommitAsync(42);
         await cluster.StopAsync(1);

@@ -1,9 +1,4 @@
-using System;
-using System.Collections.Generic;
 using System.IO;
-using System.Linq;
-using System.Net;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Crypto;
@@ -22,7 +17,7 @@ public sealed class VerifyCertificateTests
         string export = scratch.Sub("out");
         string file = Path.Combine(keys, "write.proof");
         Assert.Equal(0, await Program.Main(["keys", "--dir", keys]));
-        byte[] proof = await ProveAsync(scratch, keys);
+        byte[] proof = await ProveAsync(keys);
         await File.WriteAllBytesAsync(file, proof);
         Task<int> VerifyAsync(params string[] rest) =>
             Program.Main(["verify-certificate", file, "--keys", .. rest]);
@@ -43,42 +38,24 @@ public sealed class VerifyCertificateTests
         Assert.Equal(2, await VerifyAsync(keys));
     }
 
-    private static async Task<byte[]> ProveAsync(ScratchDirectory scratch, string keys)
+    private static async Task<byte[]> ProveAsync(string keys)
     {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(2));
-        Peer[] peers = [.. FreePorts.Find(4).Select((port, i) => new Peer((uint)i + 1, new(IPAddress.Loopback, port)))];
-        List<Engine> engines = [];
-        try
+        await using var cluster = new DiskCluster(4);
+        foreach (uint id in cluster.Replicas)
         {
-            Group group = null!;
-            foreach ((uint id, IPEndPoint address) in peers)
-            {
-                Engine.Format(scratch.Sub($"r{id}"), new ClusterId(1, 2), id, 1 << 20);
-                engines.Add(await Engine.OpenAsync(new EngineOptions
-                {
-                    Replica = id,
-                    Directory = scratch.Sub($"r{id}"),
-                    Listen = address,
-                    SegmentBytes = 1 << 20,
-                    Peers = [.. peers.Where(peer => peer.Replica != id)],
-                }));
-                var protocol = new HotStuffOptions { AllowUnauthenticatedPeers = true };
-                group = await engines[^1].OpenGroupAsync(
-                    "test", new Stateless(), GroupOptions.HotStuff(KeyFiles.Load(keys, id), protocol));
-            }
-
-            while (true)
-            {
-                if (await group.ProposeAsync("pay alice"u8, timeout.Token) is { Outcome: Outcome.Committed } receipt
-                    && (await group.GetProofAsync(receipt.Coordinate)).Proof is { Content.Threshold: not [] } proof)
-                {
-                    return proof.ToBytes();
-                }
-            }
+            var options = GroupOptions.HotStuff(KeyFiles.Load(keys, id), new() { AllowUnauthenticatedPeers = true });
+            _ = await cluster.StartEngineAsync(id);
+            _ = await cluster.StartGroupAsync(id, new StatelessMachine(), options);
         }
-        finally
+
+        Group group = cluster.Group(4);
+        while (true)
         {
-            await Task.WhenAll(engines.Select(engine => engine.DisposeAsync().AsTask()));
+            if (await group.ProposeAsync("pay alice"u8, cluster.Timeout) is { Outcome: Outcome.Committed } receipt
+                && (await group.GetProofAsync(receipt.Coordinate)).Proof is { Content.Threshold: not [] } proof)
+            {
+                return proof.ToBytes();
+            }
         }
     }
 
@@ -90,16 +67,5 @@ public sealed class VerifyCertificateTests
             "-in", Path.Combine(export, message), "-sigfile", Path.Combine(export, "checkpoint.sig"),
         ];
         return (await ChildProcess.RunAsync(["openssl", .. arguments])).ExitCode;
-    }
-
-    private sealed class Stateless : IStateMachine
-    {
-        public bool InlineSafe => true;
-
-        public ulong StateDigest => 0;
-
-        public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
-        {
-        }
     }
 }

@@ -46,8 +46,8 @@ public sealed class BrowserTests : IAsyncLifetime
     [ToolFact("chromium")]
     public async Task The_page_follows_load_a_lost_member_and_a_lost_quorum()
     {
-        await using var cluster = new MonitoredCluster();
-        await cluster.StartAsync(3);
+        await using var cluster = new MonitoredCluster(3);
+        await cluster.StartAsync();
         string[] names = ["orders", "inventory", "payments", "shipping", "invoices"];
         Group[] groups = await Task.WhenAll(names.Select(name => cluster.OpenAsync(name)));
         await Task.WhenAll(groups.Select(static group => group.WaitForLeaderAsync()));
@@ -59,7 +59,7 @@ public sealed class BrowserTests : IAsyncLifetime
         await ShowsAsync("#name", "orders");
         await LoadAsync(groups[..4], 18);
 
-        await cluster.Engines[2].DisposeAsync();
+        await cluster.Engine(3).DisposeAsync();
         await LoadAsync(groups[..4], 8);
         await cluster.UntilAsync(async () =>
         {
@@ -77,7 +77,7 @@ public sealed class BrowserTests : IAsyncLifetime
         await ScreenshotAsync("desktop");
         await load;
 
-        await cluster.Engines[1].DisposeAsync();
+        await cluster.Engine(2).DisposeAsync();
         await groups[0].ProposeAsync([0]);
         await ShowsAsync("#problem", "Stalled for .*no quorum");
         await UsePhoneAsync();
@@ -87,8 +87,8 @@ public sealed class BrowserTests : IAsyncLifetime
     [ToolFact("chromium")]
     public async Task A_thousand_groups_are_paged_and_markup_in_names_and_errors_stays_text()
     {
-        await using var cluster = new MonitoredCluster { Error = Markup };
-        await cluster.StartAsync(1);
+        await using var cluster = new MonitoredCluster(1) { Error = Markup };
+        await cluster.StartAsync();
         await Task.WhenAll(Enumerable.Range(1, 998).Select(i => cluster.OpenAsync($"tenant-{i:000}")));
         await cluster.OpenAsync(new string('M', 100));
         await cluster.FaultAsync(await cluster.OpenAsync($"z{Markup}"));
@@ -116,8 +116,8 @@ public sealed class BrowserTests : IAsyncLifetime
     [ToolFact("chromium")]
     public async Task Stale_data_is_marked_until_the_server_or_the_sign_in_is_back()
     {
-        await using var cluster = new MonitoredCluster();
-        await cluster.StartAsync(1);
+        await using var cluster = new MonitoredCluster(1);
+        await cluster.StartAsync();
         await OpenAsync(cluster);
         await ShowsAsync("#range", "No group is open");
         await cluster.OpenAsync("orders");

@@ -20,8 +20,8 @@ public sealed class DashboardTests
     public async Task The_page_and_its_data_follow_the_applications_authorization(bool hasFallback, string customer)
     {
         AuthorizationPolicy operators = new AuthorizationPolicyBuilder().RequireRole("operator").Build();
-        await using var cluster = new MonitoredCluster();
-        await cluster.StartAsync(1);
+        await using var cluster = new MonitoredCluster(1);
+        await cluster.StartAsync();
         await cluster.ServeAsync(
             app =>
             {
@@ -52,11 +52,11 @@ public sealed class DashboardTests
     [Fact]
     public async Task Without_authorization_services_the_page_is_not_served()
     {
-        await using var cluster = new MonitoredCluster();
-        await cluster.StartAsync(1);
+        await using var cluster = new MonitoredCluster(1);
+        await cluster.StartAsync();
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrelCore().UseUrls(cluster.Url.ToString());
-        builder.Services.AddRouting().AddSingleton(cluster.Engines[0]);
+        builder.Services.AddRouting().AddSingleton(cluster.Engine(1));
         await using WebApplication app = builder.Build();
         app.MapCoreEngineDashboard();
         await app.StartAsync();
@@ -68,10 +68,10 @@ public sealed class DashboardTests
     [Fact]
     public async Task The_data_lists_documents_tolerates_bad_queries_and_explains_a_blocked_shard()
     {
-        await using var cluster = new MonitoredCluster();
-        await cluster.StartAsync(1);
+        await using var cluster = new MonitoredCluster(1);
+        await cluster.StartAsync();
         Group group = await cluster.OpenAsync("orders");
-        await cluster.Engines[0].OpenDocumentAsync("cart", new DocumentOptions { Number = 9 });
+        await cluster.Engine(1).OpenDocumentAsync("cart", new DocumentOptions { Number = 9 });
         await cluster.ServeAsync(static app => app.MapCoreEngineDashboard());
         Assert.Equal("Document", (string?)(await StatusAsync(cluster, "filter=CART"))["selected"]!["protocol"]);
         foreach (string query in new[] { "page=-1&group=x", "page=2147483647&group=77", "page=1e99&page=2" })
@@ -88,12 +88,12 @@ public sealed class DashboardTests
     [Fact]
     public async Task The_overview_shows_a_lost_peer_and_a_fault_in_one_sentence()
     {
-        await using var cluster = new MonitoredCluster { Error = "Attempted to divide by zero." };
-        await cluster.StartAsync(3, shards: 2);
+        await using var cluster = new MonitoredCluster(3, shards: 2) { Error = "Attempted to divide by zero." };
+        await cluster.StartAsync();
         Group group = await cluster.OpenAsync("orders");
         await cluster.ServeAsync(static app => app.MapCoreEngineDashboard());
         await cluster.UntilAsync(async () => await OverviewAsync() == "1 true true");
-        await cluster.Engines[2].DisposeAsync();
+        await cluster.Engine(3).DisposeAsync();
         await cluster.UntilAsync(async () => await OverviewAsync() == "0 true false");
         await cluster.FaultAsync(group);
         Assert.Equal("-1 true false", await OverviewAsync());

@@ -1,6 +1,4 @@
 using System;
-using System.Collections.Generic;
-using System.IO;
 using System.Linq;
 using System.Net;
 using System.Net.Http;
@@ -19,7 +17,7 @@ using Xunit;
 namespace CoreEngine.Hosting.Tests.Monitoring;
 
 /// <summary>Real engines on loopback, and a web server for the first of them.</summary>
-internal sealed class MonitoredCluster : IAsyncDisposable
+internal sealed class MonitoredCluster(int size, int shards = 1) : DiskCluster(size)
 {
     /// <summary>The command that makes the first replica's state machine throw.</summary>
     internal const byte Throw = 1;
@@ -27,15 +25,9 @@ internal sealed class MonitoredCluster : IAsyncDisposable
     /// <summary>The command that blocks the shard's thread until disposal.</summary>
     internal const byte Block = 2;
 
-    private const long SegmentBytes = 4 * 1024 * 1024;
-
     private readonly CancellationTokenSource _timeout = new(TimeSpan.FromMinutes(3));
     private readonly TaskCompletionSource _unblocked = new();
     private uint _groups;
-
-    internal string Root { get; } = Directory.CreateTempSubdirectory("coreengine-monitoring-").FullName;
-
-    internal List<Engine> Engines { get; } = [];
 
     internal WebApplication? App { get; private set; }
 
@@ -50,33 +42,18 @@ internal sealed class MonitoredCluster : IAsyncDisposable
 
     internal static IPEndPoint FreeAddress() => new(IPAddress.Loopback, FreePorts.Below(1) + 1);
 
-    internal async Task StartAsync(int replicas, int shards = 1)
+    internal async Task StartAsync()
     {
-        Peer[] peers = [.. Enumerable.Range(1, replicas).Select(static id => new Peer((uint)id, FreeAddress()))];
-        foreach (Peer self in peers)
-        {
-            string directory = Path.Combine(Root, $"r{self.Replica}");
-            var cluster = new ClusterId(0x5F1C_92AB_7E30_44D6, 0x8B17_C0DE_2A69_F053);
-            Engine.Format(directory, cluster, self.Replica, SegmentBytes, shards);
-            Engines.Add(await Engine.OpenAsync(new EngineOptions
-            {
-                Replica = self.Replica,
-                Directory = directory,
-                Listen = self.Address,
-                Peers = [.. peers.Where(peer => peer != self)],
-                SegmentBytes = SegmentBytes,
-                Shards = shards,
-                DiskStall = TimeSpan.FromMinutes(1),
-            }));
-        }
+        ClusterId = new(0x5F1C_92AB_7E30_44D6, 0x8B17_C0DE_2A69_F053);
+        _ = await Task.WhenAll(Replicas.Select(StartEngineAsync));
     }
 
     /// <summary>Opens a group on all replicas, and returns the first replica's.</summary>
     internal async Task<Group> OpenAsync(string name)
     {
         var options = new GroupOptions { Group = ++_groups };
-        return (await Task.WhenAll(Engines
-            .Select(engine => engine.OpenGroupAsync(name, new Machine(this, engine.Replica), options).AsTask())))[0];
+        _ = await Task.WhenAll(Replicas.Select(id => StartGroupAsync(id, new Machine(this, id), options, name)));
+        return Group(1);
     }
 
     internal async Task ServeAsync(Action<WebApplication> map, Action<IServiceCollection>? configure = null)
@@ -84,7 +61,7 @@ internal sealed class MonitoredCluster : IAsyncDisposable
         await (App?.DisposeAsync() ?? default);
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrelCore().UseUrls(Url.ToString());
-        builder.Services.AddRouting().AddSingleton(Engines[0]).AddAuthorization()
+        builder.Services.AddRouting().AddSingleton(Engine(1)).AddAuthorization()
             .AddAuthenticationCore(static options => options.AddScheme<RoleHandler>("role", null))
             .AddScoped(_ => new RoleHandler(Role));
         configure?.Invoke(builder.Services);
@@ -105,7 +82,7 @@ internal sealed class MonitoredCluster : IAsyncDisposable
         }
     }
 
-    public async ValueTask DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         _unblocked.SetResult();
         if (App is not null)
@@ -114,19 +91,17 @@ internal sealed class MonitoredCluster : IAsyncDisposable
             await App.DisposeAsync();
         }
 
-        await Task.WhenAll(Engines.Select(static engine => engine.DisposeAsync().AsTask()));
+        await base.DisposeAsync();
         _timeout.Dispose();
         Http.Dispose();
-        Directory.Delete(Root, recursive: true);
     }
 
-    private sealed class Machine(MonitoredCluster cluster, uint replica) : IStateMachine
+    protected override EngineOptions Configure(EngineOptions options) =>
+        options with { SegmentBytes = 4 * 1024 * 1024, Shards = shards, DiskStall = TimeSpan.FromMinutes(1) };
+
+    private sealed class Machine(MonitoredCluster cluster, uint replica) : StatelessMachine
     {
-        public bool InlineSafe => true;
-
-        public ulong StateDigest => 0;
-
-        public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
+        public override void Apply(in CommittedBatch batch, ref ReplyWriter replies)
         {
             foreach (CommittedEntry entry in batch)
             {

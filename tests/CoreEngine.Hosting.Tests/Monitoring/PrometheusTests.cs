@@ -31,8 +31,8 @@ public sealed class PrometheusTests
 
     private static async Task CheckAsync(int shards, Func<MeterProviderBuilder, MeterProviderBuilder> configure)
     {
-        await using var cluster = new MonitoredCluster();
-        await cluster.StartAsync(1, shards);
+        await using var cluster = new MonitoredCluster(1, shards);
+        await cluster.StartAsync();
         await cluster.ServeAsync(
             static app => app.MapPrometheusScrapingEndpoint(),
             services => services.AddOpenTelemetry()
@@ -86,7 +86,8 @@ public sealed class PrometheusTests
 
     private static ChildProcess Start(MonitoredCluster cluster, IPEndPoint address)
     {
-        string config = Path.Combine(cluster.Root, "prometheus.yml");
+        string config = cluster.Root.Sub("prometheus.yml");
+        string storage = cluster.Root.Sub("tsdb");
         File.WriteAllText(config, $"""
             scrape_configs:
               - job_name: orders
@@ -95,7 +96,7 @@ public sealed class PrometheusTests
                   - targets: ['{cluster.Url.Authority}']
             """);
         string[] arguments =
-            [$"--config.file={config}", $"--storage.tsdb.path={cluster.Root}/tsdb", $"--web.listen-address={address}"];
+            [$"--config.file={config}", $"--storage.tsdb.path={storage}", $"--web.listen-address={address}"];
         return ChildProcess.Spawn(["prometheus", .. arguments, "--log.level=error"]);
     }
 }

@@ -1,10 +1,7 @@
 using System;
 using System.Collections.Generic;
-using System.IO;
 using System.Linq;
-using System.Net;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Outbox;
 using CoreEngine.Recipes.Tests.Outbox;
@@ -20,33 +17,25 @@ internal sealed class RestoredCluster(IEffectSink[] sinks) : IAsyncDisposable
 {
     internal static readonly ClusterId Id = new(0xC0DE, 36);
 
-    private const int SegmentBytes = 1024 * 1024;
-
-    private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("coreengine-histories-");
-    private Peer[] _members = [];
+    private DiskCluster _cluster = new(0);
 
     internal List<Replica> Running { get; } = [];
 
     /// <summary>Replaces the cluster with a restored one, or with an empty one if there is no backup.</summary>
     internal async Task ReplaceAsync(byte[]? backup, int size)
     {
-        await StopAsync([.. Running]);
-        Array.ForEach(_root.GetDirectories(), directory => directory.Delete(recursive: true));
-        _members = [.. Enumerable.Repeat(0, int.MaxValue).Select(_ => FreePorts.Find(1)[0]).Distinct().Take(size)
-            .Select((port, i) => new Peer((uint)i + 1, new IPEndPoint(IPAddress.Loopback, port)))];
-        foreach (EngineOptions options in _members.Select(OptionsOf))
+        await DisposeAsync();
+        _cluster = new DiskCluster(size)
         {
-            if (backup is null)
-            {
-                Engine.Format(options.Directory, Id, options.Replica, SegmentBytes);
-                continue;
-            }
-
-            using var source = new MemoryStream(backup);
-            _ = await Engine.RestoreAsync(source, options);
+            ClusterId = Id,
+            Options = options => options with { CloseTimeout = TimeSpan.FromMilliseconds(100), Log = _ => { } },
+        };
+        if (backup is not null)
+        {
+            _ = await _cluster.RestoreAsync(backup);
         }
 
-        Running.AddRange(await Task.WhenAll(_members.Select(StartAsync)));
+        Running.AddRange(await Task.WhenAll(_cluster.Replicas.Select(StartAsync)));
     }
 
     /// <summary>Stops one of three replicas, lets the others go on, and then recovers from the stopped one.</summary>
@@ -61,7 +50,7 @@ internal sealed class RestoredCluster(IEffectSink[] sinks) : IAsyncDisposable
         await StopAsync([survivor]);
         await lostWork();
         await StopAsync([.. Running]);
-        Running.Add(await StartAsync(_members[survivor.Engine.Replica - 1]));
+        Running.Add(await StartAsync(survivor.Engine.Replica));
         foreach (Group group in GroupsOf(Running[0]))
         {
             MembershipOutcome outcome = await group.ForceRecoverAsync(acceptDataLoss: true);
@@ -72,26 +61,15 @@ internal sealed class RestoredCluster(IEffectSink[] sinks) : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await StopAsync([.. Running]);
-        _root.Delete(recursive: true);
+        await _cluster.DisposeAsync();
     }
 
     private static Group[] GroupsOf(Replica replica) =>
         [.. replica.Groups.Select(group => group.Group), replica.Notes.Control];
 
-    private EngineOptions OptionsOf(Peer member) => new()
+    private async Task<Replica> StartAsync(uint replica)
     {
-        Replica = member.Replica,
-        Directory = Path.Combine(_root.FullName, $"{member.Replica}"),
-        Listen = member.Address,
-        Peers = [.. _members.Where(other => other != member)],
-        SegmentBytes = SegmentBytes,
-        CloseTimeout = TimeSpan.FromMilliseconds(100),
-        Log = _ => { },
-    };
-
-    private async Task<Replica> StartAsync(Peer member)
-    {
-        Engine engine = await Engine.OpenAsync(OptionsOf(member));
+        Engine engine = await _cluster.StartEngineAsync(replica);
         var groups = new IGroup<Mailer>[sinks.Length];
         for (uint i = 0; i < groups.Length; i++)
         {
@@ -109,6 +87,6 @@ internal sealed class RestoredCluster(IEffectSink[] sinks) : IAsyncDisposable
     {
         _ = Running.RemoveAll(replicas.Contains);
         await Task.WhenAll(replicas.SelectMany(replica => replica.Outboxes).Select(one => one.DisposeAsync().AsTask()));
-        await Task.WhenAll(replicas.Select(replica => replica.Engine.DisposeAsync().AsTask()));
+        await _cluster.StopAsync([.. replicas.Select(replica => replica.Engine.Replica)]);
     }
 }

@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -115,36 +114,21 @@ public sealed class ShardedStoreTests
     [Fact]
     public async Task A_backup_restores_a_store_whose_groups_are_all_on_the_replica()
     {
-        DirectoryInfo root = Directory.CreateTempSubdirectory("coreengine-store-");
-        var options = new EngineOptions
-        {
-            Replica = 1,
-            Directory = root.FullName,
-            Listen = new IPEndPoint(IPAddress.Loopback, 0),
-            SegmentBytes = 1024 * 1024,
-        };
-        try
-        {
-            using var backup = new MemoryStream();
-            await using StoreCluster source = await StartAsync(1, Small);
-            await PutAllAsync(source[1], 7);
-            RangeMap map = Completed(await source[1].SplitAsync(Key(12), 2));
-            _ = await source.Engines[1].BackupAsync(backup);
+        using var backup = new MemoryStream();
+        await using StoreCluster source = await StartAsync(1, Small);
+        await PutAllAsync(source[1], 7);
+        RangeMap map = Completed(await source[1].SplitAsync(Key(12), 2));
+        _ = await source.Engines[1].BackupAsync(backup);
 
-            backup.Position = 0;
-            _ = await Engine.RestoreAsync(backup, options);
-            await using Engine engine = await Engine.OpenAsync(options);
-            await using ShardedStore store =
-                await ShardedStore.OpenAsync(engine, "test", new() { Timeout = StoreCluster.Timeout });
-            MapResult stale = await store.MergeAsync(Key(12), map.Version);
-            Assert.Equal(StoreRefusalCode.VersionChanged, stale.Refusal.Code);
-            _ = Completed(await store.MergeAsync(Key(12), stale.Map.Version));
-            await CheckAllAsync(store, 7);
-        }
-        finally
-        {
-            root.Delete(recursive: true);
-        }
+        await using var restored = new DiskCluster(1);
+        _ = await restored.RestoreAsync(backup.ToArray());
+        Engine engine = await restored.OpenEngineAsync(1);
+        await using ShardedStore store =
+            await ShardedStore.OpenAsync(engine, "test", new() { Timeout = StoreCluster.Timeout });
+        MapResult stale = await store.MergeAsync(Key(12), map.Version);
+        Assert.Equal(StoreRefusalCode.VersionChanged, stale.Refusal.Code);
+        _ = Completed(await store.MergeAsync(Key(12), stale.Map.Version));
+        await CheckAllAsync(store, 7);
     }
 
     [Fact]

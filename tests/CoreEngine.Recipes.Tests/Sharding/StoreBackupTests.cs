@@ -36,7 +36,7 @@ public sealed class StoreBackupTests
 
         foreach (uint[] replicas in (uint[][])[[7, 8, 9, 11, 12], [6]])
         {
-            await using var cluster = new DiskCluster(new(), replicas);
+            await using var cluster = new DiskStore(new(), replicas);
             BackupSummary summary = await cluster.RestoreAsync(backup);
             Assert.Equal(("test", 4), summary.Items.Select(static item => (item.Name, item.OwnedGroups)).Single());
             Assert.Empty(summary.Warnings);
@@ -50,11 +50,11 @@ public sealed class StoreBackupTests
             map = Completed(await store.SplitAsync("b", map.Version));
             _ = Completed(await store.MergeAsync("p", map.Version));
             await CheckAsync(store, 1);
-            backup = await BackUpAsync(cluster.Engines[replicas[^1]]);
+            backup = await BackUpAsync(cluster.Engine(replicas[^1]));
             backup = replicas.Length > 1 ? await BackUpAsync(source.Engines[4], "test") : backup;
         }
 
-        await using var again = new DiskCluster(new(), 1);
+        await using var again = new DiskStore(new(), 1);
         _ = await again.RestoreAsync(backup);
         RangeMap merged = await again.StartAllAsync();
         Assert.Equal(["", "b", "h"], merged.Ranges.Select(static range => range.Range.Start.ToString()));
@@ -64,26 +64,26 @@ public sealed class StoreBackupTests
     [Fact]
     public async Task A_restore_survives_crashes_during_the_first_open_and_after_snapshots()
     {
-        await using var cluster = new DiskCluster(Spread with { MapReplicas = [2, 5] }, 2, 5, 6);
+        await using var cluster = new DiskStore(Spread with { MapReplicas = [2, 5] }, 2, 5, 6);
         _ = await cluster.RestoreAsync(await BackUpOneAsync(Spread with { MapReplicas = null }));
         await cluster.StartAsync(2);
         await cluster.StopAsync(2);
 
         // Without replica 6, the map places the groups, but none of them can form.
         await Task.WhenAll(cluster.StartAsync(2), cluster.StartAsync(5));
-        await UntilAsync(() => cluster.Engines[2].Groups.Count == 4);
-        await Task.WhenAll(cluster.Replicas.Select(cluster.StopAsync));
+        await UntilAsync(() => cluster.Engine(2).Groups.Count == 4);
+        await cluster.StopAsync([.. cluster.Replicas]);
         RangeMap map = await cluster.StartAllAsync();
         await CheckAsync(cluster[6], 0);
         await AssertOnlyHostedDataAsync(cluster, map, [2, 5]);
 
         AssertCommitted(await cluster[6].RunTransactionAsync(TransferAsync));
-        foreach (Group group in cluster.Engines[2].Groups)
+        foreach (Group group in cluster.Engine(2).Groups)
         {
             Assert.Equal(RefusalCode.None, (await group.SnapshotAsync()).Refusal.Code);
         }
 
-        await Task.WhenAll(cluster.Replicas.Select(cluster.StopAsync));
+        await cluster.StopAsync([.. cluster.Replicas]);
         Assert.Equal(map.Version, (await cluster.StartAllAsync()).Version);
         await CheckAsync(cluster[2], 1);
     }
@@ -91,7 +91,7 @@ public sealed class StoreBackupTests
     [Fact]
     public async Task One_replica_with_a_document_restores_and_restarts_with_the_old_clusters_ranges()
     {
-        await using var cluster = new DiskCluster(Spread with { MapReplicas = null, ReplicasPerGroup = 3 }, 1);
+        await using var cluster = new DiskStore(Spread with { MapReplicas = null, ReplicasPerGroup = 3 }, 1);
         _ = await cluster.RestoreAsync(await BackUpOneAsync(Spread with { MapReplicas = null }));
         await using (Engine engine = await Engine.OpenAsync(cluster.OptionsOf(1)))
         {
@@ -174,7 +174,7 @@ public sealed class StoreBackupTests
     public async Task A_damaged_backup_or_a_wrong_map_group_changes_nothing()
     {
         byte[] backup = await BackUpOneAsync(new() { MapGroup = 100 });
-        await using var cluster = new DiskCluster(new() { MapGroup = 99 }, 1);
+        await using var cluster = new DiskStore(new() { MapGroup = 99 }, 1);
         byte[] flipped = [.. backup];
         flipped[backup.Length / 2] ^= 1;
         byte[] relabelled = [.. backup];
@@ -188,9 +188,9 @@ public sealed class StoreBackupTests
         _ = await cluster.RestoreAsync(backup);
         EngineOpenException error = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
         Assert.Contains("stored with ID 100", error.Message, StringComparison.Ordinal);
-        _ = await AssertRefusedAsync(cluster.Engines[1], "'test@*' with ID 100 is stored on this replica");
+        _ = await AssertRefusedAsync(cluster.Engine(1), "'test@*' with ID 100 is stored on this replica");
         await using ShardedStore store = await ShardedStore.OpenAsync(
-            cluster.Engines[1], "test", new() { MapGroup = 100, Timeout = StoreCluster.Timeout });
+            cluster.Engine(1), "test", new() { MapGroup = 100, Timeout = StoreCluster.Timeout });
         await CheckAsync(store, 0);
     }
 
@@ -203,7 +203,7 @@ public sealed class StoreBackupTests
         TransactionId lost = (await source[1].PutAsync("lost", [1])).Id;
         AssertCommitted(await source[1].ResolveAsync(TransactionId.Parse(lost.ToString())));
 
-        await using var restored = new DiskCluster(new(), 1);
+        await using var restored = new DiskStore(new(), 1);
         _ = await restored.RestoreAsync(backup);
         _ = await restored.StartAllAsync();
         await using StoreCluster formatted = await StartAsync(1, new());
@@ -243,7 +243,7 @@ public sealed class StoreBackupTests
         byte[] backup = await BackUpAsync(engine);
         Assert.Equal(1, backup[VersionOffset]);
 
-        await using var cluster = new DiskCluster(new() { MapGroup = 100 }, 1);
+        await using var cluster = new DiskStore(new() { MapGroup = 100 }, 1);
         string warning = Assert.Single((await cluster.RestoreAsync(backup)).Warnings);
         Assert.Contains("store 'test'", warning, StringComparison.Ordinal);
         Assert.Contains(warning, cluster.Log);
@@ -278,14 +278,14 @@ public sealed class StoreBackupTests
         return error;
     }
 
-    private static async Task AssertOnlyHostedDataAsync(DiskCluster cluster, RangeMap map, uint[]? mapReplicas = null)
+    private static async Task AssertOnlyHostedDataAsync(DiskStore cluster, RangeMap map, uint[]? mapReplicas = null)
     {
         foreach (uint replica in cluster.Replicas)
         {
             int hosted = map.Ranges.Count(range => range.Replicas.Contains(replica))
                 + (mapReplicas?.Contains(replica) == false ? 0 : 1);
             await UntilAsync(() => Directory.GetFiles(cluster.OptionsOf(replica).Directory, "snap-*").Length == hosted);
-            Assert.All(await cluster.Engines[replica].ListGroupsAsync(), static group => Assert.True(group.IsOpen));
+            Assert.All(await cluster.Engine(replica).ListGroupsAsync(), static group => Assert.True(group.IsOpen));
         }
     }
 

@@ -84,7 +84,7 @@ public sealed class CertifiedSnapshotTests
 
         await cluster.StopAsync(4);
         _machines[4] = new BlobMachine { Layout = 1 };
-        cluster.Group = (_, options) => options with { DigestEvery = 0 };
+        cluster.ChangeGroup = (_, options) => options with { DigestEvery = 0 };
         await cluster.StartAsync(4);
 
         await cluster.UntilAsync(() => cluster[4].Frontiers.Trimmed > 0);

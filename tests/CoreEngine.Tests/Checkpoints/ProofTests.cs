@@ -108,13 +108,13 @@ public sealed class ProofTests
     public async Task Keys_can_be_given_to_a_running_Raft_group_and_rotated()
     {
         await using SignedCluster cluster = Create(isByzantine: false);
-        cluster.Group = (_, _) => GroupOptions.Raft();
+        cluster.ChangeGroup = (_, _) => GroupOptions.Raft();
         await cluster.StartAsync(1, 2, 3, 4);
         Receipt unsigned = await cluster.CommitAsync(cluster[2], 1);
         Assert.Equal(RefusalCode.NoKeys, (await cluster[2].GetProofAsync(unsigned.Coordinate)).Refusal.Code);
         Assert.True((await cluster[2].SnapshotAsync()).IsTaken);
 
-        cluster.Group = (id, _) => GroupOptions.Raft(cluster.Keys(id));
+        cluster.ChangeGroup = (id, _) => GroupOptions.Raft(cluster.Keys(id));
         for (uint replica = 1; replica <= 4; replica++)
         {
             await cluster.StopAsync(replica);
@@ -157,7 +157,7 @@ public sealed class ProofTests
                 ? options with { Taps = new(core => core, transport => new RewritingTransport(transport, Rewrite)) }
                 : options,
         };
-        cluster.Group = (id, _) => GroupOptions.Raft(cluster.Keys(id));
+        cluster.ChangeGroup = (id, _) => GroupOptions.Raft(cluster.Keys(id));
         await cluster.StartAsync(1, 2, 3, 4);
 
         await cluster.RetryAsync(
@@ -218,7 +218,7 @@ public sealed class ProofTests
             Machine = () => new RecordingMachine { InlineSafe = machines++ % 2 == 0 },
             Options = options => options with { Join = options.Replica > 4, CloseTimeout = TimeSpan.Zero },
         };
-        cluster.Group = (id, options) =>
+        cluster.ChangeGroup = (id, options) =>
             isByzantine ? options : GroupOptions.Raft(cluster.Keys(id)) with { Snapshots = options.Snapshots };
         return cluster;
     }

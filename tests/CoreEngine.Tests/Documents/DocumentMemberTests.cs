@@ -20,7 +20,7 @@ public sealed class DocumentMemberTests
     public async Task A_replica_that_joins_later_is_given_the_document_and_counts()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);
-        await using Cluster cluster = await Cluster.OpenAsync(3, joiners: 1);
+        await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, 3, patience.Token);
         DocumentReceipt before = await carts[0].Set("cart").AddAsync("bread", cancellationToken: patience.Token);
         cluster.Format(4);
@@ -175,7 +175,7 @@ public sealed class DocumentMemberTests
 
         Assert.Equal(4, (await later.Counter("visits").AddAsync(10, 4, patience.Token)).Copies);
         int actor = (await later.StatusAsync(patience.Token)).Actor;
-        await Task.WhenAll(new uint[] { 1, 2, 3, 5 }.Select(cluster.StopAsync));
+        await cluster.StopAsync(1, 2, 3, 5);
         Directory.Delete(cluster.Directory(3), recursive: true);
         Copy(copy, cluster.Directory(3));
 

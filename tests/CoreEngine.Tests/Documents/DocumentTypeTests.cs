@@ -271,7 +271,7 @@ public sealed class DocumentTypeTests
 
     private static async Task<Document[]> OpenAsync(
         Cluster cluster, DocumentOptions options, CancellationToken patience) =>
-        await Task.WhenAll(Enumerable.Range(1, cluster.Founders).Select(
+        await Task.WhenAll(Enumerable.Range(1, cluster.Replicas.Count).Select(
             async i => await cluster.Engine((uint)i).OpenDocumentAsync("shop", options, patience)));
 
     private static ValueTask<DocumentReceipt> Score(

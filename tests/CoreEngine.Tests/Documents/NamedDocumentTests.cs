@@ -151,7 +151,7 @@ public sealed class NamedDocumentTests
     [Trait("Category", "Long")]
     public async Task A_joiner_and_its_reformatted_successor_receive_every_shard()
     {
-        await using Cluster cluster = await Cluster.OpenAsync(2, TwoShards, joiners: 1);
+        await using Cluster cluster = await Cluster.OpenAsync(2, TwoShards);
         await Task.WhenAll(WriteAllAsync(cluster, 1, "first"), cluster.Engine(2).Documents.ListAsync().AsTask());
         Document first = await Open(cluster, 1, "ann");
         for (int round = 1; round <= 2; round++)

@@ -48,7 +48,7 @@ public sealed class FeedRefusalTests : IDisposable
     public async Task A_corrupt_entry_ends_the_feed_of_a_machine_without_snapshots()
     {
         await using Engine engine = await OpenAsync();
-        Group group = await engine.OpenGroupAsync("test", new WithoutSnapshots(), new GroupOptions());
+        Group group = await engine.OpenGroupAsync("test", new StatelessMachine(), new GroupOptions());
         await WriteAsync(group);
         string oldest = LogFormat.SegmentName(engine.Host.Loop.Shard.Log.Segments.Oldest.Sequence);
         await CorruptAsync(Path.Combine(Data, oldest), 4 * CommandBytes);
@@ -100,16 +100,5 @@ public sealed class FeedRefusalTests : IDisposable
     {
         HostProcess.Format(Data);
         return Engine.OpenAsync(HostProcess.Options(Data) with { ScrubBytesPerSecond = 0 });
-    }
-
-    private sealed class WithoutSnapshots : IStateMachine
-    {
-        public bool InlineSafe => true;
-
-        public ulong StateDigest => 0;
-
-        public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
-        {
-        }
     }
 }

@@ -16,7 +16,7 @@ public class HotStuffOpeningTests
     public async Task Bft_T22_Plaintext_and_Raft_settings_are_rejected()
     {
         await using var cluster = new SignedCluster();
-        await using Engine engine = await cluster.OpenEngineAsync(1);
+        await using Engine engine = await cluster.StartEngineAsync(1);
         var valid = GroupOptions.HotStuff(cluster.Keys(1), cluster.Protocol);
         (string Setting, GroupOptions Options)[] cases =
         [
@@ -42,7 +42,7 @@ public class HotStuffOpeningTests
         await using var cluster = new SignedCluster { Options = static options => options with { Shards = 2 } };
         await cluster.StartAsync(1);
         await cluster.StopAsync(1);
-        await using Engine engine = await cluster.OpenEngineAsync(1);
+        await using Engine engine = await cluster.StartEngineAsync(1);
         var otherKeys = GroupOptions.HotStuff(Ed25519Keys.Generate(1, 2, 3, 4)[0], cluster.Protocol);
         var rotating = GroupOptions.HotStuff(cluster.Keys(1), cluster.Protocol with { RoundsPerLeader = 1 });
 
@@ -59,7 +59,7 @@ public class HotStuffOpeningTests
     {
         await using var cluster = new SignedCluster();
         await cluster.StartAsync(1);
-        Engine engine = cluster.EngineOf(1);
+        Engine engine = cluster.Engine(1);
 
         ReplicaChangeResult[] results =
             [await engine.ChangeReplicasAsync([], [2]), await engine.ForceRecoverAsync(true)];

@@ -1,12 +1,7 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics.CodeAnalysis;
-using System.IO;
 using System.Linq;
-using System.Net;
-using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Cluster;
 using CoreEngine.Crypto;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
@@ -15,42 +10,27 @@ using Xunit;
 
 namespace CoreEngine.Tests.HotStuff;
 
-/// <summary>Four real engines with Ed25519 keys, and up to three more that can join.</summary>
-internal sealed class SignedCluster : IAsyncDisposable
+/// <summary>Four real engines with Ed25519 keys, and more that can join.</summary>
+internal sealed class SignedCluster() : DiskCluster(4)
 {
-    private readonly ScratchDirectory _scratch = new();
-    private readonly CancellationTokenSource _timeout = new(3 * Cluster.Patience);
-    private readonly int[] _ports = [.. FreePorts.Find(7)];
     private readonly Dictionary<uint, GroupKeys> _keys = Ed25519Keys.Generate(1, 2, 3, 4).ToDictionary(k => k.Replica);
-    private readonly Dictionary<uint, (Engine Engine, Group Group)> _running = [];
     private readonly List<SigningKey> _extraKeys = [];
 
     internal HotStuffOptions Protocol { get; set; } = new() { AllowUnauthenticatedPeers = true };
 
-    internal Func<EngineOptions, EngineOptions> Options { get; init; } = static options => options;
-
     internal Func<IStateMachine> Machine { get; init; } = static () => new RecordingMachine();
 
-    internal Func<uint, GroupOptions, GroupOptions> Group { get; set; } = static (_, options) => options;
+    internal Func<uint, GroupOptions, GroupOptions> ChangeGroup { get; set; } = static (_, options) => options;
 
     internal SnapshotOptions Snapshots { get; init; } = new();
 
-    internal CancellationToken Timeout => _timeout.Token;
+    internal Group this[uint replica] => Group(replica);
 
-    internal Group this[uint replica] => _running[replica].Group;
-
-    public async ValueTask DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
-        await _timeout.CancelAsync();
-        await StopAsync([.. _running.Keys]);
+        await base.DisposeAsync();
         _extraKeys.ForEach(static key => key.Dispose());
-        _timeout.Dispose();
-        _scratch.Dispose();
     }
-
-    internal string Directory(uint replica) => _scratch.Sub($"r{replica}");
-
-    internal Engine EngineOf(uint replica) => _running[replica].Engine;
 
     internal SigningKey NewKey()
     {
@@ -64,52 +44,14 @@ internal sealed class SignedCluster : IAsyncDisposable
     internal Member[] Members(params uint[] replicas) =>
         [.. replicas.Select(id => new Member { Replica = id, Key = Keys(id).Member, Address = Address(id) })];
 
-    internal ValueTask<Engine> OpenEngineAsync(uint replica)
-    {
-        EngineOptions options = Options(new EngineOptions
-        {
-            Replica = replica,
-            Directory = Directory(replica),
-            Listen = Address(replica),
-            SegmentBytes = 1024 * 1024,
-            Peers = [.. new uint[] { 1, 2, 3, 4 }.Where(id => id != replica).Select(id => new Peer(id, Address(id)))],
-        });
-        if (!File.Exists(Path.Combine(options.Directory, "superblock")))
-        {
-            Engine.Format(options.Directory, Cluster.Id, replica, options.SegmentBytes, options.Shards);
-        }
-
-        return Engine.OpenAsync(options);
-    }
-
-    [SuppressMessage("Reliability", "CA2000", Justification = "the cluster owns the engines")]
     internal async Task StartAsync(params uint[] replicas)
     {
         foreach (uint replica in replicas)
         {
-            Engine engine = await OpenEngineAsync(replica);
+            _ = await StartEngineAsync(replica);
             GroupOptions options = GroupOptions.HotStuff(Keys(replica), Protocol) with { Snapshots = Snapshots };
-            _running[replica] = (engine, await engine.OpenGroupAsync("test", Machine(), Group(replica, options)));
+            _ = await StartGroupAsync(replica, Machine(), ChangeGroup(replica, options));
         }
-    }
-
-    internal async Task StopAsync(params uint[] replicas)
-    {
-        await Task.WhenAll(replicas.Select(replica => _running[replica].Engine.DisposeAsync().AsTask()));
-        Array.ForEach(replicas, replica => _running.Remove(replica));
-    }
-
-    /// <summary>Repeats a call until its result is accepted, and reports the last result on a timeout.</summary>
-    internal async Task<T> RetryAsync<T>(Func<ValueTask<T>> call, Func<T, bool> isDone)
-    {
-        T result;
-        while (!isDone(result = await call()))
-        {
-            Assert.False(Timeout.IsCancellationRequested, $"{result}; {Describe()}");
-            await Task.Delay(10);
-        }
-
-        return result;
     }
 
     internal Task UntilAsync(Func<bool> condition) => RetryAsync(() => new ValueTask<bool>(condition()), met => met);
@@ -139,9 +81,4 @@ internal sealed class SignedCluster : IAsyncDisposable
         Task.WhenAll(approvers.Select(replica => RetryAsync(
             () => new ValueTask<MembershipOutcome>(this[replica].ReconfigureAsync(members)),
             static outcome => outcome.Outcome == Outcome.Committed)));
-
-    private IPEndPoint Address(uint replica) => new(IPAddress.Loopback, _ports[replica - 1]);
-
-    private string Describe() => string.Join(
-        '\n', _running.Values.Select(static r => $"{r.Group.Fault} {r.Group.Status} {r.Group.HotStuffStatus}"));
 }

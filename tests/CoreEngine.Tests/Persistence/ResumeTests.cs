@@ -23,17 +23,17 @@ public class ResumeTests
         await cluster.PayAsync(1, 3);
         _ = await cluster.SnapshotAsync();
         await cluster.PayAsync(4, 12);
-        await cluster.StopAsync();
+        await cluster.StopAsync(1);
         await cluster.StartAsync();
         await cluster.PayAsync(1, 14);
         _ = await cluster.SnapshotAsync();
         Assert.Equal((2, 0), (cluster.Machine().Commands, cluster.Machine().Restores));
 
         // The peers must lose what the replica missed: from their logs, and from the 16 blocks that HotStuff caches.
-        await cluster.StopAsync();
+        await cluster.StopAsync(1);
         await cluster.PayAsync(15, 34, replica: 2);
         await cluster.AssertRowsAsync(34);
-        await Task.WhenAll(cluster.All[1..].Select(cluster.TrimAsync));
+        await Task.WhenAll(cluster.Replicas.Skip(1).Select(cluster.TrimAsync));
         await cluster.StartAsync();
         await cluster.AssertRowsAsync(34);
         await cluster.PayAsync(14, 36);
@@ -61,7 +61,7 @@ public class ResumeTests
             }
         }
 
-        await cluster.StopAsync();
+        await cluster.StopAsync(1);
         File.Delete(cluster.Database());
         await cluster.StartAsync(1, _ => new(copy));
         await cluster.PayAsync(1, 6);
@@ -76,7 +76,7 @@ public class ResumeTests
         await cluster.StartAllAsync();
         await cluster.PayAsync(1, 2);
         await cluster.AssertRowsAsync(2);
-        await cluster.StopAsync();
+        await cluster.StopAsync(1);
         await cluster.PayAsync(3, 70, replica: 2);
         await cluster.StopAsync(2);
         await cluster.StopAsync(3);
@@ -101,7 +101,7 @@ public class ResumeTests
         await cluster.StartAsync(1, path => new(path) { Step = (step, _) => FailIf(step == point) });
         await using Session first = await cluster.RetryAsync(() => cluster[1].OpenSessionAsync(), s => s.IsOpen);
         Assert.Equal(Outcome.Unknown, (await first.ProposeAsync(SqliteCluster.Command(1))).Outcome);
-        await cluster.StopAsync();
+        await cluster.StopAsync(1);
 
         await cluster.StartAsync();
         await cluster.AssertRowsAsync(1);
@@ -123,7 +123,7 @@ public class ResumeTests
         List<string> steps = [];
         for (int failAt = 1; !steps.Contains("committed"); failAt++)
         {
-            await cluster.StopAsync();
+            await cluster.StopAsync(1);
             File.Delete(cluster.Database());
             steps.Clear();
             await cluster.StartAsync(1, path => new(path)
@@ -135,7 +135,7 @@ public class ResumeTests
                 },
             });
             await cluster.AssertFaultAsync("injected");
-            await cluster.StopAsync();
+            await cluster.StopAsync(1);
             await cluster.StartAsync();
             await cluster.PayAsync(1, 5);
             await cluster.AssertRowsAsync(5);
@@ -152,7 +152,7 @@ public class ResumeTests
         await cluster.StartAsync();
         await cluster.AssertRowsAsync(0);
         Assert.True((await cluster[1].ProposeAsync(command, SqliteCluster.Key(1))).IsReplyTooLarge);
-        await cluster.StopAsync();
+        await cluster.StopAsync(1);
         await cluster.StartAsync();
         Receipt again = await cluster.RetryAsync(
             () => cluster[1].ProposeAsync(command, SqliteCluster.Key(1)), r => r.Outcome == Outcome.Committed);
@@ -183,7 +183,7 @@ public class ResumeTests
         await cluster.AssertRowsAsync(0);
         Task<Receipt> pending = cluster[1].ProposeAsync(SqliteCluster.Command(1)).AsTask();
         await entered.Task.WaitAsync(Cluster.Patience);
-        await cluster.StopAsync();
+        await cluster.StopAsync(1);
         Assert.Equal(Outcome.Unknown, (await pending).Outcome);
         await cluster.StartAsync();
         await cluster.AssertRowsAsync(1);

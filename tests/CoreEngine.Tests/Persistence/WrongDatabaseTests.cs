@@ -19,15 +19,15 @@ public class WrongDatabaseTests
         await using var cluster = new SqliteCluster(1);
         await cluster.StartAsync();
         await cluster.PayAsync(1, 3);
-        await cluster.StopAsync();
-        Directory.Delete(cluster.Data(), recursive: true);
-        (cluster.Id, cluster.Name) = (cluster.Id with { Low = id }, name);
+        await cluster.StopAsync(1);
+        Directory.Delete(cluster.Directory(1), recursive: true);
+        (cluster.ClusterId, cluster.Name) = (cluster.ClusterId with { Low = id }, name);
         if (hasSnapshot)
         {
             await cluster.StartAsync(1, static path => new(path + ".own"));
             await cluster.PayAsync(1, 5);
             _ = await cluster.SnapshotAsync();
-            await cluster.StopAsync();
+            await cluster.StopAsync(1);
         }
 
         await AssertRejectedAsync(cluster, expected);
@@ -37,22 +37,22 @@ public class WrongDatabaseTests
     public async Task Database_ahead_of_a_rolled_back_log_is_rejected()
     {
         await using var cluster = new SqliteCluster(1);
-        string copy = cluster.Data() + ".copy";
+        string copy = cluster.Directory(1) + ".copy";
         await cluster.StartAsync();
         await cluster.PayAsync(1, 2);
-        await cluster.StopAsync();
-        foreach (string file in Directory.GetFiles(cluster.Data(), "*", SearchOption.AllDirectories))
+        await cluster.StopAsync(1);
+        foreach (string file in Directory.GetFiles(cluster.Directory(1), "*", SearchOption.AllDirectories))
         {
-            string target = Path.Combine(copy, Path.GetRelativePath(cluster.Data(), file));
+            string target = Path.Combine(copy, Path.GetRelativePath(cluster.Directory(1), file));
             _ = Directory.CreateDirectory(Path.GetDirectoryName(target)!);
             File.Copy(file, target);
         }
 
         await cluster.StartAsync();
         await cluster.PayAsync(3, 9);
-        await cluster.StopAsync();
-        Directory.Delete(cluster.Data(), recursive: true);
-        Directory.Move(copy, cluster.Data());
+        await cluster.StopAsync(1);
+        Directory.Delete(cluster.Directory(1), recursive: true);
+        Directory.Move(copy, cluster.Directory(1));
         await AssertRejectedAsync(cluster, "not in this log");
     }
 
@@ -66,7 +66,7 @@ public class WrongDatabaseTests
         await cluster.StartAsync();
         await cluster.PayAsync(1, 3);
         cluster.Machine().Run(change);
-        await cluster.StopAsync();
+        await cluster.StopAsync(1);
         await AssertRejectedAsync(cluster, expected);
 
         File.Delete(cluster.Database());
@@ -82,12 +82,12 @@ public class WrongDatabaseTests
         using var backup = new MemoryStream();
         await cluster.StartAsync();
         await cluster.PayAsync(1, 2);
-        _ = await cluster.EngineOf().BackupAsync(backup);
+        _ = await cluster.Engine(1).BackupAsync(backup);
         await cluster.PayAsync(3, 9);
-        await cluster.StopAsync();
-        Directory.Delete(cluster.Data(), recursive: true);
+        await cluster.StopAsync(1);
+        Directory.Delete(cluster.Directory(1), recursive: true);
         backup.Position = 0;
-        _ = await Engine.RestoreAsync(backup, HostProcess.Options(cluster.Data()) with { Cluster = cluster.Id });
+        _ = await Engine.RestoreAsync(backup, cluster.OptionsOf(1) with { Cluster = cluster.ClusterId });
         await AssertRejectedAsync(cluster, "not in this log");
 
         File.Delete(cluster.Database());
@@ -121,7 +121,7 @@ public class WrongDatabaseTests
         Receipt receipt = await cluster[1].ProposeAsync(SqliteCluster.Command(3), SqliteCluster.Key(3));
         Assert.NotEqual(Outcome.Committed, receipt.Outcome);
         await cluster.AssertFaultAsync(expected);
-        await cluster.StopAsync();
+        await cluster.StopAsync(1);
         Assert.Equal(before, await File.ReadAllBytesAsync(cluster.Database()));
     }
 }

@@ -12,40 +12,29 @@ namespace CoreEngine.Tests.Support;
 /// </summary>
 internal sealed class ScriptedReplica : IAsyncDisposable
 {
-    private const long SegmentBytes = 1024 * 1024;
-
-    private readonly ScratchDirectory _scratch = new();
+    private readonly DiskCluster _cluster = new(1);
     private readonly ConcurrentQueue<string> _log = [];
     private readonly TaskCompletionSource _gate = new();
     private bool _isBlocked;
-
-    internal ScriptedReplica() => Engine.Format(_scratch.Sub("r"), Cluster.Id, 1, SegmentBytes);
 
     internal Func<EngineOptions, EngineOptions> Configure { get; set; } = static options => options;
 
     internal GroupOptions Options { get; set; } = new();
 
-    internal Engine Engine { get; private set; } = null!;
+    internal Engine Engine => _cluster.Engine(1);
 
-    internal Group Group { get; private set; } = null!;
+    internal Group Group => _cluster.Group(1);
 
     internal ScriptedMachine Machine { get; private set; } = new();
 
     /// <summary>Starts the replica, or restarts it.</summary>
     internal async Task StartAsync(ScriptedMachine? machine = null)
     {
-        await (Engine?.DisposeAsync() ?? default);
+        await _cluster.StopAsync(1);
         Machine = machine ?? new ScriptedMachine();
-        Engine = await Engine.OpenAsync(Configure(new EngineOptions
-        {
-            Replica = 1,
-            Directory = _scratch.Sub("r"),
-            Listen = Cluster.FreeAddress(),
-            SegmentBytes = SegmentBytes,
-            DiskStall = Cluster.Patience,
-            Log = _log.Enqueue,
-        }));
-        Group = await Engine.OpenGroupAsync("scripted", Machine, Options);
+        _cluster.Options = options => Configure(options with { DiskStall = Cluster.Patience, Log = _log.Enqueue });
+        _ = await _cluster.StartEngineAsync(1);
+        _ = await _cluster.StartGroupAsync(1, Machine, Options, "scripted");
     }
 
     internal async Task CommitAsync(int count)
@@ -97,7 +86,6 @@ internal sealed class ScriptedReplica : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Unblock();
-        await (Engine?.DisposeAsync() ?? default);
-        _scratch.Dispose();
+        await _cluster.DisposeAsync();
     }
 }

@@ -2,7 +2,6 @@ using System;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Diagnostics;
-using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
@@ -225,7 +224,6 @@ public sealed class DiskUseTests : IDisposable
     }
 
     [Fact]
-    [SuppressMessage("Reliability", "CA2000", Justification = "the outer ring disposes the inner ones")]
     public void An_overwrite_on_a_full_copy_on_write_volume_waits_for_space()
     {
         using var page = new AlignedSlab(LogFormat.PageBytes);

@@ -16,23 +16,7 @@ public sealed class FabricTransportTests
         await using Cluster cluster = await Cluster.OpenAsync(3, Fabric);
         await cluster.LeaderAsync();
         Assert.Contains("fabric shm", cluster.Engine(1).Backends, StringComparison.Ordinal);
-        for (uint replica = 1; replica <= 3; replica++)
-        {
-            for (ulong i = 0; i < 50; i++)
-            {
-                await cluster.CommitAsync(i, (int)(8 + (i * 1000)), replica);
-            }
-        }
-
-        for (uint replica = 1; replica <= 3; replica++)
-        {
-            await cluster.StopAsync(replica);
-            await cluster.CommitAsync(1000, replica: (replica % 3) + 1);
-            await cluster.StartAsync(replica);
-            await cluster.CommitAsync(1001, 50_000, replica);
-        }
-
-        Assert.All(new uint[] { 1, 2, 3 }, replica => Assert.Null(cluster.Engine(replica).Fault));
+        await PeerTransportTests.CommitAcrossRestartsAsync(cluster);
     }
 
     [SharedMemoryFact]

@@ -138,20 +138,10 @@ public class MembershipTests
         Assert.Equal(forced.Epoch, receipt.Coordinate.ConfigEpoch);
     }
 
-    /// <summary>Adds until the members have met the one who joins.</summary>
     private static async Task AddAsync(Cluster cluster, uint at, uint replica)
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);
-        MembershipOutcome outcome;
-        do
-        {
-            outcome = await cluster.Group(at)
-                .AddLearnerAsync(replica, cluster.Address(replica), cancellationToken: patience.Token);
-        }
-        while (outcome.Refusal.Code is RefusalCode.AnotherIncarnation or RefusalCode.NoLeader
-            or RefusalCode.ChangeInProgress);
-
-        Assert.True(outcome.Outcome == Outcome.Committed, outcome.ToString());
+        await Documents.DocumentSteps.AddAsync(cluster.Group(at), cluster, replica, patience.Token);
     }
 
     /// <summary>The change before may not have ended yet: the refusal's own remedy.</summary>

@@ -24,23 +24,7 @@ public sealed class PeerTransportTests
         await cluster.LeaderAsync();
         Assert.Contains("io_uring over TCP", cluster.Engine(1).Backends, StringComparison.Ordinal);
         Assert.Contains("pipes over TCP", cluster.Engine(2).Backends, StringComparison.Ordinal);
-        for (uint replica = 1; replica <= 3; replica++)
-        {
-            for (ulong i = 0; i < 50; i++)
-            {
-                await cluster.CommitAsync(i, (int)(8 + (i * 1000)), replica);
-            }
-        }
-
-        for (uint replica = 1; replica <= 3; replica++)
-        {
-            await cluster.StopAsync(replica);
-            await cluster.CommitAsync(1000, replica: (replica % 3) + 1);
-            await cluster.StartAsync(replica);
-            await cluster.CommitAsync(1001, 50_000, replica);
-        }
-
-        Assert.All(new uint[] { 1, 2, 3 }, replica => Assert.Null(cluster.Engine(replica).Fault));
+        await CommitAcrossRestartsAsync(cluster);
     }
 
     [Fact]
@@ -97,5 +81,27 @@ public sealed class PeerTransportTests
                 parts.AddOrUpdate((string)tag.Value!, value, (_, old) => long.Max(old, value));
             }
         }
+    }
+
+    /// <summary>Commits commands of many sizes through each of three replicas, then restarts each.</summary>
+    internal static async Task CommitAcrossRestartsAsync(Cluster cluster)
+    {
+        for (uint replica = 1; replica <= 3; replica++)
+        {
+            for (ulong i = 0; i < 50; i++)
+            {
+                await cluster.CommitAsync(i, (int)(8 + (i * 1000)), replica);
+            }
+        }
+
+        for (uint replica = 1; replica <= 3; replica++)
+        {
+            await cluster.StopAsync(replica);
+            await cluster.CommitAsync(1000, replica: (replica % 3) + 1);
+            await cluster.StartAsync(replica);
+            await cluster.CommitAsync(1001, 50_000, replica);
+        }
+
+        Assert.All(new uint[] { 1, 2, 3 }, replica => Assert.Null(cluster.Engine(replica).Fault));
     }
 }

@@ -49,14 +49,12 @@ internal static class FabricMaker
     internal static MadeTransport Make(
         TransportOptions options, string provider, int lossSeconds = 20, bool polls = false)
     {
-#pragma warning disable CA2000 // The side disposes it.
         var transport = new FabricTransport(options, new FabricOptions(provider)
         {
             ForcesPolling = polls,
             ConnectTimeout = Patience,
             LossTimeout = TimeSpan.FromSeconds(lossSeconds),
         });
-#pragma warning restore CA2000
         transport.Start();
         return new MadeTransport(transport, transport.BoundEndpoint, () => transport.Counters);
     }

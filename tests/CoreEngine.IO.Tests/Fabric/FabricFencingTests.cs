@@ -18,7 +18,7 @@ public abstract class FabricFencing(string provider)
     [ConformanceFact]
     public void Fabric_AStaleWriteDoesNotCount()
     {
-        using ConformanceSide side = Side();
+        using TransportRig side = Side();
         using RawFabricPeer peer = new(side, provider);
         peer.Link(session: 1);
         FabricSetup old = peer.Remote;
@@ -53,7 +53,7 @@ public abstract class FabricFencing(string provider)
         peer.AssertNothingComes();
     }
 
-    private static bool TryWriteBoth(ConformanceSide side, RawFabricPeer peer, FabricSetup old)
+    private static bool TryWriteBoth(TransportRig side, RawFabricPeer peer, FabricSetup old)
     {
         int failures = peer.Failures;
         int looks = 0;
@@ -79,7 +79,7 @@ public abstract class FabricFencing(string provider)
     [ConformanceFact]
     public void Fabric_ASenderCannotChangeAFrameThatWasDelivered()
     {
-        using ConformanceSide side = Side();
+        using TransportRig side = Side();
         using RawFabricPeer peer = new(side, provider);
         peer.Link(session: 1);
         (int at, int length) = peer.Lay(peer.Remote, Lane.Bulk, 0, sequence: 1, BodyBytes);
@@ -102,7 +102,7 @@ public abstract class FabricFencing(string provider)
     [ConformanceFact]
     public void Fabric_ASlotThatComesInPiecesCountsWhenItIsWhole()
     {
-        using ConformanceSide side = Side();
+        using TransportRig side = Side();
         using RawFabricPeer peer = new(side, provider);
         peer.Link(session: 1);
         (int at, int length) = peer.Lay(peer.Remote, Lane.Control, 0, sequence: 1, BodyBytes);
@@ -122,7 +122,7 @@ public abstract class FabricFencing(string provider)
     [ConformanceFact]
     public void Fabric_TheFirstBytesOfASlotWaitForTheOthers()
     {
-        using ConformanceSide side = Side();
+        using TransportRig side = Side();
         using RawFabricPeer peer = new(side, provider);
         peer.Link(session: 1);
         (int start, int length) = LaySmall(peer, 0);
@@ -159,7 +159,7 @@ public abstract class FabricFencing(string provider)
     [ConformanceFact]
     public void Fabric_SlotsThatOvertakeEachOtherAreDeliveredInOrderAndOnce()
     {
-        using ConformanceSide side = Side();
+        using TransportRig side = Side();
         using RawFabricPeer peer = new(side, provider);
         peer.Link(session: 1);
         ulong position = 0;
@@ -188,7 +188,7 @@ public abstract class FabricFencing(string provider)
     [ConformanceFact]
     public void Fabric_APeerThatDiesInsideASlotLeavesNothing()
     {
-        using ConformanceSide side = Side();
+        using TransportRig side = Side();
         using RawFabricPeer peer = new(side, provider);
         for (ulong session = 1; session <= 6; session++)
         {
@@ -204,7 +204,7 @@ public abstract class FabricFencing(string provider)
     [ConformanceFact]
     public void Fabric_DamageEndsTheLinkAndIsCounted()
     {
-        using ConformanceSide side = Side(lossSeconds: 1);
+        using TransportRig side = Side(lossSeconds: 1);
         using RawFabricPeer peer = new(side, provider);
         peer.Link(session: 1);
         (int at, int length) = peer.Lay(peer.Remote, Lane.Bulk, 0, sequence: 1, BodyBytes);
@@ -222,7 +222,7 @@ public abstract class FabricFencing(string provider)
     [ConformanceFact]
     public void Fabric_AcknowledgementsOfWhatWasNeverSentEndTheLink()
     {
-        using ConformanceSide side = Side();
+        using TransportRig side = Side();
         using RawFabricPeer peer = new(side, provider);
         peer.Link(session: 1);
         peer.LayCredit(peer.Remote, 64, 0);
@@ -235,8 +235,8 @@ public abstract class FabricFencing(string provider)
     [ConformanceFact]
     public void Fabric_WhoGoesOnLookingFindsFramesWithoutBeingWoken()
     {
-        using ConformanceSide two = Unwoken(2, 202, TransportRig.Silent(1));
-        using ConformanceSide one = Unwoken(1, 101, new TransportPeer(2, two.Endpoint));
+        using TransportRig two = Unwoken(2, 202, TransportRig.Silent(1));
+        using TransportRig one = Unwoken(1, 101, new TransportPeer(2, two.Endpoint));
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
         for (ulong i = 1; i <= 100; i++)
         {
@@ -245,7 +245,7 @@ public abstract class FabricFencing(string provider)
         }
     }
 
-    private static void Pass(ConformanceSide from, ConformanceSide to, ulong sequence)
+    private static void Pass(TransportRig from, TransportRig to, ulong sequence)
     {
         Assert.True(from.TrySend(to.Replica, Lane.Control, sequence, [1]));
         from.Transport.Flush();
@@ -261,14 +261,14 @@ public abstract class FabricFencing(string provider)
         Assert.Equal(sequence, header.Sequence);
     }
 
-    private ConformanceSide Unwoken(uint replica, ulong incarnation, TransportPeer peer) => new(
+    private TransportRig Unwoken(uint replica, ulong incarnation, TransportPeer peer) => new(
         options => FabricMaker.Make(options, provider),
         replica,
         incarnation,
         static options => options with { Wake = static () => { } },
         peer);
 
-    private ConformanceSide Side(int lossSeconds = 20) => new(
+    private TransportRig Side(int lossSeconds = 20) => new(
         options => FabricMaker.Make(options, provider, lossSeconds), 5, 505, null, TransportRig.Silent(1));
 }
 

@@ -16,7 +16,7 @@ internal sealed class RawFabricPeer : IDisposable
 {
     private const int WouldBlock = -11;
 
-    private readonly ConformanceSide _side;
+    private readonly TransportRig _side;
     private readonly string _provider;
     private readonly FabricEndpoint _endpoint;
     private readonly FabricMemory _inbox = new(InboxLayout.Bytes);
@@ -31,7 +31,7 @@ internal sealed class RawFabricPeer : IDisposable
     private ulong _target;
     private bool _isKnown;
 
-    internal RawFabricPeer(ConformanceSide side, string provider)
+    internal RawFabricPeer(TransportRig side, string provider)
     {
         _side = side;
         _provider = provider;

@@ -62,8 +62,7 @@ public class LogCrashTests
     [Fact]
     public void Io_CrashBeforeTheFirstBatch_OpensAnEmptyLogInPlace()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         var collector = new RecordCollector();
         LogOpenResult opened = LogHarness.Open(ring.Copy(), collector);
         Assert.Equal(LogOpenStatus.Opened, opened.Status);
@@ -75,8 +74,7 @@ public class LogCrashTests
     [Fact]
     public void Io_CleanEndWithoutSeal_GoesOnInTheSameSegment()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector());
         LogHarness.AppendDurably(log, ring, LogHarness.Entry(1, 100));
         MemoryIoRing after = ring.Crash((_, _) => false);
@@ -95,8 +93,7 @@ public class LogCrashTests
     {
         for (int cut = 0; cut <= 16; cut++)
         {
-            var ring = new MemoryIoRing();
-            LogHarness.Format(ring);
+            MemoryIoRing ring = LogHarness.Formatted();
             SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector());
             var expected = new List<byte[]>();
             ulong index = 0;

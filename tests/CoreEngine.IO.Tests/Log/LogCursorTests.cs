@@ -14,8 +14,7 @@ public class LogCursorTests
     [Fact]
     public void Io_CursorCrossesPagesBatchesWindowsAndSegments()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         LogOptions options = LogHarness.Options with { CursorBytes = 8192 };
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector(), options);
         var expected = new List<byte[]>();
@@ -46,8 +45,7 @@ public class LogCursorTests
     [Fact]
     public void Io_CursorShowsNothingThatIsNotDurable()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector());
         LogHarness.AppendDurably(log, ring, LogHarness.Entry(1, 100));
         ring.Manual = true;
@@ -67,8 +65,7 @@ public class LogCursorTests
     [Fact]
     public void Io_CursorSkipsWhatWasTruncatedAndOverwritten()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector());
         byte[][] first = [.. Enumerable.Range(1, 6).Select(index => LogHarness.Entry((ulong)index, 50))];
         LogHarness.AppendDurably(log, ring, first);
@@ -92,8 +89,7 @@ public class LogCursorTests
     [Fact]
     public void Io_CursorNamesGroupAndIndexOfADamagedPage()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector());
         LogHarness.AppendDurably(log, ring, LogHarness.Entry(1, 50), LogHarness.Entry(2, 50));
         LogHarness.AppendDurably(log, ring, LogHarness.Entry(3, 50));
@@ -117,8 +113,7 @@ public class LogCursorTests
     [Fact]
     public void Io_CursorMaySeekAndCloseWhileAReadIsUnderWay()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector());
         LogHarness.AppendDurably(log, ring, LogHarness.Entry(1, 9000));
         LogHarness.AppendDurably(log, ring, LogHarness.Entry(2, 50));

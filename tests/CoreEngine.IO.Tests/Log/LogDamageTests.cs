@@ -298,8 +298,7 @@ public class LogDamageTests
         internal static Written Create(bool isSealed)
         {
             var written = new Written();
-            var ring = new MemoryIoRing();
-            LogHarness.Format(ring);
+            MemoryIoRing ring = LogHarness.Formatted();
             using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector());
             for (int i = 0; i < Batches; i++)
             {

@@ -15,8 +15,7 @@ public class LogFaultTests
     [Fact]
     public void Raft_S17_SyncFailsOnceThenSucceeds_NothingIsAcknowledgedOrSyncedAgain()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector(), Eager);
         LogHarness.AppendDurably(log, ring, LogHarness.Entry(1, 100));
         ulong durable = log.DurableEnd;
@@ -52,8 +51,7 @@ public class LogFaultTests
     [Fact]
     public void Io_ErrorOfALaterBatch_DoesNotTakeBackAnEarlierOneNorAcknowledgeIt()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector(), Eager);
         ring.Manual = true;
         Assert.True(log.TryAppend(LogHarness.Entry(1, 100)));
@@ -75,8 +73,7 @@ public class LogFaultTests
     [Fact]
     public void Io_BatchesAreAcknowledgedInOrderWhateverOrderTheyEndIn()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector(), Eager);
         ring.Manual = true;
         ulong before = log.DurableEnd;
@@ -107,8 +104,7 @@ public class LogFaultTests
     [Fact]
     public void Io_ShortDurableWrite_StopsTheLog()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector(), Eager);
         ulong durable = log.DurableEnd;
         ring.Fault = op => op.Kind == IoKind.Write ? (FaultKind.ShortWrite, 0) : null;
@@ -120,8 +116,7 @@ public class LogFaultTests
     [Fact]
     public void Io_NoSpaceInABatchWrite_IsHandledLikeEveryOtherError()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector(), Eager);
         ring.Fault = op => op.Kind == IoKind.Write ? (FaultKind.Fail, Errno.NoSpace) : null;
         LogHarness.AppendDurably(log, ring, LogHarness.Entry(1, 100));
@@ -131,8 +126,7 @@ public class LogFaultTests
     [Fact]
     public void Io_FailedSyncOfASpareSegment_StopsTheLog()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector(), Eager);
         ring.Fault = op => op.Kind == IoKind.Sync ? (FaultKind.Fail, Errno.Io) : null;
         _ = log.TrySubmit();
@@ -180,8 +174,7 @@ public class LogFaultTests
     [Fact]
     public void Io_ThresholdRule_HoldsBackASecondSmallWrite()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector());
         ring.Manual = true;
         Assert.True(log.TryAppend(LogHarness.Entry(1, 100)));
@@ -196,8 +189,7 @@ public class LogFaultTests
     [Fact]
     public void Io_ARecordThatTheCapRefusesLetsTheStagedBatchGo()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector());
         ring.Manual = true;
         Assert.True(log.TryAppend(LogHarness.Entry(1, 100)));

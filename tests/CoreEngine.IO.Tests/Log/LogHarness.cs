@@ -33,6 +33,13 @@ internal static class LogHarness
         }
     }
 
+    internal static MemoryIoRing Formatted()
+    {
+        var ring = new MemoryIoRing();
+        Format(ring);
+        return ring;
+    }
+
     internal static LogOpenResult Open(IIoRing ring, RecordCollector collector, LogOptions? options = null) =>
         SegmentedLog.Open(ring, options ?? Options, Identity.Replica, Identity.Cluster, collector);
 

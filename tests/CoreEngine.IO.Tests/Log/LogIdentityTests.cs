@@ -121,8 +121,7 @@ public class LogIdentityTests
 
     private static MemoryIoRing Formatted()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         return ring;
     }
 

@@ -28,8 +28,7 @@ public class LogModelTests
     {
         var random = new Random(seed);
         var model = new Model();
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         for (int round = 0; round < Rounds; round++)
         {
             LogOptions options = LogHarness.Options with { SubmitBytesMin = random.Next(2) == 0 ? 1 : 32 * 1024 };

@@ -152,8 +152,7 @@ public class LogRecycleTests
     [Fact]
     public void Io_DirectoryOfAnOlderProgram_IsMarkedBeforeAFileIsUsedAgain()
     {
-        var ring = new MemoryIoRing();
-        LogHarness.Format(ring);
+        MemoryIoRing ring = LogHarness.Formatted();
         ring.Change(LogFormat.SuperblockFile, file =>
         {
             bool isChosen = Superblock.TryChoose(file, out Superblock now, out _, out _);

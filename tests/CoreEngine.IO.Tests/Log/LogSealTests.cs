@@ -15,8 +15,7 @@ public sealed class LogSealTests
         int segments = 0;
         for (int pages = Pages - LogFormat.HeaderPages - 2; pages <= Pages - LogFormat.HeaderPages; pages++)
         {
-            using var ring = new MemoryIoRing();
-            LogHarness.Format(ring);
+            using MemoryIoRing ring = LogHarness.Formatted();
             using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector());
             for (int page = 0; page < pages; page++)
             {

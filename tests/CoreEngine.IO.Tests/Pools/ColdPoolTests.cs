@@ -11,7 +11,6 @@ using Xunit;
 
 namespace CoreEngine.IO.Tests.Pools;
 
-[SuppressMessage("Reliability", "CA2000", Justification = "some pools cannot be disposed: that is what is shown")]
 public sealed class ColdPoolTests
 {
     [Fact]

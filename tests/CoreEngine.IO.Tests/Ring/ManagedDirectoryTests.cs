@@ -1,5 +1,4 @@
 // Goal: the file layer for Windows and macOS meets the contract of all rings. Method: their suite, run on Linux.
-using System.Diagnostics.CodeAnalysis;
 using CoreEngine.IO.Ring;
 using Xunit;
 
@@ -22,7 +21,6 @@ public sealed class ManagedDirectoryTests : DiskRingConformance
         Assert.Equal(-Errno.Io, Run(ring, write));
     }
 
-    [SuppressMessage("Reliability", "CA2000", Justification = "The ring owns the directory.")]
     private protected override IIoRing Open(string directory) =>
         new PortableIoRing(new ManagedDirectory(directory, isReadOnly: false), isReadOnly: false);
 }

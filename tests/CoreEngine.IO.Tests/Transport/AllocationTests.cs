@@ -56,14 +56,10 @@ public sealed class AllocationTests
     [FabricFact("shm")]
     public void Io_Fabric_FramesAllocateNothing()
     {
-        ConformanceSide two = new(Make, 2, 202, null, TransportRig.Silent(1));
-        ConformanceSide one = new(Make, 1, 101, null, new TransportPeer(2, two.Endpoint));
-        using (one)
-        using (two)
-        {
-            one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
-            AssertNothingAllocated(one.Transport, two.Transport);
-        }
+        TransportRig two = new(Make, 2, 202, null, TransportRig.Silent(1));
+        TransportRig one = new(Make, 1, 101, null, new TransportPeer(2, two.Endpoint));
+        one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
+        AssertNothingAllocated(one, two);
 
         static MadeTransport Make(TransportOptions options) => Fabric.FabricMaker.Make(options, "shm");
     }

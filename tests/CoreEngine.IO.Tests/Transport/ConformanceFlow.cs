@@ -1,4 +1,5 @@
 using System;
+using System.Threading;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using Xunit;
@@ -6,7 +7,7 @@ using Xunit;
 namespace CoreEngine.IO.Tests.Transport;
 
 /// <summary>One side of an exchange: sends its frames on both lanes, takes and checks the other side's.</summary>
-internal sealed class ConformanceFlow(ConformanceSide side, uint peer, ulong seed, int frames)
+internal sealed class ConformanceFlow(TransportRig side, uint peer, ulong seed, int frames)
 {
     private readonly Prng _sizes = new(seed);
     private readonly byte[] _body = new byte[64 * 1024];
@@ -14,6 +15,17 @@ internal sealed class ConformanceFlow(ConformanceSide side, uint peer, ulong see
     private readonly ulong[] _taken = new ulong[2];
 
     private volatile bool _isDone;
+
+    internal static void RunOnTwoThreads(ConformanceFlow first, ConformanceFlow second)
+    {
+        Exception? failure = null;
+        Thread other = new(() => failure = Record.Exception(() => second.Run(first)));
+        other.Start();
+        Exception? own = Record.Exception(() => first.Run(second));
+        other.Join();
+        Assert.Null(own);
+        Assert.Null(failure);
+    }
 
     /// <summary>Until all is sent and all of the other side has come, on both. One thread per side: who is through goes
     /// on turning, as a shard does, for what it has handed over may still wait for room at the other side.</summary>

@@ -17,8 +17,9 @@ public sealed class ConnectionMemoryTests
     [InlineData(true)]
     public void Io_ConnectionMemory_ALinkThatComesAgainMakesNothingAnew(bool isOnRing)
     {
-        using TransportRig two = new(isOnRing, 2, 202, null, TransportRig.Silent(1));
-        ConnectionMemory memory = two.Transport.Memory;
+        using TransportRig two = new(
+            isOnRing ? MadeTransport.OnRing : MadeTransport.OverPipes, 2, 202, null, TransportRig.Silent(1));
+        ConnectionMemory memory = isOnRing ? ((PumpedTransport)two.Transport).Inner.Memory : two.Pipes.Memory;
         for (ulong life = 1; life <= Lives; life++)
         {
             using TransportRig peer = new(1, 100 + life, null, new TransportPeer(2, two.Endpoint));

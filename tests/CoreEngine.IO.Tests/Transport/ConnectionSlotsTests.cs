@@ -19,7 +19,7 @@ public sealed class ConnectionSlotsTests
         using RawPeer peer = full.DialAndWait();
         full.Release();
         Assert.Equal(HelloRefusal.None, VerdictOf(peer));
-        Assert.Equal(0, full.Rig.Transport.Counters.Refused(HelloRefusal.PeerLimit));
+        Assert.Equal(0, full.Rig.Counters.Refused(HelloRefusal.PeerLimit));
     }
 
     [Fact]

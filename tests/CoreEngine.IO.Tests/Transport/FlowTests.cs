@@ -2,7 +2,6 @@ using System;
 using System.Linq;
 using System.Threading;
 using CoreEngine.IO.Transport;
-using CoreEngine.Model;
 using Xunit;
 
 namespace CoreEngine.IO.Tests.Transport;
@@ -25,7 +24,7 @@ public sealed class FlowTests
         {
             ulong sent = Fill(one, 2);
             Assert.InRange(Queued(one, 2), 0, one.Options.BulkQueueBytesMax);
-            Assert.True(one.Transport.Counters.DroppedQueueFull > 0);
+            Assert.True(one.Counters.DroppedQueueFull > 0);
             Assert.True(one.Connected(2));
 
             // Two has not read: what it holds is bounded too, and the rest waits in the kernel.
@@ -39,8 +38,8 @@ public sealed class FlowTests
             Assert.True(one.TrySend(2, Lane.Bulk, sent + 1, FrameCodecTests.Pattern(Size(sent + 1))));
             one.Transport.Flush();
             AssertFilled(two.Receive(), sent + 1);
-            Assert.True(two.Transport.Counters.ReceivesPaused > 0);
-            Assert.True(one.Transport.Counters.SendsDeferred > 0);
+            Assert.True(two.Counters.ReceivesPaused > 0);
+            Assert.True(one.Counters.SendsDeferred > 0);
         }
     }
 
@@ -81,7 +80,7 @@ public sealed class FlowTests
 
         Assert.Equal(1ul, rig.Receive().Header.Sequence);
         control.Send(RawPeer.Frame(1, 5, 100, [1]));
-        rig.Until(() => rig.Transport.HasArrived(1, Lane.Control), "control frame arrived");
+        rig.Until(() => rig.Pipes.HasArrived(1, Lane.Control), "control frame arrived");
         Assert.Equal(100ul, rig.Receive().Header.Sequence);
         Assert.Equal(2ul, rig.Receive().Header.Sequence);
         Assert.Equal(3ul, rig.Receive().Header.Sequence);
@@ -95,9 +94,9 @@ public sealed class FlowTests
         using RawPeer bulk = new(rig.Endpoint);
         LinkTests.Link(rig, control, bulk, session: 1);
         bulk.Send(RawPeer.Frame(1, 5, 1, [1]));
-        rig.Until(() => rig.Transport.HasArrived(1, Lane.Bulk), "bulk frame arrived");
+        rig.Until(() => rig.Pipes.HasArrived(1, Lane.Bulk), "bulk frame arrived");
         control.Send([.. Enumerable.Repeat(RawPeer.Frame(1, 5, 100, [1]), 40).SelectMany(frame => frame)]);
-        rig.Until(() => rig.Transport.HasArrived(1, Lane.Control), "control frames arrived");
+        rig.Until(() => rig.Pipes.HasArrived(1, Lane.Control), "control frames arrived");
 
         Assert.Contains(1ul, Enumerable.Range(0, 20).Select(_ => rig.Receive().Header.Sequence));
     }
@@ -126,15 +125,9 @@ public sealed class FlowTests
         using (one)
         using (two)
         {
-            Exchange first = new(one, peer: 2, seed: 11, frames: 50_000);
-            Exchange second = new(two, peer: 1, seed: 22, frames: 50_000);
-            Exception? failure = null;
-            Thread other = new(() => failure = Record.Exception(second.Run));
-            other.Start();
-            Exception? own = Record.Exception(first.Run);
-            other.Join();
-            Assert.Null(own);
-            Assert.Null(failure);
+            ConformanceFlow first = new(one, peer: 2, seed: 11, frames: 50_000);
+            ConformanceFlow second = new(two, peer: 1, seed: 22, frames: 50_000);
+            ConformanceFlow.RunOnTwoThreads(first, second);
         }
     }
 
@@ -191,7 +184,7 @@ public sealed class FlowTests
         return sequence;
     }
 
-    private static long Queued(TransportRig rig, uint peer) => rig.Transport.QueuedBytes(peer, Lane.Bulk);
+    private static long Queued(TransportRig rig, uint peer) => rig.Pipes.QueuedBytes(peer, Lane.Bulk);
 
     private static int Size(ulong sequence) => 60_000 + (int)(sequence % 7 * 20_000);
 
@@ -199,71 +192,5 @@ public sealed class FlowTests
     {
         Assert.Equal(sequence, frame.Header.Sequence);
         Assert.True(FrameCodecTests.Pattern(Size(sequence)).AsSpan().SequenceEqual(frame.Body));
-    }
-
-    /// <summary>One side of the exchange: sends its frames on both lanes, takes and checks the other side's.</summary>
-    private sealed class Exchange(TransportRig rig, uint peer, ulong seed, int frames)
-    {
-        private readonly Prng _sizes = new(seed);
-        private readonly byte[] _body = new byte[64 * 1024];
-        private readonly ulong[] _sent = new ulong[2];
-        private readonly ulong[] _taken = new ulong[2];
-
-        internal void Run() => rig.Until(Turn, "the exchange");
-
-        private bool Turn()
-        {
-            bool moved = true;
-            while (moved)
-            {
-                moved = Send() | Take();
-            }
-
-            rig.Transport.Flush();
-            return _sent[0] + _sent[1] == (ulong)frames * 2 && _taken[0] + _taken[1] == (ulong)frames * 2;
-        }
-
-        private bool Send()
-        {
-            bool moved = false;
-            for (int i = 0; i < 32; i++)
-            {
-                int lane = i & 1;
-                if (_sent[lane] == (ulong)frames)
-                {
-                    continue;
-                }
-
-                // Mostly small, sometimes large; the body repeats what it depends on, so the reader can check it.
-                int size = (int)(_sizes.Chance(1, 50) ? _sizes.Between(0, _body.Length) : _sizes.Between(0, 300));
-                ulong sequence = _sent[lane] + 1;
-                _body.AsSpan(0, size).Fill(unchecked((byte)((int)sequence + size)));
-                int cut = size / 3;
-                ulong number = (sequence << 1) | (uint)lane;
-                if (rig.TrySend(peer, (Lane)lane, number, _body.AsSpan(0, cut), _body.AsSpan(cut, size - cut)))
-                {
-                    _sent[lane]++;
-                    moved = true;
-                }
-            }
-
-            rig.Transport.Flush();
-            return moved;
-        }
-
-        private bool Take()
-        {
-            bool moved = false;
-            while (rig.Transport.TryReceive(out FrameHeader header, out ReadOnlySpan<byte> body))
-            {
-                int lane = (int)(header.Sequence & 1);
-                Assert.Equal(++_taken[lane], header.Sequence >> 1);
-                byte fill = unchecked((byte)((int)(header.Sequence >> 1) + body.Length));
-                Assert.Equal(-1, body.IndexOfAnyExcept(fill));
-                moved = true;
-            }
-
-            return moved;
-        }
     }
 }

@@ -104,7 +104,7 @@ public sealed class HelloTests : IDisposable
         using TransportRig low = new(1, 1, null, new TransportPeer(2, new IPEndPoint(IPAddress.Loopback, 9)));
         using RawPeer peer = new(low.Endpoint);
         Assert.Equal(HelloRefusal.WrongDirection, peer.Greet(RawPeer.GoodHello(2, 1, Lane.Control)).Verdict);
-        low.Until(() => low.Transport.Counters.Refused(HelloRefusal.WrongDirection) == 1, "refusal counted");
+        low.Until(() => low.Counters.Refused(HelloRefusal.WrongDirection) == 1, "refusal counted");
         Assert.True(peer.IsEnded());
         Assert.DoesNotContain(low.Lines, IsRefusal);
     }
@@ -122,7 +122,7 @@ public sealed class HelloTests : IDisposable
         dialer.Until(
             () => persists
                 ? dialer.Lines.Any(static line => line.Contains("its shard 0 has stopped", StringComparison.Ordinal))
-                : dialer.Transport.Counters.Refused(HelloRefusal.RefusedByPeer) >= 6,
+                : dialer.Counters.Refused(HelloRefusal.RefusedByPeer) >= 6,
             "repeated refusals");
         Assert.Equal(persists, dialer.Lines.Any(IsRefusal));
         Assert.Empty(_rig.Lines);
@@ -148,9 +148,9 @@ public sealed class HelloTests : IDisposable
     {
         using RawPeer first = new(_rig.Endpoint);
         Assert.Equal(HelloRefusal.None, first.Greet(Good() with { Session = 8 }).Verdict);
-        Until(() => _rig.Transport.Counters.ConnectionsOpened == 1);
+        Until(() => _rig.Counters.ConnectionsOpened == 1);
         AssertRefused(Good() with { Session = 7, Lane = Lane.Bulk }, HelloRefusal.Stale);
-        Assert.Equal(0, _rig.Transport.Counters.ConnectionsClosed);
+        Assert.Equal(0, _rig.Counters.ConnectionsClosed);
     }
 
     [Theory]
@@ -162,7 +162,7 @@ public sealed class HelloTests : IDisposable
         using RawPeer peer = new(_rig.Endpoint);
         peer.Send(Encoding.ASCII.GetBytes(text));
         Assert.True(peer.IsEnded());
-        Until(() => _rig.Transport.Counters.Refused(HelloRefusal.NotAHello) == 1);
+        Until(() => _rig.Counters.Refused(HelloRefusal.NotAHello) == 1);
         AssertOneLine(HelloRefusal.NotAHello);
     }
 
@@ -182,7 +182,7 @@ public sealed class HelloTests : IDisposable
             using RawPeer peer = new(_rig.Endpoint);
             peer.Send(all[i]);
             Assert.True(peer.IsEnded());
-            Until(() => _rig.Transport.Counters.Refused(HelloRefusal.NotAHello) == i + 1);
+            Until(() => _rig.Counters.Refused(HelloRefusal.NotAHello) == i + 1);
         }
     }
 
@@ -212,7 +212,7 @@ public sealed class HelloTests : IDisposable
         half.Send(RawPeer.Bytes(Good()).AsSpan(0, 100));
         Assert.True(silent.IsEnded());
         Assert.True(half.IsEnded());
-        rig.Until(() => rig.Transport.Counters.Refused(HelloRefusal.Timeout) == 2, "timeouts counted");
+        rig.Until(() => rig.Counters.Refused(HelloRefusal.Timeout) == 2, "timeouts counted");
     }
 
     [Fact]
@@ -221,11 +221,11 @@ public sealed class HelloTests : IDisposable
         RawPeer[] idle = [.. Enumerable.Range(0, 4).Select(_ => new RawPeer(_rig.Endpoint))];
         using RawPeer fifth = new(_rig.Endpoint);
         Assert.True(fifth.IsEnded());
-        Until(() => _rig.Transport.Counters.Refused(HelloRefusal.HandshakeLimit) == 1);
+        Until(() => _rig.Counters.Refused(HelloRefusal.HandshakeLimit) == 1);
 
         // Places come back when the idle ones leave.
         Array.ForEach(idle, peer => peer.Dispose());
-        Until(() => _rig.Transport.Counters.Refused(HelloRefusal.Closed) == 4);
+        Until(() => _rig.Counters.Refused(HelloRefusal.Closed) == 4);
         using RawPeer sixth = new(_rig.Endpoint);
         Assert.Equal(HelloRefusal.None, sixth.Greet(Good()).Verdict);
     }
@@ -243,7 +243,7 @@ public sealed class HelloTests : IDisposable
         Assert.True(control.IsEnded());
         Assert.True(bulk.IsEnded());
         _rig.UntilDown(1);
-        Assert.Equal(2, _rig.Transport.Counters.ConnectionsReplaced);
+        Assert.Equal(2, _rig.Counters.ConnectionsReplaced);
         using RawPeer newerBulk = new(_rig.Endpoint);
         newerBulk.Greet(Good() with { Lane = Lane.Bulk });
         _rig.UntilUp(1);
@@ -310,7 +310,7 @@ public sealed class HelloTests : IDisposable
         Hello answer = peer.Greet(hello);
         Assert.Equal(refusal, answer.Verdict);
         Assert.True(peer.IsEnded());
-        Until(() => _rig.Transport.Counters.Refused(refusal) == 1);
+        Until(() => _rig.Counters.Refused(refusal) == 1);
         if (refusal == HelloRefusal.Stale)
         {
             Assert.Empty(_rig.Lines);
@@ -322,7 +322,7 @@ public sealed class HelloTests : IDisposable
 
         for (int other = 1; other < HelloRefusalCounts.Length; other++)
         {
-            Assert.Equal(other == (int)refusal ? 1 : 0, _rig.Transport.Counters.Refused((HelloRefusal)other));
+            Assert.Equal(other == (int)refusal ? 1 : 0, _rig.Counters.Refused((HelloRefusal)other));
         }
     }
 

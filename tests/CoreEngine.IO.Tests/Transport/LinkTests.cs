@@ -23,7 +23,7 @@ public abstract class LinkTests
         using TransportRig rig = New(5, 505, null, TransportRig.Silent(1));
         using RawPeer control = new(rig.Endpoint);
         control.Greet(RawPeer.GoodHello(1, 5, Lane.Control));
-        rig.Until(() => rig.Transport.Counters.ConnectionsOpened == 1, "control lane");
+        rig.Until(() => rig.Counters.ConnectionsOpened == 1, "control lane");
         Assert.Empty(rig.Events);
         Assert.False(rig.TrySend(1, Lane.Control, 1, [1]));
         using RawPeer bulk = new(rig.Endpoint);
@@ -31,7 +31,7 @@ public abstract class LinkTests
         rig.UntilUp(1);
         Assert.Equal(new LinkEvent(1, true, 77), Assert.Single(rig.Events));
         Assert.True(rig.TrySend(1, Lane.Control, 1, [1]));
-        Assert.Equal(1, rig.Transport.Counters.DroppedLinkDown);
+        Assert.Equal(1, rig.Counters.DroppedLinkDown);
     }
 
     [Fact]
@@ -67,11 +67,11 @@ public abstract class LinkTests
         using TransportRig rig = New(5, 505, null, TransportRig.Silent(1));
         using RawPeer control = new(rig.Endpoint);
         control.Greet(RawPeer.GoodHello(1, 5, Lane.Control, session: 1));
-        rig.Until(() => rig.Transport.Counters.ConnectionsOpened == 1, "control lane");
+        rig.Until(() => rig.Counters.ConnectionsOpened == 1, "control lane");
         using RawPeer bulk = new(rig.Endpoint);
         bulk.Greet(RawPeer.GoodHello(1, 5, Lane.Bulk, session: 2));
         Assert.True(control.IsEnded());
-        rig.Until(() => rig.Transport.Counters.ConnectionsReplaced == 1, "replaced");
+        rig.Until(() => rig.Counters.ConnectionsReplaced == 1, "replaced");
         Assert.Empty(rig.Events);
     }
 
@@ -92,7 +92,7 @@ public abstract class LinkTests
             Assert.True(one.TrySend(2, Lane.Bulk, 3, []));
             one.Transport.Flush();
             AssertFrame(two.Receive(), 1, 2, 3, []);
-            TransportCounters counters = one.Transport.Counters;
+            TransportCounters counters = one.Counters;
             Assert.Equal(2, counters.FramesOut);
             Assert.Equal(1, counters.FramesIn);
             Assert.Equal(Limits.FrameBytesMax, counters.BytesIn);
@@ -116,7 +116,7 @@ public abstract class LinkTests
             again.UntilUp(1);
             Assert.Equal(
                 [new LinkEvent(2, true, 202), new LinkEvent(2, false, 202), new LinkEvent(2, true, 203)], one.Events);
-            Assert.Equal(1, one.Transport.Counters.Reconnects);
+            Assert.Equal(1, one.Counters.Reconnects);
             Assert.True(again.TrySend(1, Lane.Control, 9, [9]));
             again.Transport.Flush();
             Assert.Equal(9ul, one.Receive().Header.Sequence);
@@ -142,7 +142,7 @@ public abstract class LinkTests
             }
 
             one.Dispose();
-            Assert.Equal(3, two.Transport.Counters.Reconnects);
+            Assert.Equal(3, two.Counters.Reconnects);
         }
     }
 
@@ -217,7 +217,7 @@ public abstract class LinkTests
         control.Send([.. RawPeer.Frame(1, 5, 1, [1]), .. Bad((FrameFault)fault), .. RawPeer.Frame(1, 5, 3, [1])]);
         Assert.Equal(1ul, rig.Receive().Header.Sequence);
         rig.Until(() => !rig.Transport.TryReceive(out _, out _) && !rig.Connected(1), "link down");
-        Assert.Equal(1, rig.Transport.Counters.Bad((FrameFault)fault));
+        Assert.Equal(1, rig.Counters.Bad((FrameFault)fault));
         Assert.Single(rig.Lines, line => line.Contains($"bad frame: {(FrameFault)fault}", StringComparison.Ordinal));
         Assert.True(bulk.IsEnded());
         otherBulk.Send(RawPeer.Frame(2, 5, 4, [4]));
@@ -230,7 +230,7 @@ public abstract class LinkTests
         (TransportRig one, TransportRig two) = TransportRig.Pair(isOnRing: IsOnRing);
         using (two)
         {
-            RigTransport transport = one.Transport;
+            ITransport transport = one.Transport;
             transport.Dispose();
             transport.Dispose();
             two.UntilDown(1);
@@ -248,7 +248,7 @@ public abstract class LinkTests
         TransportPeer nobody = new(2, new IPEndPoint(IPAddress.Loopback, 9));
         using TransportRig alone = New(1, 1, null, nobody);
         new PipeTransport(alone.Options).Dispose();
-        alone.Until(() => alone.Transport.Counters.DialsFailed >= 4, "dials");
+        alone.Until(() => alone.Counters.DialsFailed >= 4, "dials");
         Assert.True(alone.Lines.Count <= 2, string.Join(" / ", alone.Lines));
     }
 
@@ -258,16 +258,17 @@ public abstract class LinkTests
         using TransportRig two = New(
             2, 2, options => options with { Cluster = new ClusterId(9, 9) }, TransportRig.Silent(1));
         using TransportRig one = New(1, 1, null, new TransportPeer(2, two.Endpoint));
-        one.Until(() => one.Transport.Counters.Refused(HelloRefusal.OtherCluster) >= 4, "refusals");
+        one.Until(() => one.Counters.Refused(HelloRefusal.OtherCluster) >= 4, "refusals");
         Assert.Equal(2, one.Lines.Count(line => line.Contains("OtherCluster", StringComparison.Ordinal)));
-        Assert.True(two.Transport.Counters.Refused(HelloRefusal.OtherCluster) >= 4);
+        Assert.True(two.Counters.Refused(HelloRefusal.OtherCluster) >= 4);
     }
 
     private TransportRig New(
         uint replica,
         ulong incarnation,
         Func<TransportOptions, TransportOptions>? change,
-        params TransportPeer[] peers) => new(IsOnRing, replica, incarnation, change, peers);
+        params TransportPeer[] peers) =>
+        new(IsOnRing ? MadeTransport.OnRing : MadeTransport.OverPipes, replica, incarnation, change, peers);
 
     internal static void Link(TransportRig rig, RawPeer control, RawPeer bulk, ulong session)
     {

@@ -43,9 +43,7 @@ internal sealed class PumpedTransport : ITransport
     internal static MadeTransport Make(
         TransportOptions options, bool sendsFirst, Func<UringBuffers[]>? buffers = null)
     {
-#pragma warning disable CA2000 // The side disposes it.
         var transport = new PumpedTransport(options, sendsFirst, buffers);
-#pragma warning restore CA2000
         transport.Inner.Start();
         return new MadeTransport(transport, transport.Inner.BoundEndpoint, () => transport.Inner.Counters);
     }

@@ -49,7 +49,7 @@ internal sealed class RawPeer : IDisposable
     {
         FrameWriter writer = new(body, default);
         byte[] frame = new byte[writer.FrameBytes];
-        FrameHeader header = new(0x20, 0, 1, from, to, 0, sequence, 0);
+        FrameHeader header = new(0x20, 0, 1, from, to, 7, sequence, ~sequence);
         writer.WriteTo(frame, header, FrameCodec.HashOf(TransportRig.Cluster));
         return frame;
     }

@@ -31,8 +31,8 @@ public sealed class RingAllocationTests
         using TrialCluster trial = new();
         using CredentialStore? dialer = isEncrypted ? trial.OpenGood(1) : null;
         using CredentialStore? acceptor = isEncrypted ? trial.OpenGood(2) : null;
-        using ConformanceSide two = New(2, 202, sendsFirst, acceptor, TransportRig.Silent(1));
-        using ConformanceSide one = New(1, 101, sendsFirst, dialer, new TransportPeer(2, two.Endpoint));
+        using TransportRig two = New(2, 202, sendsFirst, acceptor, TransportRig.Silent(1));
+        using TransportRig one = New(1, 101, sendsFirst, dialer, new TransportPeer(2, two.Endpoint));
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
         Turner first = new(one.Transport, self: 1, peer: 2);
         Turner second = new(two.Transport, self: 2, peer: 1);
@@ -53,7 +53,7 @@ public sealed class RingAllocationTests
         Assert.Equal(0, collections);
     }
 
-    private static ConformanceSide New(
+    private static TransportRig New(
         uint replica, ulong incarnation, bool sendsFirst, CredentialStore? store, TransportPeer peer) => new(
             options => PumpedTransport.Make(options with { Credentials = store }, sendsFirst),
             replica,

@@ -9,12 +9,12 @@ namespace CoreEngine.IO.Tests.Transport;
 public abstract class StreamTransportConformance : TransportConformance
 {
     /// <summary>A peer that speaks as the transport does, for replica 1.</summary>
-    private protected virtual RawPeer Dial(ConformanceSide side) => new(side.Endpoint);
+    private protected virtual RawPeer Dial(TransportRig side) => new(side.Endpoint);
 
     [Fact]
     public void Transport_AFrameSplitAtAnyByteArrivesWhole()
     {
-        using ConformanceSide side = New(5, 505, null, TransportRig.Silent(1));
+        using TransportRig side = New(5, 505, null, TransportRig.Silent(1));
         using RawPeer control = Dial(side);
         using RawPeer bulk = Dial(side);
         Link(side, control, bulk, session: 1);
@@ -44,7 +44,7 @@ public abstract class StreamTransportConformance : TransportConformance
     [Fact]
     public void Transport_TheFirstBytesOfAFrameWaitForTheOthers()
     {
-        using ConformanceSide side = New(5, 505, null, TransportRig.Silent(1));
+        using TransportRig side = New(5, 505, null, TransportRig.Silent(1));
         using RawPeer control = Dial(side);
         using RawPeer bulk = Dial(side);
         Link(side, control, bulk, session: 1);
@@ -72,7 +72,7 @@ public abstract class StreamTransportConformance : TransportConformance
     [InlineData(500)]
     public void Transport_APeerThatDiesAtAByteOfAFrameLeavesTheFramesBefore(int bytes)
     {
-        using ConformanceSide side = New(5, 505, null, TransportRig.Silent(1));
+        using TransportRig side = New(5, 505, null, TransportRig.Silent(1));
         using RawPeer control = Dial(side);
         using (RawPeer bulk = Dial(side))
         {
@@ -95,7 +95,7 @@ public abstract class StreamTransportConformance : TransportConformance
     [Fact]
     public void Transport_ADamagedFrameEndsItsLinkAndIsCounted()
     {
-        using ConformanceSide side = New(5, 505, null, TransportRig.Silent(1));
+        using TransportRig side = New(5, 505, null, TransportRig.Silent(1));
         byte[] good = RawPeer.Frame(1, 5, 2, [1, 2, 3]);
         for (int at = 0; at < good.Length; at++)
         {
@@ -120,7 +120,7 @@ public abstract class StreamTransportConformance : TransportConformance
     }
 
     /// <summary>The next frame comes, and none behind it.</summary>
-    private protected static void AssertNext(ConformanceSide side, ulong sequence, byte[] body)
+    private protected static void AssertNext(TransportRig side, ulong sequence, byte[] body)
     {
         (FrameHeader header, byte[] got) = side.Receive();
         Assert.Equal(sequence, header.Sequence);
@@ -128,23 +128,12 @@ public abstract class StreamTransportConformance : TransportConformance
         Assert.False(side.Transport.TryReceive(out _, out _));
     }
 
-    private protected static void Link(ConformanceSide side, RawPeer control, RawPeer bulk, ulong session)
-    {
-        control.Greet(RawPeer.GoodHello(1, side.Replica, Lane.Control, session));
-        bulk.Greet(RawPeer.GoodHello(1, side.Replica, Lane.Bulk, session));
-        side.UntilUp(1);
-    }
+    private protected static void Link(TransportRig side, RawPeer control, RawPeer bulk, ulong session) =>
+        LinkTests.Link(side, control, bulk, session);
 }
 
 /// <summary>The suite, for the transport over pipes.</summary>
 public sealed class PipeTransportConformanceTests : StreamTransportConformance
 {
-    private protected override MadeTransport Make(TransportOptions options)
-    {
-#pragma warning disable CA2000 // The side disposes it.
-        var transport = new PipeTransport(options);
-#pragma warning restore CA2000
-        transport.Start();
-        return new MadeTransport(transport, transport.BoundEndpoint, () => transport.Counters);
-    }
+    private protected override MadeTransport Make(TransportOptions options) => MadeTransport.OverPipes(options);
 }

@@ -30,7 +30,7 @@ public abstract class TransportConformance
     [ConformanceFact]
     public void Transport_FramesOfAllSizesArriveWholeOnBothLanes()
     {
-        (ConformanceSide one, ConformanceSide two) = Pair();
+        (TransportRig one, TransportRig two) = Pair();
         using (one)
         using (two)
         {
@@ -61,7 +61,7 @@ public abstract class TransportConformance
     [ConformanceFact]
     public void Transport_BothWaysAtFullSpeedEveryLaneKeepsItsOrder()
     {
-        (ConformanceSide one, ConformanceSide two) = Pair();
+        (TransportRig one, TransportRig two) = Pair();
         using (one)
         using (two)
         {
@@ -75,20 +75,14 @@ public abstract class TransportConformance
                 return;
             }
 
-            Exception? failure = null;
-            Thread other = new(() => failure = Record.Exception(() => second.Run(first)));
-            other.Start();
-            Exception? own = Record.Exception(() => first.Run(second));
-            other.Join();
-            Assert.Null(own);
-            Assert.Null(failure);
+            ConformanceFlow.RunOnTwoThreads(first, second);
         }
     }
 
     [ConformanceFact]
     public void Transport_AReaderThatStopsIsFeltAndNothingAcceptedIsLost()
     {
-        (ConformanceSide one, ConformanceSide two) = Pair();
+        (TransportRig one, TransportRig two) = Pair();
         using (one)
         using (two)
         {
@@ -122,9 +116,9 @@ public abstract class TransportConformance
     [ConformanceFact]
     public void Transport_AReaderThatStopsDelaysNobodyElse()
     {
-        using ConformanceSide slow = New(2, 202, null, TransportRig.Silent(1));
-        using ConformanceSide quick = New(3, 303, null, TransportRig.Silent(1));
-        using ConformanceSide one = New(
+        using TransportRig slow = New(2, 202, null, TransportRig.Silent(1));
+        using TransportRig quick = New(3, 303, null, TransportRig.Silent(1));
+        using TransportRig one = New(
             1, 101, null, new TransportPeer(2, slow.Endpoint), new TransportPeer(3, quick.Endpoint));
         one.Until(
             () => one.Connected(2) && one.Connected(3) && slow.Connected(1) && quick.Connected(1), "up", slow, quick);
@@ -143,9 +137,9 @@ public abstract class TransportConformance
     [ConformanceFact]
     public void Transport_ACutLinkComesBackAndDeliversNothingTwice()
     {
-        using ConformanceSide two = New(2, 202, null, TransportRig.Silent(1));
+        using TransportRig two = New(2, 202, null, TransportRig.Silent(1));
         using TcpProxy proxy = new(two.Endpoint) { Resets = true };
-        using ConformanceSide one = New(1, 101, null, new TransportPeer(2, proxy.Endpoint));
+        using TransportRig one = New(1, 101, null, new TransportPeer(2, proxy.Endpoint));
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
         ulong[] next = [1, 1];
         ulong[] last = [0, 0];
@@ -196,10 +190,10 @@ public abstract class TransportConformance
     [ConformanceFact]
     public void Transport_APeerThatDiesInsideItsFramesLeavesOnlyWholeOnes()
     {
-        using ConformanceSide two = New(2, 202, null, TransportRig.Silent(1));
+        using TransportRig two = New(2, 202, null, TransportRig.Silent(1));
         for (ulong life = 1; life <= 4; life++)
         {
-            ConformanceSide one = New(1, 100 + life, null, new TransportPeer(2, two.Endpoint));
+            TransportRig one = New(1, 100 + life, null, new TransportPeer(2, two.Endpoint));
             one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
             int events = two.Events.Count;
             for (ulong i = 1; i <= 6; i++)
@@ -231,8 +225,8 @@ public abstract class TransportConformance
     [ConformanceFact]
     public void Transport_ARestartedPeerIsANewOneOnBothSides()
     {
-        ConformanceSide two = New(2, 202, null, TransportRig.Silent(1));
-        using ConformanceSide one = New(1, 101, null, new TransportPeer(2, two.Endpoint));
+        TransportRig two = New(2, 202, null, TransportRig.Silent(1));
+        using TransportRig one = New(1, 101, null, new TransportPeer(2, two.Endpoint));
         Assert.False(one.TrySend(2, Lane.Control, 1, [1]));
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
         for (ulong restart = 1; restart <= 3; restart++)
@@ -259,10 +253,10 @@ public abstract class TransportConformance
     [ConformanceFact]
     public void Transport_AForgottenPeerIsDialledNoMoreAndTakenUpAgainWhereItIsNow()
     {
-        ConformanceSide two = New(2, 202, null, TransportRig.Silent(1));
+        TransportRig two = New(2, 202, null, TransportRig.Silent(1));
         using TcpListener other = new(IPAddress.Loopback, 0);
         other.Start();
-        using ConformanceSide one = New(
+        using TransportRig one = New(
             1, 101, null, new TransportPeer(2, two.Endpoint), new TransportPeer(3, (IPEndPoint)other.LocalEndpoint));
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
 
@@ -290,7 +284,7 @@ public abstract class TransportConformance
             },
             "the other peer is dialled");
         Assert.InRange(calls, 0, 2);
-        using ConformanceSide again = New(2, 203, null, TransportRig.Silent(1));
+        using TransportRig again = New(2, 203, null, TransportRig.Silent(1));
         one.Transport.SetPeer(2, again.Endpoint);
         one.Until(() => one.Connected(2) && again.Connected(1), "up again", again);
         Assert.Equal(new LinkEvent(2, true, 203), one.Events[^1]);
@@ -299,13 +293,13 @@ public abstract class TransportConformance
     [ConformanceFact]
     public void Transport_WhoIsNotDialledAnyMoreMayCall()
     {
-        using ConformanceSide one = New(1, 101, static options => options with { AcceptsUnknown = true });
-        using ConformanceSide two = New(2, 202, null, new TransportPeer(1, one.Endpoint));
+        using TransportRig one = New(1, 101, static options => options with { AcceptsUnknown = true });
+        using TransportRig two = New(2, 202, null, new TransportPeer(1, one.Endpoint));
         two.Transport.DialPeer(1);
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
 
         // The working link is kept. When it ends, the lower one dials.
-        using ConformanceSide again = New(2, 203, null, TransportRig.Silent(1));
+        using TransportRig again = New(2, 203, null, TransportRig.Silent(1));
         one.Transport.SetPeer(2, again.Endpoint);
         Assert.True(two.TrySend(1, Lane.Control, 1, [1]));
         two.Transport.Flush();
@@ -327,10 +321,10 @@ public abstract class TransportConformance
             return Volatile.Read(ref records) ?? throw new SocketException((int)SocketError.HostNotFound);
         }
 
-        using ConformanceSide two = New(2, 202, null, TransportRig.Silent(1));
+        using TransportRig two = New(2, 202, null, TransportRig.Silent(1));
         var moved = new IPEndPoint(IPAddress.Parse("127.0.0.2"), two.Endpoint.Port);
         var peer = new TransportPeer(2, new DnsEndPoint("two.test", moved.Port));
-        using ConformanceSide one = New(1, 101, options => options with { Resolve = Resolve }, peer);
+        using TransportRig one = New(1, 101, options => options with { Resolve = Resolve }, peer);
         one.Until(() => one.Lines.Any(line => line.Contains("not resolve", StringComparison.Ordinal)), "logged", two);
 
         Volatile.Write(ref records, [IPAddress.Parse("127.0.0.3"), IPAddress.Loopback]);
@@ -339,7 +333,7 @@ public abstract class TransportConformance
         Volatile.Write(ref records, [moved.Address]);
         two.Transport.Dispose();
         one.UntilDown(2);
-        using ConformanceSide again = New(2, 203, options => options with { Listen = moved }, TransportRig.Silent(1));
+        using TransportRig again = New(2, 203, options => options with { Listen = moved }, TransportRig.Silent(1));
         one.Until(() => one.Connected(2) && again.Connected(1), "up at the new address", again);
     }
 
@@ -348,13 +342,13 @@ public abstract class TransportConformance
     {
         using var stale = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         stale.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        using ConformanceSide one = New(1, 101, null, new TransportPeer(2, stale.LocalEndPoint!));
-        using ConformanceSide two = New(2, 202, null, new TransportPeer(1, one.Endpoint));
+        using TransportRig one = New(1, 101, null, new TransportPeer(2, stale.LocalEndPoint!));
+        using TransportRig two = New(2, 202, null, new TransportPeer(1, one.Endpoint));
         two.Transport.DialPeer(1);
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
 
         // Setting the address keeps the working link, and takes effect when that link ends.
-        using ConformanceSide again = New(2, 203, null, TransportRig.Silent(1));
+        using TransportRig again = New(2, 203, null, TransportRig.Silent(1));
         one.Transport.SetPeer(2, again.Endpoint);
         Assert.True(two.TrySend(1, Lane.Control, 1, [1]));
         two.Transport.Flush();
@@ -378,7 +372,7 @@ public abstract class TransportConformance
     [ConformanceFact]
     public void Transport_AfterItsEndItDoesNothingAndSaysSo()
     {
-        (ConformanceSide one, ConformanceSide two) = Pair();
+        (TransportRig one, TransportRig two) = Pair();
         using (two)
         {
             Assert.NotEmpty(one.Transport.Description);
@@ -394,10 +388,10 @@ public abstract class TransportConformance
     }
 
     /// <summary>Two linked transports, 1 dials 2.</summary>
-    private protected (ConformanceSide One, ConformanceSide Two) Pair()
+    private protected (TransportRig One, TransportRig Two) Pair()
     {
-        ConformanceSide two = New(2, 202, null, TransportRig.Silent(1));
-        ConformanceSide one = New(1, 101, null, new TransportPeer(2, two.Endpoint));
+        TransportRig two = New(2, 202, null, TransportRig.Silent(1));
+        TransportRig one = New(1, 101, null, new TransportPeer(2, two.Endpoint));
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
         Assert.Equal(new LinkEvent(2, true, 202), Assert.Single(one.Events));
         Assert.Equal(new LinkEvent(1, true, 101), Assert.Single(two.Events));
@@ -417,7 +411,7 @@ public abstract class TransportConformance
         return count;
     }
 
-    private protected ConformanceSide New(
+    private protected TransportRig New(
         uint replica, ulong incarnation, Func<TransportOptions, TransportOptions>? change, params TransportPeer[] peers)
         => new(Make, replica, incarnation, change, peers);
 
@@ -429,7 +423,7 @@ public abstract class TransportConformance
     }
 
     /// <summary>Sends bulk frames until they are refused although everything that can move has moved.</summary>
-    private static ulong Fill(ConformanceSide side, uint peer)
+    private static ulong Fill(TransportRig side, uint peer)
     {
         ulong sequence = 0;
         int refused = 0;
@@ -449,8 +443,8 @@ public abstract class TransportConformance
     private void AssertKeptOut(
         HelloRefusal refusal, Func<TransportOptions, TransportOptions> change, params TransportPeer[] peers)
     {
-        using ConformanceSide two = New(2, 202, change, peers.Length > 0 ? peers : [TransportRig.Silent(1)]);
-        using ConformanceSide one = New(1, 101, null, new TransportPeer(2, two.Endpoint));
+        using TransportRig two = New(2, 202, change, peers.Length > 0 ? peers : [TransportRig.Silent(1)]);
+        using TransportRig one = New(1, 101, null, new TransportPeer(2, two.Endpoint));
         one.Until(() => two.Counters.Refused(refusal) >= 4, "refusals", two);
         Assert.Empty(one.Events);
         Assert.Empty(two.Events);

@@ -20,7 +20,7 @@ public sealed class TransportRecoveryTests
         listener.Listen();
         RawPeer.DropAllPackets(listener);
         using var rig = new TransportRig(1, 101, null, new TransportPeer(2, (IPEndPoint)listener.LocalEndPoint!));
-        rig.Until(() => rig.Transport.Counters.DialsFailed > 0, "a failed attempt");
+        rig.Until(() => rig.Counters.DialsFailed > 0, "a failed attempt");
     }
 
     [Theory]
@@ -82,7 +82,7 @@ public sealed class TransportRecoveryTests
                 probe.Send(System.Text.Encoding.ASCII.GetBytes(request));
             }
 
-            rig.Until(() => rig.Transport.Counters.RefusedHellosInAll == probes, "the probe is counted");
+            rig.Until(() => rig.Counters.RefusedHellosInAll == probes, "the probe is counted");
         }
 
         Assert.InRange(rig.Lines.Count, minLines, maxLines);

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Diagnostics;
+using System.Linq;
 using System.Net;
 using System.Threading;
 using CoreEngine.IO.Transport;
@@ -10,6 +11,20 @@ using Xunit;
 
 namespace CoreEngine.IO.Tests.Transport;
 
+/// <summary>A started transport, and what tests need from it beyond <see cref="ITransport"/>.</summary>
+internal sealed record MadeTransport(ITransport Transport, IPEndPoint Endpoint, Func<TransportCounters> Counters)
+{
+    internal static MadeTransport OverPipes(TransportOptions options)
+    {
+        var transport = new PipeTransport(options);
+        transport.Start();
+        return new MadeTransport(transport, transport.BoundEndpoint, () => transport.Counters);
+    }
+
+    /// <summary>The transport belongs to the calling thread.</summary>
+    internal static MadeTransport OnRing(TransportOptions options) => PumpedTransport.Make(options, sendsFirst: true);
+}
+
 /// <summary>One transport under test with its log, its events and a way to wait for a condition.</summary>
 internal sealed class TransportRig : IDisposable
 {
@@ -17,23 +32,20 @@ internal sealed class TransportRig : IDisposable
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     private readonly SemaphoreSlim _woken = new(0);
+    private readonly MadeTransport _made;
 
+    /// <summary>A transport over pipes.</summary>
     internal TransportRig(uint replica, ulong incarnation, Func<TransportOptions, TransportOptions>? change = null,
         params TransportPeer[] peers)
-        : this(isOnRing: false, replica, incarnation, change, peers)
+        : this(MadeTransport.OverPipes, replica, incarnation, change, peers)
     {
     }
 
-    /// <param name="isOnRing">The transport on a ring: the rig belongs to one thread.</param>
-    /// <param name="replica">Of this side.</param>
-    /// <param name="incarnation">Of this side; its seed too.</param>
-    /// <param name="change">Changes the options.</param>
-    /// <param name="peers">Those that it knows.</param>
     internal TransportRig(
-        bool isOnRing,
+        Func<TransportOptions, MadeTransport> make,
         uint replica,
         ulong incarnation,
-        Func<TransportOptions, TransportOptions>? change,
+        Func<TransportOptions, TransportOptions>? change = null,
         params TransportPeer[] peers)
     {
         TransportOptions options = new()
@@ -49,11 +61,12 @@ internal sealed class TransportRig : IDisposable
             BackoffMax = TimeSpan.FromMilliseconds(50),
         };
         Options = change is null ? options : change(options);
-        Transport = new RigTransport(Options, isOnRing);
-        Transport.Start();
+        _made = make(Options);
     }
 
-    internal RigTransport Transport { get; }
+    internal ITransport Transport => _made.Transport;
+
+    internal PipeTransport Pipes => (PipeTransport)Transport;
 
     internal TransportOptions Options { get; }
 
@@ -61,7 +74,9 @@ internal sealed class TransportRig : IDisposable
 
     internal List<LinkEvent> Events { get; } = [];
 
-    internal IPEndPoint Endpoint => Transport.BoundEndpoint;
+    internal IPEndPoint Endpoint => _made.Endpoint;
+
+    internal TransportCounters Counters => _made.Counters();
 
     internal uint Replica => Options.Replica;
 
@@ -72,31 +87,40 @@ internal sealed class TransportRig : IDisposable
     internal static (TransportRig One, TransportRig Two) Pair(
         Func<TransportOptions, TransportOptions>? change = null, bool isOnRing = false)
     {
-        TransportRig two = new(isOnRing, 2, 202, change, Silent(1));
-        TransportRig one = new(isOnRing, 1, 101, change, new TransportPeer(2, two.Endpoint));
+        Func<TransportOptions, MadeTransport> make = isOnRing ? MadeTransport.OnRing : MadeTransport.OverPipes;
+        TransportRig two = new(make, 2, 202, change, Silent(1));
+        TransportRig one = new(make, 1, 101, change, new TransportPeer(2, two.Endpoint));
         one.UntilUp(2);
         two.UntilUp(1);
         return (one, two);
     }
 
-    internal void UntilUp(uint peer) => Until(() => Connected(peer), $"link to {peer} up");
+    internal void UntilUp(uint peer) => Until(() => Connected(peer), $"link of {Replica} to {peer} up");
 
-    internal void UntilDown(uint peer) => Until(() => !Connected(peer), $"link to {peer} down");
+    internal void UntilDown(uint peer) => Until(() => !Connected(peer), $"link of {Replica} to {peer} down");
 
     /// <summary>Takes events until the condition holds; the bound is for a hang, not for a speed.</summary>
-    internal void Until(Func<bool> condition, string what)
+    internal void Until(Func<bool> condition, string what, params TransportRig[] others)
     {
         Stopwatch waited = Stopwatch.StartNew();
         while (true)
         {
+            long pauses = ReceivePauses(others);
             TakeEvents();
+            Array.ForEach(others, static other => other.TakeEvents());
             if (condition())
             {
                 return;
             }
 
             Assert.True(waited.Elapsed < Patience, $"{what}: not reached; {string.Join(" / ", Lines)}");
-            _woken.Wait(TimeSpan.FromMilliseconds(5));
+
+            // A receive that ran out of buffers has more to read. Sleeping once per buffer would make the time that a
+            // large frame takes depend on the scheduler.
+            if (ReceivePauses(others) == pauses)
+            {
+                _woken.Wait(TimeSpan.FromMilliseconds(others.Length == 0 ? 5 : 1));
+            }
         }
     }
 
@@ -113,24 +137,24 @@ internal sealed class TransportRig : IDisposable
     internal bool TrySend(uint peer, Lane lane, ulong sequence, ReadOnlySpan<byte> body,
         ReadOnlySpan<byte> records = default)
     {
-        FrameHeader header = new(0x20, 0, 1, Replica, peer, 0, sequence, 0);
+        FrameHeader header = new(0x20, 0, 1, Replica, peer, 7, sequence, ~sequence);
         return Transport.TrySend(peer, lane, header, body, records);
     }
 
     /// <summary>Waits for the next frame.</summary>
-    internal (FrameHeader Header, byte[] Body) Receive()
+    internal (FrameHeader Header, byte[] Body) Receive(params TransportRig[] others)
     {
         FrameHeader header = default;
         byte[] body = [];
-        Until(
-            () =>
-            {
-                bool taken = Transport.TryReceive(out header, out ReadOnlySpan<byte> span);
-                body = taken ? span.ToArray() : body;
-                return taken;
-            },
-            "a frame");
+        Until(() => TryReceive(out header, out body), "a frame", others);
         return (header, body);
+    }
+
+    internal bool TryReceive(out FrameHeader header, out byte[] body)
+    {
+        bool taken = Transport.TryReceive(out header, out ReadOnlySpan<byte> span);
+        body = taken ? span.ToArray() : [];
+        return taken;
     }
 
     public void Dispose()
@@ -138,4 +162,7 @@ internal sealed class TransportRig : IDisposable
         Transport.Dispose();
         _woken.Dispose();
     }
+
+    private long ReceivePauses(TransportRig[] others) =>
+        Counters.ReceivesPaused + others.Sum(static other => other.Counters.ReceivesPaused);
 }

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics;
-using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using CoreEngine.IO.Transport;
 using CoreEngine.IO.Transport.Tls;
@@ -13,7 +12,6 @@ namespace CoreEngine.IO.Tests.Transport.Tls;
 
 /// <summary>A link under TLS carries what a plain one does, and gets other keys without a stop.</summary>
 /// <remarks>Goal: the same promises as in plaintext. Method: pairs and a trio of transports on loopback.</remarks>
-[SuppressMessage("Reliability", "CA2000", Justification = "gathered in a list that Dispose goes through")]
 public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly TimeSpan Heartbeat = TimeSpan.FromMilliseconds(50);
@@ -56,13 +54,13 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
         (TransportRig one, TransportRig two) = Pair(_trial.OpenGood(1), _trial.OpenGood(2));
         byte[] body = FrameCodecTests.Pattern(50_000);
         ulong sent = 0;
-        while (one.Transport.Counters.DroppedQueueFull == 0)
+        while (one.Counters.DroppedQueueFull == 0)
         {
             sent += one.TrySend(2, Lane.Bulk, sent + 1, body) ? 1ul : 0;
             one.Transport.Flush();
         }
 
-        Assert.True(one.Transport.Counters.SendsDeferred > 0);
+        Assert.True(one.Counters.SendsDeferred > 0);
         for (ulong expected = 1; expected <= sent; expected++)
         {
             (FrameHeader header, byte[] read) = two.Receive();
@@ -70,7 +68,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
             Assert.True(body.AsSpan().SequenceEqual(read));
         }
 
-        one.Until(() => one.Transport.QueuedBytes(2, Lane.Bulk) == 0, "queue empty");
+        one.Until(() => one.Pipes.QueuedBytes(2, Lane.Bulk) == 0, "queue empty");
 
         // Nothing stays behind: a small frame after the big ones arrives by itself.
         Assert.True(one.TrySend(2, Lane.Bulk, sent + 1, [7]));
@@ -89,7 +87,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
         using TransportRig again = Rig(2, 203, second, options => options with { Listen = address });
         one.UntilUp(2);
         again.UntilUp(1);
-        Assert.Equal(1, one.Transport.Counters.Reconnects);
+        Assert.Equal(1, one.Counters.Reconnects);
     }
 
     /// <summary>
@@ -122,11 +120,11 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
             for (int i = 0; i < 3; i++)
             {
                 // Both ends of a link count where the one that dials was asked to.
-                long before = rigs.Sum(static rig => rig.Transport.Counters.LinksRenewed);
+                long before = rigs.Sum(static rig => rig.Counters.LinksRenewed);
                 _trial.Write((uint)i + 1, pairs[i], trust);
                 Assert.True(stores[i].Reload());
                 gaps.Add(traffic.Until(
-                    () => rigs.Sum(static rig => rig.Transport.Counters.LinksRenewed) >= before + 2 + i,
+                    () => rigs.Sum(static rig => rig.Counters.LinksRenewed) >= before + 2 + i,
                     "both links moved"));
             }
         }
@@ -135,7 +133,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
         output.WriteLine($"longest standstill without a change {still.TotalMilliseconds:0.0} ms, at a change "
             + string.Join(", ", gaps.Select(static gap => $"{gap.TotalMilliseconds:0.0}")));
         Assert.True(gaps[gaps.Count / 2] <= Heartbeat + still);
-        Assert.All(rigs, static rig => Assert.Equal(0, rig.Transport.Counters.DialsFailed));
+        Assert.All(rigs, static rig => Assert.Equal(0, rig.Counters.DialsFailed));
         Assert.All(rigs, rig => Assert.Equal(0, CertificateRefusals(rig)));
         Assert.All(rigs, static rig => Assert.Equal(2, rig.Events.Count));
 
@@ -145,7 +143,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
         using CredentialStore late = _trial.Open(1);
         using TransportRig stranger = Rig(1, 101, late, null, new TransportPeer(2, two.Endpoint));
         two.Until(
-            () => two.Transport.Counters.Refused(HelloRefusal.CertificateUntrusted) > 0, "the old one is refused");
+            () => two.Counters.Refused(HelloRefusal.CertificateUntrusted) > 0, "the old one is refused");
     }
 
     [Theory]
@@ -188,7 +186,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
                     _ = Drain(0) & Drain(1);
                     Fill(0);
                     Fill(1);
-                    return one.Transport.Counters.LinksRenewed >= round;
+                    return one.Counters.LinksRenewed >= round;
                 },
                 "moved");
         }
@@ -226,7 +224,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
         long sum = 0;
         for (HelloRefusal refusal = HelloRefusal.Plaintext; refusal < HelloRefusal.CredentialsRefused; refusal++)
         {
-            sum += rig.Transport.Counters.Refused(refusal);
+            sum += rig.Counters.Refused(refusal);
         }
 
         return sum;

@@ -100,7 +100,7 @@ public sealed class TlsRefusalTests : IDisposable
         Assert.True(Hello.TryReadBody(answer.AsSpan(FrameCodec.HeaderBytes), out Hello said));
         Assert.Equal(HelloRefusal.CertificateClaim, said.Verdict);
         AssertOnly(rig, HelloRefusal.CertificateClaim, "its certificate is for 2");
-        Assert.Equal(0, rig.Transport.Counters.ConnectionsOpened);
+        Assert.Equal(0, rig.Counters.ConnectionsOpened);
     }
 
     [Fact]
@@ -114,8 +114,8 @@ public sealed class TlsRefusalTests : IDisposable
         tls.ReadExactly(answer);
         Assert.True(Hello.TryReadBody(answer.AsSpan(FrameCodec.HeaderBytes), out Hello said));
         Assert.Equal(HelloRefusal.None, said.Verdict);
-        rig.Until(() => rig.Transport.Counters.ConnectionsOpened == 1, "opened");
-        Assert.Equal(0, rig.Transport.Counters.RefusedHellosInAll);
+        rig.Until(() => rig.Counters.ConnectionsOpened == 1, "opened");
+        Assert.Equal(0, rig.Counters.RefusedHellosInAll);
     }
 
     [Fact]
@@ -150,10 +150,10 @@ public sealed class TlsRefusalTests : IDisposable
         using RawPeer half = new(rig.Endpoint);
         half.Send([22, 3, 1, 1, 0, 1]);
         using SslStream mute = Dial(rig.Endpoint, _trial.Good(1));
-        rig.Until(() => rig.Transport.Counters.Refused(HelloRefusal.Timeout) == 3, "timeouts counted");
+        rig.Until(() => rig.Counters.Refused(HelloRefusal.Timeout) == 3, "timeouts counted");
         Assert.True(silent.IsEnded());
         Assert.True(half.IsEnded());
-        Assert.Equal(3, rig.Transport.Counters.RefusedHellosInAll);
+        Assert.Equal(3, rig.Counters.RefusedHellosInAll);
     }
 
     [Fact]
@@ -215,11 +215,11 @@ public sealed class TlsRefusalTests : IDisposable
         using TransportRig dialer = new(
             1, 101, options => options with { Credentials = one }, new TransportPeer(5, acceptor.Endpoint));
         dialer.Until(
-            () => dialer.Transport.Counters.Refused(HelloRefusal.CredentialsRefused)
-                + dialer.Transport.Counters.Refused(HelloRefusal.Closed) > 0,
+            () => dialer.Counters.Refused(HelloRefusal.CredentialsRefused)
+                + dialer.Counters.Refused(HelloRefusal.Closed) > 0,
             "the dialer hears it");
         acceptor.Until(
-            () => acceptor.Transport.Counters.Refused(HelloRefusal.CertificateUntrusted) > 0, "the acceptor counts");
+            () => acceptor.Counters.Refused(HelloRefusal.CertificateUntrusted) > 0, "the acceptor counts");
         UntilTold(dialer, "log says why");
         Assert.Empty(dialer.Events);
         Assert.Empty(acceptor.Events);
@@ -231,7 +231,7 @@ public sealed class TlsRefusalTests : IDisposable
         using CredentialStore five = _trial.OpenGood(5);
         using TransportRig acceptor = Rig(five);
         using TransportRig dialer = new(1, 101, null, new TransportPeer(5, acceptor.Endpoint));
-        dialer.Until(() => dialer.Transport.Counters.Refused(HelloRefusal.SpeaksTls) > 0, "the dialer names it");
+        dialer.Until(() => dialer.Counters.Refused(HelloRefusal.SpeaksTls) > 0, "the dialer names it");
         UntilTold(dialer, "configure TransportSecurity here");
     }
 
@@ -263,7 +263,6 @@ public sealed class TlsRefusalTests : IDisposable
         TransportRig.Silent(1));
 
     /// <summary>Dials as a client that trusts anybody.</summary>
-    [SuppressMessage("Reliability", "CA2000", Justification = "the socket goes with the stream")]
     private static SslStream Dial(IPEndPoint address, PemPair? certificate, SslProtocols versions = SslProtocols.None)
     {
         var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp)
@@ -280,9 +279,9 @@ public sealed class TlsRefusalTests : IDisposable
     private static void AssertOnly(TransportRig rig, HelloRefusal refusal, string text)
     {
         // Counted first, then told.
-        rig.Until(() => rig.Transport.Counters.Refused(refusal) == 1, $"{refusal} counted");
+        rig.Until(() => rig.Counters.Refused(refusal) == 1, $"{refusal} counted");
         UntilTold(rig, refusal.ToString());
-        Assert.Equal(1, rig.Transport.Counters.RefusedHellosInAll);
+        Assert.Equal(1, rig.Counters.RefusedHellosInAll);
         string line = Assert.Single(rig.Lines, line => line.Contains(refusal.ToString(), StringComparison.Ordinal));
         Assert.Contains(text, line, StringComparison.Ordinal);
     }
@@ -300,7 +299,7 @@ public sealed class TlsRefusalTests : IDisposable
             Assert.Equal(0, tls.Read(new byte[1]));
         });
         AssertOnly(rig, refusal, text);
-        Assert.Equal(0, rig.Transport.Counters.ConnectionsOpened);
+        Assert.Equal(0, rig.Counters.ConnectionsOpened);
     }
 
     /// <summary>A transport dials a server with this certificate.</summary>
@@ -325,12 +324,12 @@ public sealed class TlsRefusalTests : IDisposable
             options => options with { Credentials = store },
             new TransportPeer(5, (IPEndPoint)listener.LocalEndPoint!)))
         {
-            rig.Until(() => rig.Transport.Counters.Refused(refusal) >= attempts, $"{refusal} counted");
+            rig.Until(() => rig.Counters.Refused(refusal) >= attempts, $"{refusal} counted");
 
             UntilTold(rig, refusal.ToString());
 
             // One copy for both figures: the dialer goes on meanwhile.
-            TransportCounters counters = rig.Transport.Counters;
+            TransportCounters counters = rig.Counters;
             Assert.Equal(counters.Refused(refusal), counters.RefusedHellosInAll);
             Assert.All(
                 rig.Lines.Where(static line => line.Contains("refused", StringComparison.Ordinal)),

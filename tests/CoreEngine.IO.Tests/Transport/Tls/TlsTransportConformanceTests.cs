@@ -34,10 +34,9 @@ public abstract class TlsTransportConformance : StreamTransportConformance, IDis
     }
 
     [Fact]
-    [SuppressMessage("Reliability", "CA2000", Justification = "the stream goes with the peer")]
     public void Transport_TheFirstBytesOfARecordWaitForTheOthers()
     {
-        using ConformanceSide side = New(5, 505, null, TransportRig.Silent(1));
+        using TransportRig side = New(5, 505, null, TransportRig.Silent(1));
         using RawPeer control = Dial(side);
         using RawPeer bulk = Dial(side, out KeepingStream wire);
         Link(side, control, bulk, session: 1);
@@ -61,10 +60,9 @@ public abstract class TlsTransportConformance : StreamTransportConformance, IDis
     }
 
     [Fact]
-    [SuppressMessage("Reliability", "CA2000", Justification = "the stream goes with the peer")]
     public void A_corrupt_record_ends_the_link_and_is_not_delivered()
     {
-        using ConformanceSide side = New(5, 505, null, TransportRig.Silent(1));
+        using TransportRig side = New(5, 505, null, TransportRig.Silent(1));
         using RawPeer control = Dial(side);
         using RawPeer bulk = Dial(side, out KeepingStream wire);
         Link(side, control, bulk, session: 1);
@@ -87,10 +85,9 @@ public abstract class TlsTransportConformance : StreamTransportConformance, IDis
     [InlineData(0)]
     [InlineData(3)]
     [InlineData(40)]
-    [SuppressMessage("Reliability", "CA2000", Justification = "the stream goes with the peer")]
     public void A_peer_that_half_closes_inside_a_record_ends_the_link(int bytes)
     {
-        using ConformanceSide side = New(5, 505, null, TransportRig.Silent(1));
+        using TransportRig side = New(5, 505, null, TransportRig.Silent(1));
         using RawPeer control = Dial(side);
         using RawPeer bulk = Dial(side, out KeepingStream wire);
         Link(side, control, bulk, session: 1);
@@ -105,10 +102,9 @@ public abstract class TlsTransportConformance : StreamTransportConformance, IDis
 
     /// <summary>The handshake's thread reads ahead, so no later receive announces this frame.</summary>
     [Fact]
-    [SuppressMessage("Reliability", "CA2000", Justification = "the stream goes with the peer")]
     public void A_frame_that_arrives_with_the_hello_is_delivered()
     {
-        using ConformanceSide side = New(5, 505, null, TransportRig.Silent(1));
+        using TransportRig side = New(5, 505, null, TransportRig.Silent(1));
         using RawPeer control = Dial(side);
         using RawPeer bulk = Dial(side, out KeepingStream wire);
         byte[] hello = new byte[Hello.FrameBytes];
@@ -123,7 +119,7 @@ public abstract class TlsTransportConformance : StreamTransportConformance, IDis
     private protected abstract MadeTransport Start(TransportOptions options);
 
     /// <summary>Every call of <see cref="RawPeer.Send"/> makes a record of its own.</summary>
-    private protected override RawPeer Dial(ConformanceSide side) => Dial(side, out _);
+    private protected override RawPeer Dial(TransportRig side) => Dial(side, out _);
 
     private protected override MadeTransport Make(TransportOptions options)
     {
@@ -136,8 +132,7 @@ public abstract class TlsTransportConformance : StreamTransportConformance, IDis
         return Start(options with { Credentials = store });
     }
 
-    [SuppressMessage("Reliability", "CA2000", Justification = "the stream goes with the peer")]
-    private RawPeer Dial(ConformanceSide side, out KeepingStream wire)
+    private RawPeer Dial(TransportRig side, out KeepingStream wire)
     {
         _dialer ??= _trial.Good(1);
         KeepingStream? made = null;
@@ -151,14 +146,7 @@ public abstract class TlsTransportConformance : StreamTransportConformance, IDis
 /// <summary>The suite, for TLS over pipes.</summary>
 public sealed class TlsTransportConformanceTests : TlsTransportConformance
 {
-    private protected override MadeTransport Start(TransportOptions options)
-    {
-#pragma warning disable CA2000 // The side disposes it.
-        var transport = new PipeTransport(options);
-#pragma warning restore CA2000
-        transport.Start();
-        return new MadeTransport(transport, transport.BoundEndpoint, () => transport.Counters);
-    }
+    private protected override MadeTransport Start(TransportOptions options) => MadeTransport.OverPipes(options);
 }
 
 /// <summary>The suite, for TLS on the ring.</summary>
@@ -166,8 +154,7 @@ public sealed class TlsRingConformanceTests : TlsTransportConformance
 {
     private protected override bool MayChangeThreads => false;
 
-    private protected override MadeTransport Start(TransportOptions options) =>
-        PumpedTransport.Make(options, sendsFirst: true);
+    private protected override MadeTransport Start(TransportOptions options) => MadeTransport.OnRing(options);
 }
 
 /// <summary>The suite, for TLS on a ring whose buffers are smaller than a record and whose entries fail.</summary>

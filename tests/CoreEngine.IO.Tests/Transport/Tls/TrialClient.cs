@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Net.Security;
 using System.Security.Authentication;
@@ -16,7 +15,6 @@ internal static class TrialClient
     /// <param name="below">Connected; goes with what is returned.</param>
     /// <param name="certificate">What is shown; null: nothing.</param>
     /// <param name="versions">Spoken; none: as the system likes.</param>
-    [SuppressMessage("Reliability", "CA2000", Justification = "the caller's; the key goes with the test")]
     internal static SslStream Shake(
         Stream below, PemPair? certificate, SslProtocols versions = SslProtocols.None)
     {

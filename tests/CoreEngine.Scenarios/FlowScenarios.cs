@@ -63,11 +63,7 @@ internal static class FlowScenarios
             int toLose = (int)chance.Between(1, 2 * WindowMessages);
             FrameFilter loss = script.Rule((in FrameHeader header, ReadOnlySpan<byte> body) =>
                 header.To == 3 && Frames.LastEntry(header, body) > 0 && toLose-- > 0 ? FrameFate.Drop : FrameFate.Pass);
-            for (int i = 0; i < 12; i++)
-            {
-                _ = script.Commit(1);
-            }
-
+            script.CommitMany(1, count: 12);
             ulong last = script[1].Core.LastIndex;
             script.Until(
                 () => script[3].Runtime.Frontiers.Durable >= last,

@@ -87,10 +87,7 @@ internal static class MemberScenarios
     {
         using Script script = ChangeScenarios.Begun(seed, founders: 3, replicas: 3);
         ulong life = script[3].Incarnation;
-        for (int i = 0; i < 5; i++)
-        {
-            _ = script.Commit(1);
-        }
+        script.CommitMany(1, count: 5);
 
         // Its word about everything so far, and about the next entry, is on its way for long.
         FrameFilter late = script.Rule(static (in FrameHeader header, ReadOnlySpan<byte> body) =>

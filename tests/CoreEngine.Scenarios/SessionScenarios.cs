@@ -97,11 +97,7 @@ internal static class SessionScenarios
         script[3].Kill();
         ulong value = world.NextValue();
         Receipt first = Repeat(script, 1, session, value);
-        for (int i = 0; i < 10; i++)
-        {
-            _ = script.Commit(1);
-        }
-
+        script.CommitMany(1, count: 10);
         script.UntilEqual();
         foreach (uint replica in new uint[] { 1, 2 })
         {

@@ -68,10 +68,7 @@ internal static class SnapshotMemberScenarios
     internal static void WhoJoinsKnowsTheMembersFirst(ulong seed)
     {
         using Script script = Begun(seed);
-        for (int i = 0; i < 20; i++)
-        {
-            _ = script.Commit(1);
-        }
+        script.CommitMany(1, count: 20);
 
         // It holds the entry that adds it, which nobody else acknowledges, and applies what came before.
         ulong before = script[1].Core.LastIndex;
@@ -105,11 +102,7 @@ internal static class SnapshotMemberScenarios
     /// <summary>A replica's log begins behind the entry of a configuration.</summary>
     private static void Trim(Script script, uint replica, ulong epoch)
     {
-        for (int i = 0; i < 10; i++)
-        {
-            _ = script.Commit(1);
-        }
-
+        script.CommitMany(1, count: 10);
         script.UntilEqual();
         _ = SnapshotScenarios.Snapshot(script, replica);
         script.Holds(

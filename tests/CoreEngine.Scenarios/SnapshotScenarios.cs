@@ -27,11 +27,7 @@ internal static class SnapshotScenarios
 
         ulong trimmed = script[1].Runtime.Frontiers.Trimmed;
         script.Holds(trimmed > Many, $"the log is trimmed up to {trimmed} only");
-        for (int i = 0; i < 5; i++)
-        {
-            _ = script.Commit(1);
-        }
-
+        script.CommitMany(1, count: 5);
         script.UntilEqual();
         script.World.PowerCutAll();
         script.World.StartAll();
@@ -141,11 +137,7 @@ internal static class SnapshotScenarios
         script.Elect(2);
         FrameFilter away = script.Rule((in FrameHeader header, ReadOnlySpan<byte> body) =>
             header.To == 1 ? FrameFate.Drop : FrameFate.Pass);
-        for (int i = 0; i < Many; i++)
-        {
-            _ = script.Commit(2);
-        }
-
+        script.CommitMany(2, count: Many);
         _ = Snapshot(script, 2);
         ulong trimmed = script[2].Runtime.Frontiers.Trimmed;
         script.Holds(
@@ -231,11 +223,7 @@ internal static class SnapshotScenarios
         script.UntilEqual();
         FrontierValues before = script[3].Runtime.Frontiers.Values;
         ulong epoch = script[3].Core.ConfigEpoch;
-        for (int i = 0; i < 3; i++)
-        {
-            _ = script.Commit(1);
-        }
-
+        script.CommitMany(1, count: 3);
         script.UntilEqual();
         _ = script.DeliverHeld(static frame => true);
         script.Throughout(
@@ -272,11 +260,7 @@ internal static class SnapshotScenarios
         Fill(script, 1);
         ulong certified = script[3].Core.LastIndex;
         script[3].Kill();
-        for (int i = 0; i < 5; i++)
-        {
-            _ = script.Commit(1);
-        }
-
+        script.CommitMany(1, count: 5);
         _ = Snapshot(script, 1);
         script.Holds(
             script[1].Runtime.Frontiers.Trimmed <= certified,
@@ -382,11 +366,7 @@ internal static class SnapshotScenarios
         Fill(script, 1);
         script[lagging].Kill();
         ulong held = script[1].Core.LastIndex;
-        for (int i = 0; i < Many; i++)
-        {
-            _ = script.Commit(1);
-        }
-
+        script.CommitMany(1, count: Many);
         _ = Snapshot(script, 1);
         script.Holds(
             script[1].Runtime.Frontiers.Trimmed > held, $"the leader still holds what replica {lagging} lacks");
@@ -417,11 +397,7 @@ internal static class SnapshotScenarios
 
     private static void Fill(Script script, uint leader)
     {
-        for (int i = 0; i < Many; i++)
-        {
-            _ = script.Commit(leader);
-        }
-
+        script.CommitMany(leader, count: Many);
         script.UntilEqual();
     }
 

@@ -62,11 +62,7 @@ internal static class UpgradeScenarios
         Upgrade(script, 2);
         Upgrade(script, 1);
         script.Elect(1);
-        for (int i = 0; i < 5; i++)
-        {
-            _ = script.Commit(1);
-        }
-
+        script.CommitMany(1, count: 5);
         script.Throughout(
             2 * Script.Second, () => AllUse(script, Old), "the old formats while a member does not answer");
         script[3].Start();

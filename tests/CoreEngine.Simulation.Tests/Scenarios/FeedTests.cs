@@ -69,11 +69,7 @@ public sealed class FeedTests
             Array.ForEach(consumers, static consumer => consumer.CatchUp());
             script.World.Network.Isolate(1);
             script.Elect(2);
-            for (int i = 0; i < 5; i++)
-            {
-                _ = script.Commit(2);
-            }
-
+            script.CommitMany(2, count: 5);
             _ = SnapshotScenarios.Snapshot(script, 2);
             _ = script.Commit(2);
             script.World.Network.Heal();

@@ -1,7 +1,6 @@
 // Goal: what is rented is returned once, all of it, and nobody shares an object with another. Method: every way to
 // break that, and many threads that keep to it.
 using System;
-using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;

@@ -184,7 +184,7 @@ public sealed class FlowTests
         return sequence;
     }
 
-    private static long Queued(TransportRig rig, uint peer) => rig.Pipes.QueuedBytes(peer, Lane.Bulk);
+    private static long Queued(TransportRig rig, uint peer) => rig.QueuedBytes(peer, Lane.Bulk);
 
     private static int Size(ulong sequence) => 60_000 + (int)(sequence % 7 * 20_000);
 

@@ -238,7 +238,7 @@ public abstract class LinkTests
             transport.Flush();
             Assert.False(transport.TryReceive(out _, out _));
             Assert.DoesNotContain(one.Lines, line => line.Contains("did not end", StringComparison.Ordinal));
-            Assert.Equal(transport.Counters.ConnectionsOpened, transport.Counters.ConnectionsClosed);
+            Assert.Equal(one.Counters.ConnectionsOpened, one.Counters.ConnectionsClosed);
         }
     }
 

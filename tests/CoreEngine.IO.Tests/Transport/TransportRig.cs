@@ -124,6 +124,9 @@ internal sealed class TransportRig : IDisposable
         }
     }
 
+    internal long QueuedBytes(uint peer, Lane lane) =>
+        Transport is PumpedTransport ring ? ring.Inner.QueuedBytes(peer, lane) : Pipes.QueuedBytes(peer, lane);
+
     internal void TakeEvents()
     {
         while (Transport.TryReceiveEvent(out LinkEvent change))

@@ -5,7 +5,6 @@ using System.Threading.Tasks;
 using CoreEngine.Crypto;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
-using CoreEngine.Tests.Support;
 using Xunit;
 
 namespace CoreEngine.Tests.Persistence;

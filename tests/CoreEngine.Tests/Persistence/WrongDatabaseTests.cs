@@ -1,7 +1,6 @@
 using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Model;
-using CoreEngine.Tests.Support;
 using Xunit;
 
 namespace CoreEngine.Tests.Persistence;

@@ -68,7 +68,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
             Assert.True(body.AsSpan().SequenceEqual(read));
         }
 
-        one.Until(() => one.Pipes.QueuedBytes(2, Lane.Bulk) == 0, "queue empty");
+        one.Until(() => one.QueuedBytes(2, Lane.Bulk) == 0, "queue empty");
 
         // Nothing stays behind: a small frame after the big ones arrives by itself.
         Assert.True(one.TrySend(2, Lane.Bulk, sent + 1, [7]));
@@ -257,8 +257,9 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
         Func<TransportOptions, TransportOptions>? change,
         params TransportPeer[] peers)
     {
+        bool isOnRing = _onRing.Contains((char)('0' + replica), StringComparison.Ordinal);
         TransportRig rig = new(
-            _onRing.Contains((char)('0' + replica), StringComparison.Ordinal),
+            isOnRing ? MadeTransport.OnRing : MadeTransport.OverPipes,
             replica,
             incarnation,
             options => (change is null ? options : change(options)) with { Credentials = store },

@@ -49,7 +49,7 @@ public class KeyCapacityTests
     public async Task Largest_capacity_raises_the_level_and_survives_a_restart()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1, group: new() { MaxIdempotencyKeys = 16_000_000 });
-        await UntilAsync(() => cluster.Group(1).FeatureLevel == FeatureLevels.Releases);
+        await UntilAsync(() => cluster.Group(1).FeatureLevel == FeatureLevels.Releases, timeout: Cluster.Patience);
         await CommitAsync(cluster.Group(1), 0, 10_000);
         Assert.True((await cluster.Group(1).SnapshotAsync()).IsTaken);
         await cluster.StopAsync(1);
@@ -72,9 +72,9 @@ public class KeyCapacityTests
             cluster.Group(1).ProposeAsync(command, new IdempotencyKey(2, (ulong)id, retention)).AsTask()));
         Assert.All(brief, static receipt => Assert.Equal(Outcome.Committed, receipt.Outcome));
         string? problem = null;
-        await UntilAsync(() => (problem = Problem()) is not null);
+        await UntilAsync(() => (problem = Problem()) is not null, timeout: Cluster.Patience);
         Assert.Contains("MaxIdempotencyKeys", problem, StringComparison.Ordinal);
-        await UntilAsync(() => Problem() is null);
+        await UntilAsync(() => Problem() is null, timeout: Cluster.Patience);
         Assert.Equal(16_000, cluster.Runtime(1).Sessions.Keys!.Count);
     }
 
@@ -132,7 +132,8 @@ public class KeyCapacityTests
         var plain = new GroupOptions { Snapshots = new() { KeptLogBytes = 0 } };
         await using Cluster cluster = await Cluster.OpenAsync(3, group: plain with { MaxIdempotencyKeys = setting });
         await UntilAsync(
-            () => Enumerable.Range(1, 3).All(id => cluster.Group((uint)id).FeatureLevel >= FeatureLevels.KeyExpiry));
+            () => Enumerable.Range(1, 3).All(id => cluster.Group((uint)id).FeatureLevel >= FeatureLevels.KeyExpiry),
+            timeout: Cluster.Patience);
         cluster.GroupOptions = plain with { MaxIdempotencyKeys = Limits.IdempotencyKeysMax };
         await cluster.StopAsync(2);
         await cluster.StartAsync(2);

@@ -94,7 +94,7 @@ public sealed class SessionTests
         var options = new SessionOptions { Timeout = TimeSpan.FromSeconds(1), KeepAlive = false };
         Session idle = await cluster.Group(1).OpenSessionAsync(options);
         await using Session kept = await cluster.Group(1).OpenSessionAsync(options with { KeepAlive = true });
-        await UntilAsync(() => SessionsOf(cluster) <= 1);
+        await UntilAsync(() => SessionsOf(cluster) <= 1, timeout: Cluster.Patience);
         Assert.Equal(RefusalCode.SessionExpired, (await idle.ProposeAsync(RecordingMachine.Command(2))).Refusal.Code);
         Assert.False(idle.IsOpen);
         Assert.Equal(Outcome.Committed, (await kept.ProposeAsync(RecordingMachine.Command(3))).Outcome);

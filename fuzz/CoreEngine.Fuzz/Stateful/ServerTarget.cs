@@ -116,9 +116,16 @@ internal sealed class ServerTarget
         _server ??= Task.Run(LiveServer.StartAsync).GetAwaiter().GetResult();
         var request = new ArrayBufferWriter<byte>();
         int commands = Encode(input, _server.SessionId, request);
-        ReadOnlySpan<byte> replies = commands == 0 ? [] : _server.Exchange(request.WrittenSpan);
+        byte[] received = commands == 0 ? [] : _server.Exchange(request.WrittenSpan);
+        ReadOnlySpan<byte> replies = received;
         for (int i = 0; i < commands; i++)
         {
+            if (replies.IsEmpty)
+            {
+                string last = Encoding.Latin1.GetString(received.AsSpan(int.Max(0, received.Length - 200)));
+                throw new InvariantException($"{i} replies to {commands} commands, ending with: {last}");
+            }
+
             SkipReply(ref replies);
         }
 

@@ -174,7 +174,8 @@ internal sealed class ControlClient(IControlPort port, ControlClientOptions opti
     {
         if (MayWrite)
         {
-            long reportAtNs = State.Version == _reported ? long.MaxValue : _reportAtNs;
+            // A refused client sends no report, so a due one would keep the shard awake for ever.
+            long reportAtNs = State.Version == _reported || Refusal is not null ? long.MaxValue : _reportAtNs;
             return State.ToReapply.Count == 0 ? reportAtNs : long.Min(reportAtNs, _reapplyAtNs);
         }
 

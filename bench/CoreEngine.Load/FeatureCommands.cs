@@ -48,6 +48,12 @@ internal static class FeatureCommands
             OverheadRows.RunAsync,
             Callers()),
         Of(
+            "ladder",
+            "typed, keyed, SQLite and store calls from all replicas against raw proposals, 256 B",
+            Ladder.LadderRows.RunAsync,
+            Callers(),
+            Ladder.LadderRows.OwnOptions),
+        Of(
             "feed",
             "writes with ten change feed consumers and without, interleaved in one process, 16 B",
             FeedRows.RunAsync,

@@ -1,0 +1,146 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Load.Cluster;
+using CoreEngine.Model;
+using CoreEngine.Recipes;
+
+namespace CoreEngine.Load.Ladder;
+
+/// <summary>Three durable replicas in this process with default options, and callers spread over all of them.</summary>
+internal sealed class LadderCluster(string home, int callers, CancellationToken stop) : IAsyncDisposable
+{
+    internal const string Raw = "raw";
+
+    internal static readonly string[] Rows = [Raw, "typed", "typed-keyed", "sqlite-keyed", "store-put", "store-get"];
+
+    private static readonly byte[] Payload = new byte[256];
+
+    private readonly List<Engine> _engines = [];
+    private readonly List<ShardedStore> _stores = [];
+    private readonly List<ChangeTable> _tables = [];
+
+    /// <summary>The loop of one caller at a replica.</summary>
+    private Func<int, CancellationToken, Task> _call = null!;
+    private long _done;
+    private long _doneMax;
+    private long _failures;
+
+    /// <summary>Calls of the last run that were refused, or whose outcome is unknown.</summary>
+    internal long Failures => _failures;
+
+    internal string? LastFailure { get; private set; }
+
+    /// <summary>Returns once a call of the row has succeeded at each replica.</summary>
+    internal async Task OpenAsync(string row)
+    {
+        foreach (EngineOptions options in LocalCluster.Format(home))
+        {
+            _engines.Add(await Engine.OpenAsync(options, stop));
+        }
+
+        await (row switch
+        {
+            Raw => OpenRawAsync(),
+            "typed" => OpenTypedAsync(static _ => new Stock(), isKeyed: false),
+            "typed-keyed" => OpenTypedAsync(static _ => new Stock(), isKeyed: true),
+            "sqlite-keyed" => OpenTypedAsync(CreateTable, isKeyed: true),
+            "store-put" or "store-get" => OpenStoreAsync(reads: row == "store-get"),
+            _ => throw new ArgumentException($"There is no row '{row}'.", nameof(row)),
+        });
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        for (int replica = 0; replica < _engines.Count; replica++)
+        {
+            (_done, _doneMax) = (0, 1);
+            await _call(replica, timeout.Token);
+            _ = _done > 0 ? 0 : throw new IOException($"{row}: no call succeeded: {LastFailure}");
+        }
+    }
+
+    /// <summary>Runs the callers until either limit is reached, and returns the number of successful calls.</summary>
+    internal async Task<long> RunAsync(double seconds, long callsMax)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        end.CancelAfter(TimeSpan.FromSeconds(seconds));
+        (_done, _doneMax, _failures) = (0, callsMax, 0);
+        await Task.WhenAll(Enumerable.Range(0, callers).Select(caller => _call(caller % _engines.Count, end.Token)));
+        return _done;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (IAsyncDisposable open in _stores.Concat<IAsyncDisposable>(_engines))
+        {
+            await open.DisposeAsync();
+        }
+
+        _tables.ForEach(static table => table.Dispose());
+        Directory.Delete(home, recursive: true);
+    }
+
+    private static IdempotencyKey NewKey() => IdempotencyKey.Of(Guid.NewGuid(), TimeSpan.FromMinutes(5));
+
+    private ChangeTable CreateTable(int replica)
+    {
+        _tables.Add(new(Path.Combine(home, $"{replica}.db")));
+        return _tables[^1];
+    }
+
+    private Task<Group[]> OpenGroupsAsync(Func<int, IStateMachine> create) => Task.WhenAll(_engines.Select(
+        async (engine, replica) => await engine.OpenGroupAsync("ladder", create(replica), GroupOptions.Raft(), stop)));
+
+    private async Task OpenRawAsync()
+    {
+        Group[] groups = await OpenGroupsAsync(static _ => new EntryCounter());
+        Use(at => groups[at].ProposeAsync(Payload), static receipt => receipt.Outcome == Outcome.Committed);
+    }
+
+    private async Task OpenTypedAsync<TMachine>(Func<int, TMachine> create, bool isKeyed)
+        where TMachine : TypedStateMachine<Change, long>, IStateMachine
+    {
+        IGroup<TypedStateMachine<Change, long>>[] groups =
+            [.. (await OpenGroupsAsync(create)).Select(static group => group.As<TMachine>())];
+        Use(
+            at => isKeyed ? groups[at].ProposeAsync(Change.Next(), NewKey()) : groups[at].ProposeAsync(Change.Next()),
+            static result => result is { Status: CommandStatus.Applied, Reply: > 0 });
+    }
+
+    private async Task OpenStoreAsync(bool reads)
+    {
+        _stores.AddRange(await Task.WhenAll(_engines.Select(e => ShardedStore.OpenAsync(e, "ladder", null, stop))));
+        if (!reads)
+        {
+            Use(at => _stores[at].PutAsync(Change.NextItem(), Payload), static result => result.IsCommitted);
+            return;
+        }
+
+        var filling = new ParallelOptions { MaxDegreeOfParallelism = 256, CancellationToken = stop };
+        await Parallel.ForEachAsync(Change.Items, filling, async (item, token) =>
+        {
+            var result = await _stores[0].PutAsync(item, Payload, token);
+            _ = result.IsCommitted ? 0 : throw new IOException($"{item} was not stored: {result}");
+        });
+        Use(at => _stores[at].GetAsync(Change.NextItem()), static value => value?.Length == Payload.Length);
+    }
+
+    /// <summary>The loop awaits the library's own task, so that it allocates nothing for a call.</summary>
+    private void Use<T>(Func<int, ValueTask<T>> call, Func<T, bool> hasSucceeded) => _call = async (replica, end) =>
+    {
+        for (long done = 0; done < _doneMax && !end.IsCancellationRequested;)
+        {
+            T result = await call(replica);
+            if (hasSucceeded(result))
+            {
+                done = Interlocked.Increment(ref _done);
+                continue;
+            }
+
+            _ = Interlocked.Increment(ref _failures);
+            LastFailure = $"{result}";
+            await Task.Delay(20, stop);
+        }
+    };
+}

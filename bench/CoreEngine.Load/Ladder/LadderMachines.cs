@@ -1,0 +1,56 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Text.Json.Serialization;
+using Microsoft.Data.Sqlite;
+
+namespace CoreEngine.Load.Ladder;
+
+/// <summary>A command of about 256 bytes of JSON, for one of 10,000 items.</summary>
+internal sealed record Change(string Item, int Amount, string Note)
+{
+    private static readonly string Text = new('x', 200);
+
+    internal static string[] Items { get; } = [.. Enumerable.Range(0, 10_000).Select(static i => $"item-{i}")];
+
+    internal static string NextItem() => Items[Random.Shared.Next(Items.Length)];
+
+    internal static Change Next() => new(NextItem(), 1, Text);
+}
+
+internal sealed class EntryCounter : IStateMachine
+{
+    public bool InlineSafe => true;
+
+    public ulong StateDigest { get; private set; }
+
+    public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
+    {
+        foreach (CommittedEntry _ in batch)
+        {
+            StateDigest++;
+        }
+    }
+}
+
+internal sealed class Stock() : StateMachine<Dictionary<string, long>, Change, long>([], LadderJson.Default)
+{
+    protected override long Apply(Change command, CommandContext context) =>
+        State[command.Item] = State.GetValueOrDefault(command.Item) + command.Amount;
+}
+
+internal sealed class ChangeTable(string path)
+    : SqliteStateMachine<Change, long>(() => new SqliteConnection($"Data Source={path}"), LadderJson.Default)
+{
+    internal const string Create = "CREATE TABLE changes (item TEXT, amount INTEGER, note TEXT)";
+    internal const string Insert = "INSERT INTO changes VALUES ($1, $2, $3)";
+
+    protected override string Schema => Create;
+
+    protected override long Apply(Change command, CommandContext context) =>
+        Execute(Insert, command.Item, command.Amount, command.Note);
+}
+
+[JsonSerializable(typeof(Change))]
+[JsonSerializable(typeof(Dictionary<string, long>))]
+internal sealed partial class LadderJson : JsonSerializerContext;

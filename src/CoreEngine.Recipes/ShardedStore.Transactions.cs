@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Storage;
@@ -17,6 +18,13 @@ public sealed partial class ShardedStore
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<byte[]?> GetAsync(StoreKey key, CancellationToken cancellationToken = default) =>
         _client.GetAsync(key, cancellationToken);
+
+    /// <summary>Reads up to 4,096 keys from one snapshot, as a transaction without writes does.</summary>
+    /// <returns>The value of each key, or null if it has none, in the order of the keys.</returns>
+    /// <inheritdoc cref="GetAsync" path="/exception"/>
+    public ValueTask<IReadOnlyList<byte[]?>> GetManyAsync(
+        IReadOnlyList<StoreKey> keys, CancellationToken cancellationToken = default) =>
+        _client.GetManyAsync(keys, cancellationToken);
 
     /// <summary>Reads the first keys of a range. Each page is linearizable by itself; for one view of many pages, use
     /// <see cref="OpenSnapshot"/>.</summary>
@@ -94,7 +102,7 @@ public sealed partial class ShardedStore
     /// no group has more than 256 MiB of old versions.</summary>
     /// <param name="duration">When the pin expires: from 1 millisecond to 1 hour.</param>
     /// <param name="timestamp">The timestamp of a result or of another snapshot, or null for now.</param>
-    /// <param name="cancellationToken">Stops the wait. Groups that have the pin keep it until it expires.</param>
+    /// <param name="cancellationToken">Stops the wait, and removes the pin in the background.</param>
     /// <exception cref="ArgumentOutOfRangeException">The duration or timestamp is out of range.</exception>
     /// <exception cref="StoreException">A group refused the pin.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>

@@ -39,9 +39,46 @@ internal static class StoreQueries
             return new StoreReply(timestamp > state.Clock ? StoreStatus.Behind : StoreStatus.TooOld);
         }
 
-        StoreReply page = ReadPage(state.Versions, request.Range, timestamp, int.Max(request.Limit, 1));
-        KeyRange examined = request.Range with { End = page.Next ?? request.Range.End };
-        return state.Locks.FindReadBlocker(examined, timestamp, null) is { } intent ? StoreReply.Of(intent) : page;
+        return request.Checks.Count > 0
+            ? ReadKeys(state, request.Checks, timestamp)
+            : ReadRange(state, request.Range, timestamp, int.Max(request.Limit, 1));
+    }
+
+    private static StoreReply ReadKeys(StoreState state, IReadOnlyList<RangeCheck> keys, ulong timestamp)
+    {
+        var items = new List<KeyWrite>();
+        (int bytes, ulong validFrom, StoreKey last) = (0, 0, default);
+        foreach (RangeCheck key in keys.Take(StoreLimits.PageKeysMax))
+        {
+            StoreReply one = ReadRange(state, key.Range, timestamp, 1);
+            if (one.Status != StoreStatus.Ok)
+            {
+                return one;
+            }
+
+            bytes += one.Items.Sum(static item => ItemOverheadBytes + item.Key.Length + item.Value!.Length);
+            if (bytes > StoreLimits.PageBytesMax)
+            {
+                break;
+            }
+
+            items.AddRange(one.Items);
+            (validFrom, last) = (ulong.Max(validFrom, one.ValidFrom), key.Range.Start);
+        }
+
+        return new(StoreStatus.Ok) { Timestamp = timestamp, ValidFrom = validFrom, Items = items, Next = last };
+    }
+
+    private static StoreReply ReadRange(StoreState state, KeyRange range, ulong timestamp, int limit)
+    {
+        StoreReply page = ReadPage(state.Versions, range, timestamp, limit);
+        if (state.Locks.FindReadBlocker(range with { End = page.Next ?? range.End }, timestamp, null) is not { } intent)
+        {
+            return page;
+        }
+
+        bool isAfterPage = page.Items.Count == limit && intent.Range.Start > page.Items[^1].Key;
+        return isAfterPage ? page with { Next = intent.Range.Start } : StoreReply.Of(intent);
     }
 
     private static StoreReply ReadPage(VersionTable versions, KeyRange range, ulong timestamp, int limit)
@@ -79,7 +116,7 @@ internal static class StoreQueries
 
     private static StoreReply Validate(StoreState state, StoreRequest request)
     {
-        if (request.Timestamp > state.Clock)
+        if (request.Timestamp > state.Clock && request.Timestamp != HybridTime.Latest)
         {
             return new StoreReply(StoreStatus.Behind);
         }
@@ -93,13 +130,19 @@ internal static class StoreQueries
             }
 
             until = ulong.Min(until, unchanged);
+        }
+
+        KeyLock[] first = [];
+        foreach (RangeCheck check in request.Checks)
+        {
             foreach (KeyLock intent in state.Locks.Intents.In(check.Range))
             {
-                until = ulong.Min(until, ulong.Max(intent.Timestamp, check.Since + 1) - 1);
+                ulong before = ulong.Max(intent.Timestamp, check.Since + 1) - 1;
+                (until, first) = before < until ? (before, [intent with { Value = null }]) : (until, first);
             }
         }
 
-        return new StoreReply(StoreStatus.Ok) { Timestamp = until };
+        return new StoreReply(StoreStatus.Ok) { Timestamp = until, Locks = first };
     }
 
     private static StoreReply FindAbandoned(StoreState state, StoreRequest request) => new(StoreStatus.Ok)

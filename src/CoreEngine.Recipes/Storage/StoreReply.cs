@@ -66,7 +66,8 @@ internal sealed record StoreReply(StoreStatus Status)
 
     internal IReadOnlyList<KeyWrite> Items { get; init; } = [];
 
-    /// <summary>Read: the first key that was not examined, or null if the whole range was.</summary>
+    /// <summary>Read: the first key that was not examined, or null if the whole range was. For a list of keys: the
+    /// last one that was examined.</summary>
     internal StoreKey? Next { get; init; }
 
     /// <summary>Locks, without their values.</summary>

@@ -31,7 +31,8 @@ internal enum StoreOperation : byte
     /// <summary>Keeps the versions of Timestamp for Limit milliseconds. A Limit of 0 removes the pin.</summary>
     Pin = 7,
 
-    /// <summary>Query: at most Limit keys of Range at Timestamp.</summary>
+    /// <summary>Query: at most Limit keys of Range at Timestamp. With Checks, it reads their keys instead, as far as
+    /// they fit in a page. 0.2.0 ignores the Checks, so Range is then the first key.</summary>
     Read = 8,
 
     /// <summary>Query: the decision of an ID.</summary>
@@ -40,7 +41,8 @@ internal enum StoreOperation : byte
     /// <summary>Query: some locks and unfinished decisions in Range that are older than Timestamp.</summary>
     FindAbandoned = 10,
 
-    /// <summary>Query: how far, up to Timestamp, the checks hold.</summary>
+    /// <summary>Query: how far, up to Timestamp, the checks hold, and the intent that is the limit if there is one.
+    /// </summary>
     Validate = 11,
 }
 

@@ -1,5 +1,7 @@
+using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
@@ -13,7 +15,6 @@ namespace CoreEngine.Recipes.Transactions;
 internal sealed class Coordinator
 {
     private readonly StoreClient _client;
-    private readonly StoreCall _call;
     private readonly LockOwner _owner;
     private readonly ulong _history;
     private readonly List<EntryCoordinate> _prepares = [];
@@ -21,8 +22,12 @@ internal sealed class Coordinator
     /// <summary>Where the transaction may hold locks, including where a prepare got no reply.</summary>
     private readonly List<KeyRange> _locked = [];
 
+    private StoreCall _call;
     private IReadOnlyList<RangeCheck> _checks;
     private IReadOnlyList<KeyWrite> _writes;
+
+    /// <summary>The latest round of prepares. It outlives a cancellation, so that the cleanup comes after it.</summary>
+    private Task<StoreReply?>? _preparing;
 
     /// <summary>The highest prepare timestamp.</summary>
     private ulong _least;
@@ -56,9 +61,25 @@ internal sealed class Coordinator
         _history = id.History;
     }
 
+    /// <summary>The transaction, or null for a plain write.</summary>
+    internal Transaction? Source { get; init; }
+
     private TransactionId Id => new(_owner.Id, _history);
 
     internal async ValueTask<TransactionResult> RunAsync()
+    {
+        try
+        {
+            return await CommitAsync().ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (_preparing is not null)
+        {
+            await _client.Resolver.Detach(AbandonAsync(_preparing)).ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    private async ValueTask<TransactionResult> CommitAsync()
     {
         if (_isInDoubt && await _call.HasLeftAsync(_history).ConfigureAwait(false))
         {
@@ -67,10 +88,11 @@ internal sealed class Coordinator
 
         while (true)
         {
+            _call.Cancellation.ThrowIfCancellationRequested();
             uint home = _call.Router.Locate(_owner.Id.Anchor).Group;
             StoreReply? reply = _call.Router.IsAllIn(home, _checks, _writes)
                 ? await DecideAsync(home).ConfigureAwait(false)
-                : await PrepareAsync(home).ConfigureAwait(false);
+                : await (_preparing = PrepareAsync(home)).WaitAsync(_call.Cancellation).ConfigureAwait(false);
             if (reply?.Status is StoreStatus.Decided or StoreStatus.Expired)
             {
                 return await ConcludeAsync(reply, null).ConfigureAwait(false);
@@ -103,14 +125,18 @@ internal sealed class Coordinator
             Writes = _writes,
             Prepares = [.. _prepares],
         };
+
+        // If the wait is cancelled, the commit stays in doubt.
+        bool wasInDoubt = _isInDoubt;
+        _isInDoubt = true;
         (GroupOutcome outcome, StoreReply? reply) = await _call.SendAsync(home, commit).ConfigureAwait(false);
-        _isInDoubt |= outcome == GroupOutcome.Unknown || reply?.Status == StoreStatus.Malformed;
+        _isInDoubt = wasInDoubt || outcome == GroupOutcome.Unknown || reply?.Status == StoreStatus.Malformed;
         return reply;
     }
 
     /// <summary>Makes one attempt at each other participant, in parallel.</summary>
     /// <returns>The most urgent reply.</returns>
-    private async ValueTask<StoreReply?> PrepareAsync(uint home)
+    private async Task<StoreReply?> PrepareAsync(uint home)
     {
         List<Participant> parts = Participant.Divide(_call.Router, _checks, _writes);
         List<Participant> others = parts.FindAll(part => part.Group != home);
@@ -126,9 +152,10 @@ internal sealed class Coordinator
             return new StoreReply(StoreStatus.TooLarge);
         }
 
+        StoreCall call = _client.NewCall(CancellationToken.None);
         var prepare = new StoreRequest(StoreOperation.Prepare) { Owner = _owner };
         (GroupOutcome Outcome, StoreReply? Reply)[] results = await Task.WhenAll(others.Select(part =>
-                _call.SendAsync(part.Group, prepare with { Checks = part.Checks, Writes = part.Writes }).AsTask()))
+                call.SendAsync(part.Group, prepare with { Checks = part.Checks, Writes = part.Writes }).AsTask()))
             .ConfigureAwait(false);
         foreach ((Participant part, (GroupOutcome outcome, StoreReply? reply)) in others.Zip(results))
         {
@@ -159,6 +186,17 @@ internal sealed class Coordinator
         _ => reply.Status == StoreStatus.Ok,
     };
 
+    /// <summary>Frees the keys of a commit whose caller has stopped waiting.</summary>
+    private async Task AbandonAsync(Task preparing)
+    {
+        await preparing.ConfigureAwait(false);
+        if (_locked.Count > 0)
+        {
+            _call = _client.NewCall(CancellationToken.None);
+            await AbortAsync(Refusals.Of(StoreStatus.Aborted)).ConfigureAwait(false);
+        }
+    }
+
     /// <summary>Records an abort, which also tells whether an earlier attempt committed.</summary>
     private async ValueTask<TransactionResult> AbortAsync(StoreRefusal reason)
     {
@@ -170,6 +208,13 @@ internal sealed class Coordinator
             {
                 return await ConcludeAsync(reply, reason).ConfigureAwait(false);
             }
+        }
+
+        // The abort is not recorded. Releasing the locks without it is safe only if nobody can commit under this ID.
+        if (!_isInDoubt && _locked.Count > 0 && Source?.WithdrawId() is { } unused)
+        {
+            await _client.Resolver.StartCleanup(_owner, null, _locked, finishes: false).ConfigureAwait(false);
+            return TransactionResult.Refused(unused, reason);
         }
 
         return _isInDoubt

@@ -58,17 +58,32 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
         return false;
     }
 
-    /// <summary>Releases a transaction's locks in the background, or before returning if too many cleanups are running.
-    /// </summary>
+    /// <summary>Releases a transaction's locks.</summary>
     /// <param name="owner">The transaction.</param>
-    /// <param name="decision">Its decision, or null if its ID has expired.</param>
+    /// <param name="decision">Its decision, or null if it has none and can never commit.</param>
     /// <param name="locked">Where it may have locks.</param>
     /// <param name="finishes">Whether these are all the locks of an unfinished commit.</param>
-    internal Task StartCleanup(LockOwner owner, Decision? decision, IReadOnlyList<KeyRange> locked, bool finishes)
+    internal Task StartCleanup(LockOwner owner, Decision? decision, IReadOnlyList<KeyRange> locked, bool finishes) =>
+        Detach(CleanUpAsync(owner, decision, locked, finishes));
+
+    /// <summary>Leaves a cleanup to run in the background. If too many are running, the caller waits for it.</summary>
+    internal Task Detach(Task cleanup)
     {
         bool isBackground = Interlocked.Increment(ref _cleanups) <= BackgroundCleanupsMax;
-        Task cleanup = CleanUpAsync(owner, decision, locked, finishes);
-        return isBackground ? Task.CompletedTask : cleanup;
+        Task counted = CountAsync();
+        return isBackground ? Task.CompletedTask : counted;
+
+        async Task CountAsync()
+        {
+            try
+            {
+                await cleanup.ConfigureAwait(false);
+            }
+            finally
+            {
+                Interlocked.Decrement(ref _cleanups);
+            }
+        }
     }
 
     /// <summary>Finishes what dead coordinators left anywhere in the store. It skips groups that do not answer, and
@@ -111,22 +126,15 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
 
     private async Task CleanUpAsync(LockOwner owner, Decision? decision, IReadOnlyList<KeyRange> locked, bool finishes)
     {
-        try
+        bool[] released = await Task.WhenAll(locked.Select(range =>
+            ReleaseAsync(NewCall(CancellationToken.None), owner, decision, range).AsTask())).ConfigureAwait(false);
+        if (finishes && Array.TrueForAll(released, static isReleased => isReleased))
         {
-            bool[] released = await Task.WhenAll(locked.Select(range =>
-                ReleaseAsync(NewCall(CancellationToken.None), owner, decision, range).AsTask())).ConfigureAwait(false);
-            if (finishes && Array.TrueForAll(released, static isReleased => isReleased))
-            {
-                // Nobody waits for these entries. Sent together, they share one disk write instead of each delaying
-                // the next transaction's.
-                long wait = FinishIntervalMs - (router.Time.GetUtcNow().ToUnixTimeMilliseconds() % FinishIntervalMs);
-                await Task.Delay(TimeSpan.FromMilliseconds(wait), router.Time).ConfigureAwait(false);
-                await FinishAsync(NewCall(CancellationToken.None), decision!).ConfigureAwait(false);
-            }
-        }
-        finally
-        {
-            Interlocked.Decrement(ref _cleanups);
+            // Nobody waits for these entries. Sent together, they share one disk write instead of each delaying the
+            // next transaction's.
+            long wait = FinishIntervalMs - (router.Time.GetUtcNow().ToUnixTimeMilliseconds() % FinishIntervalMs);
+            await Task.Delay(TimeSpan.FromMilliseconds(wait), router.Time).ConfigureAwait(false);
+            await FinishAsync(NewCall(CancellationToken.None), decision!).ConfigureAwait(false);
         }
     }
 

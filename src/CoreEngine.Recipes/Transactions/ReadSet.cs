@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
@@ -17,7 +18,10 @@ internal sealed class ReadSet(StoreClient client)
     /// <summary>The snapshot must not miss a commit that the client has seen before the transaction began.</summary>
     private readonly ulong _floor = client.Clock.Observed;
 
-    private readonly ulong _begin = client.Clock.Now;
+    /// <summary>The end of the millisecond in which it began, since earlier commits can have any counter.</summary>
+    private readonly ulong _begin =
+        ulong.Max(client.Clock.Wall + HybridTime.Of(TimeSpan.FromMilliseconds(1)) - 1, client.Clock.Groups);
+
     private ulong _from;
     private ulong _to = HybridTime.Max;
 
@@ -29,21 +33,35 @@ internal sealed class ReadSet(StoreClient client)
     /// <summary>A timestamp at which all reads hold, or 0 without reads.</summary>
     internal ulong Timestamp => Count == 0 ? 0 : _to;
 
-    internal bool Contains(KeyRange range) => _reads.ContainsKey(range);
+    /// <summary>The timestamp at which to make the next read.</summary>
+    internal ulong Next => _isFixed ? _to : HybridTime.Latest;
 
-    /// <exception cref="StoreException">The read was refused.</exception>
-    internal async ValueTask<ReadPage> ReadAsync(StoreCall call, KeyRange range, int limit)
+    /// <summary>Records what a result depends on. It must follow each <see cref="ReconcileAsync"/>.</summary>
+    /// <returns>Whether the range is new.</returns>
+    internal bool Add(KeyRange range, ulong validTo)
     {
-        ReadPage page = await client.ReadAsync(call, range, _isFixed ? _to : HybridTime.Latest, limit)
-            .ConfigureAwait(false);
+        bool isKnown = _reads.TryGetValue(range, out ulong known);
+        _reads[range] = ulong.Max(validTo, known);
+        return !isKnown;
+    }
+
+    /// <summary>Returns a page that was just read, or reads it again if it does not fit the earlier reads.</summary>
+    /// <exception cref="StoreException">The read was refused.</exception>
+    internal async ValueTask<ReadPage> ReconcileAsync(
+        StoreCall call, ReadPage page, KeyRange range, int limit, StoreKey[]? keys = null)
+    {
         if (!_isFixed && page.ValidFrom > _to)
         {
             await ExtendAsync(call, page.ValidFrom).ConfigureAwait(false);
-            page = _isFixed ? await client.ReadAsync(call, range, _to, limit).ConfigureAwait(false) : page;
+        }
+
+        if (_isFixed && page.ValidTo != _to)
+        {
+            page = await client.ReadAsync(call, range, _to, limit, keys).ConfigureAwait(false);
         }
         else if (page.ValidTo < _from)
         {
-            page = await client.ReadAsync(call, range, _from, limit).ConfigureAwait(false);
+            page = await client.ReadAsync(call, range, _from, limit, keys).ConfigureAwait(false);
         }
 
         if (_isFixed && _to < _floor)
@@ -53,7 +71,6 @@ internal sealed class ReadSet(StoreClient client)
 
         _from = ulong.Max(_from, page.ValidFrom);
         _to = ulong.Min(_to, page.ValidTo);
-        _reads[page.Range] = ulong.Max(page.ValidTo, _reads.GetValueOrDefault(page.Range));
         return page;
     }
 
@@ -80,12 +97,17 @@ internal sealed class ReadSet(StoreClient client)
             return [];
         }
 
-        // An idle group's clock is old, but what other groups committed before this transaction is not concurrent.
-        KeyWrite[] unread = [.. writes.Where(write => !Contains(KeyRange.Of(write.Key)))];
-        if (!_isFixed && unread.Length > 0
-            && !call.Router.IsAllIn(call.Router.Locate(unread[0].Key).Group, ReadChecks(), unread))
+        // What was committed before this transaction began is not concurrent, even if the clock of a group that it
+        // read was older: the group was idle, or had not resolved that commit yet.
+        RangeCheck[] unread =
+        [
+            .. writes.Select(write => new RangeCheck(KeyRange.Of(write.Key), _to))
+                .Where(check => !_reads.ContainsKey(check.Range)),
+        ];
+        if (!_isFixed && _to < _begin && unread.Length > 0
+            && !await IsUnchangedAsync(call, unread).ConfigureAwait(false))
         {
-            await ExtendAsync(call, ulong.Max(_to, _begin)).ConfigureAwait(false);
+            await ExtendAsync(call, _begin).ConfigureAwait(false);
         }
 
         return
@@ -93,6 +115,16 @@ internal sealed class ReadSet(StoreClient client)
             .. writes.Select(static write => KeyRange.Of(write.Key))
                 .Select(key => new RangeCheck(key, ulong.Max(_reads.GetValueOrDefault(key), _to))),
         ];
+    }
+
+    /// <summary>Whether one group confirms that keys have no newer version and no intent. It needs no log entry.
+    /// </summary>
+    private static async ValueTask<bool> IsUnchangedAsync(StoreCall call, RangeCheck[] keys)
+    {
+        var validate = new StoreRequest(StoreOperation.Validate) { Checks = keys, Timestamp = HybridTime.Latest };
+        (_, StoreReply? reply) =
+            await call.SendAsync(call.Router.Locate(keys[0].Range.Start).Group, validate).ConfigureAwait(false);
+        return reply is { Status: StoreStatus.Ok, Timestamp: HybridTime.Latest };
     }
 
     /// <summary>Moves the end of the interval to a target, or fixes it just before the first change.</summary>

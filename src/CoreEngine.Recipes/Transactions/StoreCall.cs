@@ -19,6 +19,8 @@ internal sealed class StoreCall(
 
     internal IStoreRouter Router => router;
 
+    internal CancellationToken Cancellation => cancellationToken;
+
     internal bool IsOver => router.IsClosed || router.Time.GetElapsedTime(_start) >= timeout;
 
     internal ValueTask<bool> HasLeftAsync(ulong history) => router.HasLeftAsync(history, cancellationToken);

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -43,6 +44,19 @@ internal sealed class StoreClient
     internal async ValueTask<byte[]?> GetAsync(StoreKey key, CancellationToken cancellationToken = default) =>
         (await this.ReadAsync(NewCall(cancellationToken), KeyRange.Of(key), HybridTime.Latest, 1)
             .ConfigureAwait(false)).FirstValue;
+
+    /// <exception cref="StoreException">The read was refused.</exception>
+    internal async ValueTask<IReadOnlyList<byte[]?>> GetManyAsync(
+        IReadOnlyList<StoreKey> keys, CancellationToken cancellationToken = default)
+    {
+        StoreKey[] all = MultiKeyReads.Copy(keys);
+        IReadOnlyList<byte[]?> values = [];
+        TransactionResult result = await RunAsync(
+            async transaction => values = await transaction.GetManyAsync(all, cancellationToken).ConfigureAwait(false),
+            null,
+            cancellationToken).ConfigureAwait(false);
+        return result.IsCommitted ? values : throw new StoreException(result.Refusal);
+    }
 
     /// <summary>Reads a page from one group linearizably. It is empty only at the end of the range.</summary>
     /// <exception cref="StoreException">The read was refused.</exception>
@@ -165,11 +179,19 @@ internal sealed class StoreClient
             Timestamp = SnapshotTimestamp(timestamp),
         };
         StoreCall call = NewCall(cancellationToken);
-        if (await call.BroadcastAsync(unpin with { Limit = (int)duration.TotalMilliseconds }).ConfigureAwait(false)
-            is { } refusal)
+        try
         {
-            await call.BroadcastAsync(unpin).ConfigureAwait(false);
-            throw new StoreException(refusal);
+            if (await call.BroadcastAsync(unpin with { Limit = (int)duration.TotalMilliseconds }).ConfigureAwait(false)
+                is { } refusal)
+            {
+                await call.BroadcastAsync(unpin).ConfigureAwait(false);
+                throw new StoreException(refusal);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            await Resolver.Detach(NewCall(CancellationToken.None).BroadcastAsync(unpin).AsTask()).ConfigureAwait(false);
+            throw;
         }
 
         return new StoreSnapshot(this, unpin.Timestamp, unpin);

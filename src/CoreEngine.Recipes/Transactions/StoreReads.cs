@@ -13,6 +13,9 @@ namespace CoreEngine.Recipes.Transactions;
 /// <param name="ValidTo">The highest such timestamp.</param>
 internal readonly record struct ReadPage(KeyRange Range, IReadOnlyList<KeyWrite> Items, ulong ValidFrom, ulong ValidTo)
 {
+    /// <summary>The group's clock when it answered.</summary>
+    internal ulong Clock { get; init; }
+
     internal byte[]? FirstValue => Items.Count == 0 ? null : Items[0].Value;
 
     internal IEnumerable<KeyValuePair<StoreKey, byte[]>> Pairs =>
@@ -24,30 +27,39 @@ internal static class StoreReads
 {
     private const int IntentWaitsMax = 2;
 
-    /// <summary>Reads the first page of a range that is not empty.</summary>
+    /// <summary>Reads the first page of a range that is not empty, or only some sorted keys of it, the first of
+    /// which is its start.</summary>
     /// <exception cref="StoreException">The read was refused.</exception>
     internal static async ValueTask<ReadPage> ReadAsync(
-        this StoreClient client, StoreCall call, KeyRange range, ulong timestamp, int limit)
+        this StoreClient client, StoreCall call, KeyRange range, ulong timestamp, int limit, StoreKey[]? keys = null)
     {
         Refusals.ThrowIf(IfTooLarge(range));
         for (int intents = 0; ;)
         {
             (uint group, KeyRange part) = call.Router.FirstPart(range);
-            var read = new StoreRequest(StoreOperation.Read) { Range = part, Timestamp = timestamp, Limit = limit };
-            (_, StoreReply? reply) = await call.SendAsync(group, read).ConfigureAwait(false);
+            (_, StoreReply? reply) = await call.SendAsync(group, RequestOf(part, timestamp, limit, keys))
+                .ConfigureAwait(false);
             if (reply is { Status: StoreStatus.Ok })
             {
                 client.Clock.Observe(reply.ValidFrom);
-                return new(part with { End = reply.Next ?? part.End }, reply.Items, reply.ValidFrom, reply.Timestamp);
+                return PageOf(reply, part, keys);
             }
 
-            // A key has one intent at a time, so a later one is from a transaction that overlaps this read. Reading
-            // just before it is still linearizable, and a hot key cannot starve the reader.
-            if (reply?.Locks is [var held] && range.IsSingleKey && timestamp == HybridTime.Latest
-                && ++intents > IntentWaitsMax)
+            if (reply?.Locks is [var held] && timestamp == HybridTime.Latest)
             {
-                timestamp = held.Timestamp - 1;
-                continue;
+                if (!range.IsSingleKey && await ReadPastIntentsAsync(client, call, part, reply.Clock, limit, keys)
+                    .ConfigureAwait(false) is { } page)
+                {
+                    return page;
+                }
+
+                // A key has one intent at a time, so a later one is from a transaction that overlaps this read.
+                // Reading just before it is still linearizable, and a hot key cannot starve the reader.
+                if (range.IsSingleKey && ++intents > IntentWaitsMax)
+                {
+                    timestamp = held.Timestamp - 1;
+                    continue;
+                }
             }
 
             await OvercomeAsync(client, call, group, timestamp, reply).ConfigureAwait(false);
@@ -67,17 +79,54 @@ internal static class StoreReads
             parts.RemoveAt(parts.Count - 1);
             var validate = new StoreRequest(StoreOperation.Validate) { Checks = part.Checks, Timestamp = target };
             (_, StoreReply? reply) = await call.SendAsync(part.Group, validate).ConfigureAwait(false);
-            if (reply is { Status: StoreStatus.Ok })
+            if (reply is { Status: StoreStatus.Ok, Locks: [] })
             {
                 target = ulong.Min(target, reply.Timestamp);
                 continue;
             }
 
+            // An intent may never commit, so its decision must say whether it ends the interval.
+            reply = reply?.Locks is [var intent] ? StoreReply.Of(intent) : reply;
             await OvercomeAsync(client, call, part.Group, target, reply).ConfigureAwait(false);
             parts.AddRange(Participant.Divide(call.Router, part.Checks, []));
         }
 
         return target;
+    }
+
+    private static StoreRequest RequestOf(KeyRange part, ulong timestamp, int limit, StoreKey[]? keys) =>
+        new(StoreOperation.Read)
+        {
+            Range = keys is null ? part : KeyRange.Of(part.Start),
+            Timestamp = timestamp,
+            Limit = limit,
+            Checks = keys?.Where(part.Contains).Select(static key => new RangeCheck(KeyRange.Of(key), 0)).ToArray()
+                ?? [],
+        };
+
+    private static ReadPage PageOf(StoreReply reply, KeyRange part, StoreKey[]? keys)
+    {
+        StoreKey? end = keys is null ? reply.Next ?? part.End : (reply.Next ?? part.Start).Successor();
+        return new(part with { End = end }, reply.Items, reply.ValidFrom, reply.Timestamp) { Clock = reply.Clock };
+    }
+
+    /// <summary>Reads linearizably at fixed timestamps, so that new intents cannot starve the reader.</summary>
+    /// <remarks>An acknowledged commit can have an intent below the group's clock and a timestamp above it. The first
+    /// read resolves all such intents, which moves the clock past their commits. The second reads at that clock.
+    /// </remarks>
+    /// <returns>Null if the versions were collected meanwhile.</returns>
+    private static async ValueTask<ReadPage?> ReadPastIntentsAsync(
+        StoreClient client, StoreCall call, KeyRange range, ulong clock, int limit, StoreKey[]? keys)
+    {
+        try
+        {
+            ReadPage first = await client.ReadAsync(call, range, clock, limit, keys).ConfigureAwait(false);
+            return await client.ReadAsync(call, first.Range, first.Clock, limit, keys).ConfigureAwait(false);
+        }
+        catch (StoreException error) when (error.Refusal.Code == StoreRefusalCode.SnapshotTooOld)
+        {
+            return null;
+        }
     }
 
     private static StoreRefusal? IfTooLarge(KeyRange range) => range.IsSingleKey

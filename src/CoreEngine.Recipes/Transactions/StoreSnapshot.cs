@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
@@ -28,6 +29,18 @@ public sealed class StoreSnapshot : IAsyncDisposable
     public async ValueTask<byte[]?> GetAsync(StoreKey key, CancellationToken cancellationToken = default) =>
         (await _client.ReadAsync(_client.NewCall(cancellationToken), KeyRange.Of(key), Timestamp, 1)
             .ConfigureAwait(false)).FirstValue;
+
+    /// <summary>Reads up to 4,096 keys, with one request to each range of the map that has some of them.</summary>
+    /// <returns>The value of each key, or null if it has none, in the order of the keys.</returns>
+    /// <inheritdoc cref="GetAsync" path="/exception"/>
+    public async ValueTask<IReadOnlyList<byte[]?>> GetManyAsync(
+        IReadOnlyList<StoreKey> keys, CancellationToken cancellationToken = default)
+    {
+        StoreKey[] all = MultiKeyReads.Copy(keys);
+        Dictionary<StoreKey, byte[]> found =
+            await _client.ReadManyAsync(all, Timestamp, null, cancellationToken).ConfigureAwait(false);
+        return [.. all.Select(key => found.GetValueOrDefault(key))];
+    }
 
     /// <summary>Reads a range of any size in key order, a page at a time.</summary>
     /// <param name="range">The keys.</param>

@@ -27,6 +27,10 @@ public sealed class Transaction
     private int _state;
     private long _bytes;
     private int _keysRead;
+    private TransactionId _id;
+
+    /// <summary>The application has the ID, so another coordinator may commit under it.</summary>
+    private bool _isIdKnown;
 
     /// <summary>Once a limit is exceeded, the transaction lacks a read or write and must not commit.</summary>
     private StoreRefusal? _tooLarge;
@@ -34,12 +38,22 @@ public sealed class Transaction
     internal Transaction(StoreClient client, TransactionOptions options)
     {
         (_client, _options, _reads) = (client, options, new ReadSet(client));
-        Id = options.Id ?? default;
+        _id = options.Id ?? default;
     }
 
     /// <summary>The ID from the options; otherwise <c>default</c> until the first write, whose key becomes its anchor.
     /// </summary>
-    public TransactionId Id { get; private set; }
+    public TransactionId Id
+    {
+        get
+        {
+            lock (_reads)
+            {
+                _isIdKnown |= _id.IsValid;
+                return _id;
+            }
+        }
+    }
 
     /// <summary>Reads a key, taking this transaction's writes into account.</summary>
     /// <returns>The value, which belongs to the caller, or null if there is none.</returns>
@@ -56,9 +70,8 @@ public sealed class Transaction
                 return own?.AsSpan().ToArray();
             }
 
-            int known = _reads.Count;
             ReadPage page = await ReadAsync(KeyRange.Of(key), 1, cancellationToken).ConfigureAwait(false);
-            Account(page, known);
+            Record(page.Range, page.ValidTo, page.Items.Count);
             return page.FirstValue;
         }
         finally
@@ -67,10 +80,35 @@ public sealed class Transaction
         }
     }
 
-    /// <summary>Reads a range in key order, a page at a time, taking this transaction's writes into account.</summary>
+    /// <summary>Reads many keys as <see cref="GetAsync"/> does, with one request to each range of the map that has
+    /// some of them.</summary>
+    /// <returns>The value of each key, or null if it has none, in the order of the keys.</returns>
+    /// <inheritdoc cref="GetAsync" path="/exception"/>
+    public async ValueTask<IReadOnlyList<byte[]?>> GetManyAsync(
+        IReadOnlyList<StoreKey> keys, CancellationToken cancellationToken = default)
+    {
+        Enter(Reading);
+        try
+        {
+            Require(null);
+            StoreKey[] all = MultiKeyReads.Copy(keys);
+            StoreKey[] stored = Array.FindAll(all, key => !_writes.ContainsKey(key));
+            Dictionary<StoreKey, byte[]> found = await _client
+                .ReadManyAsync(stored, _reads.Next, AcceptAsync, cancellationToken).ConfigureAwait(false);
+            return Array.ConvertAll(all, key =>
+                _writes.TryGetValue(key, out byte[]? own) ? own?.AsSpan().ToArray() : found.GetValueOrDefault(key));
+        }
+        finally
+        {
+            Volatile.Write(ref _state, Idle);
+        }
+    }
+
+    /// <summary>Reads a range in key order, a page at a time. It sees the writes that this transaction made before the
+    /// enumeration began, and none that it makes during it.</summary>
     /// <param name="range">The keys.</param>
-    /// <param name="limit">The most keys to return. A serializable commit validates only the pages that were read.
-    /// </param>
+    /// <param name="limit">The most keys to return. A serializable commit validates only the pages that were read,
+    /// and nothing after the key that reached the limit.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <exception cref="StoreException">A read was refused.</exception>
     /// <exception cref="InvalidOperationException">Another call is running, or the transaction has ended.</exception>
@@ -81,24 +119,18 @@ public sealed class Transaction
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(limit);
+        Dictionary<StoreKey, byte[]?> own = new(_writes.Where(write => range.Contains(write.Key)));
         for (KeyRange? rest = range; limit > 0 && rest is { IsEmpty: false } next;)
         {
-            ReadPage page = await ScanPageAsync(next, limit, cancellationToken).ConfigureAwait(false);
-            KeyValuePair<StoreKey, byte[]>[] items =
-            [
-                .. page.Pairs.Where(item => !_writes.ContainsKey(item.Key))
-                    .Concat(_writes.Where(own => own.Value is not null && page.Range.Contains(own.Key))
-                        .Select(static own => KeyValuePair.Create(own.Key, own.Value.AsSpan().ToArray())))
-                    .OrderBy(static item => item.Key)
-                    .Take(limit),
-            ];
+            (KeyRange examined, KeyValuePair<StoreKey, byte[]>[] items) =
+                await ScanPageAsync(next, limit, own, cancellationToken).ConfigureAwait(false);
             foreach (KeyValuePair<StoreKey, byte[]> item in items)
             {
                 yield return item;
             }
 
             limit -= items.Length;
-            rest = next.After(page.Range);
+            rest = next.After(examined);
         }
     }
 
@@ -134,7 +166,7 @@ public sealed class Transaction
             return TransactionResult.Refused(Id, refusal);
         }
 
-        if (!Id.IsValid)
+        if (!_id.IsValid)
         {
             return new TransactionResult { Outcome = Outcome.Committed, Timestamp = _reads.Timestamp };
         }
@@ -161,23 +193,42 @@ public sealed class Transaction
                 : TransactionResult.Unknown(Id, error.Refusal);
         }
 
-        return await new Coordinator(_client, call, Id, checks, writes, _options.Id.HasValue).RunAsync()
-            .ConfigureAwait(false);
+        return await new Coordinator(_client, call, _id, checks, writes, _options.Id.HasValue) { Source = this }
+            .RunAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>Replaces an ID that the application has not seen, so that nobody can ever commit under it.</summary>
+    /// <returns>The new ID, or null if the application has seen the old one.</returns>
+    internal TransactionId? WithdrawId()
+    {
+        lock (_reads)
+        {
+            return _isIdKnown ? null : _id = _client.NewId(_id.Anchor);
+        }
     }
 
     /// <summary>A written key counts twice, because snapshot isolation also sends it as a check.</summary>
     private static int SizeOf(StoreKey key, byte[]? value) =>
         ItemOverheadBytes + (2 * key.Length) + (value?.Length ?? 0);
 
-    private async ValueTask<ReadPage> ScanPageAsync(KeyRange range, int limit, CancellationToken cancellationToken)
+    private async ValueTask<(KeyRange Examined, KeyValuePair<StoreKey, byte[]>[] Items)> ScanPageAsync(
+        KeyRange range, int limit, Dictionary<StoreKey, byte[]?> own, CancellationToken cancellationToken)
     {
         Enter(Reading);
         try
         {
-            int known = _reads.Count;
             ReadPage page = await ReadAsync(range, limit, cancellationToken).ConfigureAwait(false);
-            Account(page, known);
-            return page;
+            KeyValuePair<StoreKey, byte[]>[] items =
+            [
+                .. page.Pairs.Where(item => !own.ContainsKey(item.Key))
+                    .Concat(own.Where(write => write.Value is not null && page.Range.Contains(write.Key))
+                        .Select(static write => KeyValuePair.Create(write.Key, write.Value.AsSpan().ToArray())))
+                    .OrderBy(static item => item.Key)
+                    .Take(limit),
+            ];
+            KeyRange examined = items.Length < limit ? page.Range : page.Range with { End = items[^1].Key.Successor() };
+            Record(examined, page.ValidTo, page.Items.Count);
+            return (examined, items);
         }
         finally
         {
@@ -185,19 +236,32 @@ public sealed class Transaction
         }
     }
 
-    private ValueTask<ReadPage> ReadAsync(KeyRange range, int limit, CancellationToken cancellationToken)
+    private async ValueTask<ReadPage> ReadAsync(KeyRange range, int limit, CancellationToken cancellationToken)
     {
         Require(null);
-        return _reads.ReadAsync(_client.NewCall(cancellationToken), range, limit);
+        StoreCall call = _client.NewCall(cancellationToken);
+        ReadPage page = await _client.ReadAsync(call, range, _reads.Next, limit).ConfigureAwait(false);
+        return await _reads.ReconcileAsync(call, page, range, limit).ConfigureAwait(false);
     }
 
-    /// <summary>Counts a page against the limits, unless its range was among the known reads.</summary>
-    private void Account(in ReadPage page, int known)
+    private async ValueTask<ReadPage> AcceptAsync(StoreCall call, StoreKey[] keys, ReadPage page)
     {
-        if (_reads.Count > known)
+        page = await _reads.ReconcileAsync(call, page, MultiKeyReads.CoverOf(keys), 1, keys).ConfigureAwait(false);
+        foreach (StoreKey key in keys.Where(page.Range.Contains))
         {
-            _keysRead += page.Items.Count;
-            Grow(ItemOverheadBytes + page.Range.Start.Length + (page.Range.End?.Length ?? 0));
+            Record(KeyRange.Of(key), page.ValidTo, 1);
+        }
+
+        return page;
+    }
+
+    /// <summary>Adds a range to the reads, and counts it against the limits unless it was among them.</summary>
+    private void Record(KeyRange range, ulong validTo, int keys)
+    {
+        if (_reads.Add(range, validTo))
+        {
+            _keysRead += keys;
+            Grow(ItemOverheadBytes + range.Start.Length + (range.End?.Length ?? 0));
         }
     }
 
@@ -206,7 +270,7 @@ public sealed class Transaction
         int replaced = _writes.TryGetValue(key, out byte[]? old) ? SizeOf(key, old) : 0;
         _writes[key] = value;
         Grow(SizeOf(key, value) - replaced);
-        Id = Id.IsValid ? Id : _client.NewId(key);
+        _id = _id.IsValid ? _id : _client.NewId(key);
     }
 
     private void Grow(int bytes)

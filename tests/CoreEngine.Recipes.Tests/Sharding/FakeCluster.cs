@@ -108,6 +108,10 @@ internal sealed class FakeCluster
     /// <summary>Sees each request that a group has served, before the reply travels.</summary>
     internal Action<FakeCall, GroupReply>? Served { get; set; }
 
+    /// <summary>Changes each storage request before a group serves it, as a release that ignores a field does.
+    /// </summary>
+    internal Func<StoreRequest, StoreRequest>? Rewrite { get; set; }
+
     internal FakeProcess this[uint replica] => _replicas[replica];
 
     internal void Run(Func<Task> test)
@@ -271,7 +275,10 @@ internal sealed class FakeCluster
         }
 
         RangeTable<uint>? owned = (group.Machine as DataMachine)?.State.Owned;
-        GroupReply reply = group.Serve(call.Call, Scheduler.Now);
+        GroupCall served = Rewrite is not null && group != MapGroup && call.Storage is { } request
+            ? call.Call with { Request = DataCommands.Storage(Rewrite(request).Encode(request.Clock).Span) }
+            : call.Call;
+        GroupReply reply = group.Serve(served, Scheduler.Now);
         if (owned is not null && owned != group.Data.State.Owned)
         {
             _ = DataGroups.Aggregate(RangeTable<uint>.Empty, static (all, next) => all.Combine(

@@ -1,0 +1,87 @@
+using System;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Recipes.Sharding;
+using CoreEngine.Recipes.Storage;
+using CoreEngine.Recipes.Tests.Sharding;
+using CoreEngine.Recipes.Transactions;
+using Xunit;
+using static CoreEngine.Recipes.Tests.Transactions.FakeBank;
+
+namespace CoreEngine.Recipes.Tests.Transactions;
+
+/// <summary>What a refused or cancelled call leaves behind.</summary>
+public sealed class CleanupScenarioTests
+{
+    [Fact]
+    public void A_refusal_while_the_anchor_is_down_frees_the_other_groups() => Run(async bank =>
+    {
+        (FakeUser user, FakeUser other) = (await bank.NewUserAsync(), await bank.NewUserAsync());
+        Transaction transaction = await BeginTransferAsync(user);
+        Assert.Equal(1, await transaction.ScanAsync(new("i", "o")).CountAsync());
+        bank.GroupOf("a").IsDown = true;
+
+        AssertRefused(StoreRefusalCode.Unavailable, await transaction.CommitAsync());
+        Assert.Equal(100, Number(await other.Store.GetAsync("k")));
+        AssertCommitted(await other.Store.PutAsync("l", Bytes(1)));
+        Assert.Equal(0, bank.Locks);
+    });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_late_release_does_not_tear_another_commit_under_the_ID(bool savesId) => Run(async bank =>
+    {
+        (FakeUser user, FakeUser other) = (await bank.NewUserAsync(), await bank.NewUserAsync());
+        Transaction first = await BeginTransferAsync(user);
+        TransactionId? saved = savesId ? first.Id : null;
+        bank.Fail(user, StoreOperation.Resolve, CallFault.Hold);
+        bank.GroupOf("a").IsDown = true;
+        TransactionResult refused = await first.CommitAsync();
+        bank.GroupOf("a").IsDown = false;
+
+        // The first coordinator's releases arrive between the second one's prepares and its commit.
+        Transaction second = other.Store.Begin(new() { Id = saved ?? refused.Id });
+        Array.ForEach(Accounts, account => second.Put(account, Bytes(account == "a" ? 80 : 110)));
+        bank.Cluster.Served = (call, _) =>
+        {
+            if (call.Storage?.Operation == StoreOperation.Commit)
+            {
+                bank.Cluster.DeliverHeld();
+            }
+        };
+        AssertCommitted(await second.CommitAsync());
+        Assert.Equal(refused.Id, first.Id);
+        await bank.AssertSettledAsync(1);
+    });
+
+    [Fact]
+    public void A_commit_cancelled_at_any_step_frees_its_keys_at_once() => RunEachStep(6, async (bank, step) =>
+    {
+        FakeUser user = await bank.NewUserAsync();
+        Transaction transaction = await BeginTransferAsync(user);
+        using var cancellation = new CancellationTokenSource();
+        Func<bool> wasReached = bank.AtStep(user, step, _ => cancellation.Cancel());
+        Task<TransactionResult> commit = transaction.CommitAsync(cancellation.Token).AsTask();
+        await bank.Cluster.DelayAsync(20);
+
+        Assert.Equal(0, bank.Locks);
+        Assert.True(commit.IsCanceled || (await commit).IsCommitted);
+        await bank.AssertSettledAsync((await user.Store.ResolveAsync(transaction.Id)).IsCommitted ? 1 : 0);
+        return wasReached();
+    });
+
+    [Fact]
+    public void A_cancelled_pin_is_removed() => Run(async bank =>
+    {
+        FakeUser user = await bank.NewUserAsync();
+        using var cancellation = new CancellationTokenSource();
+        _ = bank.AtStep(user, 3, _ => cancellation.Cancel());
+        Task pin = user.Store.PinSnapshotAsync(TimeSpan.FromHours(1), null, cancellation.Token).AsTask();
+        await bank.Cluster.DelayAsync(20);
+
+        Assert.True(pin.IsCanceled);
+        Assert.Equal(0, bank.States.Sum(static state => state.Pins.Count));
+    });
+}

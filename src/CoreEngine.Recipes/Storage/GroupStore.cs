@@ -22,6 +22,8 @@ internal sealed class GroupStore(StoreLimits? limits = null)
 
     internal StoreState State { get; private set; } = new(limits ?? StoreLimits.Default);
 
+    internal WaitQueue Queue { get; } = new();
+
     internal ulong Digest => State.Digest;
 
     /// <summary>Whether the group holds as much live data as it may. Imports are accepted regardless.</summary>
@@ -60,7 +62,7 @@ internal sealed class GroupStore(StoreLimits? limits = null)
         else
         {
             State.AdvanceClock(ulong.Max(stamp, request.Clock));
-            result = StoreCommands.Execute(State, request, entry, stamp, ownership);
+            result = Queue.Observe(request, StoreCommands.Execute(State, request, entry, stamp, ownership), stamp);
             State.Collect(stamp, CollectionBudget + (2 * request.Writes.Count));
         }
 
@@ -88,7 +90,7 @@ internal sealed class GroupStore(StoreLimits? limits = null)
             return false;
         }
 
-        StoreQueries.Execute(State, request).WriteTo(reply, ReportedClock);
+        StoreQueries.Execute(State, Queue, request).WriteTo(reply, ReportedClock);
         return true;
     }
 

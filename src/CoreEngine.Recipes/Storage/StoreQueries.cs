@@ -12,13 +12,15 @@ internal static class StoreQueries
     private const int AbandonedLocksMax = 8;
     private const int AbandonedDecisionsMax = 4;
 
-    internal static StoreReply Execute(StoreState state, StoreRequest request) => request.Operation switch
-    {
-        StoreOperation.Read => Read(state, request),
-        StoreOperation.FindDecision => FindDecision(state, request) ?? new StoreReply(StoreStatus.Undecided),
-        StoreOperation.Validate => Validate(state, request),
-        _ => FindAbandoned(state, request),
-    };
+    internal static StoreReply Execute(StoreState state, WaitQueue queue, StoreRequest request) =>
+        request.Operation switch
+        {
+            StoreOperation.Read => Read(state, request),
+            StoreOperation.FindDecision => FindDecision(state, request) ?? new StoreReply(StoreStatus.Undecided),
+            StoreOperation.Validate => Validate(state, request),
+            StoreOperation.FindTurn => queue.FindTurn(request),
+            _ => FindAbandoned(state, request),
+        };
 
     /// <returns>Decided or Expired, or null if the ID can still be decided.</returns>
     internal static StoreReply? FindDecision(StoreState state, StoreRequest request)

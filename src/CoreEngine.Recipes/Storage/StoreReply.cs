@@ -55,7 +55,7 @@ internal sealed record StoreReply(StoreStatus Status)
     internal ulong Clock { get; private init; }
 
     /// <summary>Prepare: the lowest commit timestamp. Validate and Read: up to where the checks or the result
-    /// are known to hold.</summary>
+    /// are known to hold. FindTurn, and Advance with a ticket: the position in the queue.</summary>
     internal ulong Timestamp { get; init; }
 
     /// <summary>Read: from when the result holds.</summary>
@@ -70,7 +70,8 @@ internal sealed record StoreReply(StoreStatus Status)
     /// last one that was examined.</summary>
     internal StoreKey? Next { get; init; }
 
-    /// <summary>Locks, without their values.</summary>
+    /// <summary>Locks, without their values. For FindTurn, and for a Prepare or Commit that was accepted: a range of
+    /// its keys for which callers wait.</summary>
     internal IReadOnlyList<KeyLock> Locks { get; init; } = [];
 
     internal IReadOnlyList<Decision> Decisions { get; init; } = [];

@@ -9,7 +9,8 @@ namespace CoreEngine.Recipes.Storage;
 internal enum StoreOperation : byte
 {
     /// <summary>Validates the checks, applies the writes at or after Timestamp and records the decision. Range covers
-    /// what the Prepares locked.</summary>
+    /// what the Prepares locked. Limit is the nonce of a ticket whose place in the queue ends with the commit.
+    /// </summary>
     Commit = 1,
 
     /// <summary>Validates the checks, locks them and stores the writes as intents.</summary>
@@ -25,7 +26,8 @@ internal enum StoreOperation : byte
     /// <summary>Notes that all locks of a commit are resolved, so that its decision can be evicted.</summary>
     Finish = 5,
 
-    /// <summary>Advances the clock to Timestamp.</summary>
+    /// <summary>Advances the clock to Timestamp. With an Owner, it also replaces that ticket's place in the
+    /// <see cref="WaitQueue"/> with the Checks; Limit is the milliseconds since the place was last taken.</summary>
     Advance = 6,
 
     /// <summary>Keeps the versions of Timestamp for Limit milliseconds. A Limit of 0 removes the pin.</summary>
@@ -44,6 +46,9 @@ internal enum StoreOperation : byte
     /// <summary>Query: how far, up to Timestamp, the checks hold, and the intent that is the limit if there is one.
     /// </summary>
     Validate = 11,
+
+    /// <summary>Query: the position of a ticket's claims in the queue. 0.2.0 answers Malformed.</summary>
+    FindTurn = 12,
 }
 
 /// <summary>A command or query. All operations have the same fields, and ignore those that they do not need.</summary>
@@ -74,7 +79,7 @@ internal sealed record StoreRequest(StoreOperation Operation)
     {
         var reader = new WireReader(bytes);
         reader.Require(reader.ReadByte() == StoreWire.Version);
-        var request = new StoreRequest((StoreOperation)reader.ReadVarint((ulong)StoreOperation.Validate))
+        var request = new StoreRequest((StoreOperation)reader.ReadVarint((ulong)StoreOperation.FindTurn))
         {
             Clock = reader.ReadVarint(HybridTime.CommandMax),
             Owner = reader.ReadOwner(),
@@ -110,7 +115,8 @@ internal sealed record StoreRequest(StoreOperation Operation)
     {
         bool isOwned = Operation switch
         {
-            StoreOperation.Prepare or StoreOperation.Advance or StoreOperation.Validate => true,
+            StoreOperation.Prepare or StoreOperation.Advance or StoreOperation.Validate
+                or StoreOperation.FindTurn => true,
             StoreOperation.Resolve or StoreOperation.Pin or StoreOperation.Read or StoreOperation.FindAbandoned =>
                 ownership.Owns(Range),
             _ => ownership.Owns(Owner.Id.Anchor),

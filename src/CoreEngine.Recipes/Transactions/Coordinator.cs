@@ -15,6 +15,8 @@ namespace CoreEngine.Recipes.Transactions;
 internal sealed class Coordinator
 {
     private readonly StoreClient _client;
+    private readonly Transaction? _source;
+    private readonly Turn _turn;
     private readonly LockOwner _owner;
     private readonly ulong _history;
     private readonly List<EntryCoordinate> _prepares = [];
@@ -29,6 +31,8 @@ internal sealed class Coordinator
     /// <summary>The latest round of prepares. It outlives a cancellation, so that the cleanup comes after it.</summary>
     private Task<StoreReply?>? _preparing;
 
+    private int _timesBlocked;
+
     /// <summary>The highest prepare timestamp.</summary>
     private ulong _least;
 
@@ -42,13 +46,15 @@ internal sealed class Coordinator
     /// <param name="checks">What must be unchanged.</param>
     /// <param name="writes">One write for each key.</param>
     /// <param name="isIdSupplied">Whether the application chose the ID, so that it may have been used before.</param>
+    /// <param name="source">The transaction, or null for a plain write.</param>
     internal Coordinator(
         StoreClient client,
         StoreCall call,
         TransactionId id,
         IReadOnlyList<RangeCheck> checks,
         IReadOnlyList<KeyWrite> writes,
-        bool isIdSupplied)
+        bool isIdSupplied,
+        Transaction? source = null)
     {
         ulong hash = 0;
         for (int i = 0; i < writes.Count; i++)
@@ -59,23 +65,32 @@ internal sealed class Coordinator
         (_client, _call, _checks, _writes, _isInDoubt) = (client, call, checks, writes, isIdSupplied);
         _owner = new LockOwner(id.Value, hash | 1);
         _history = id.History;
+        (_source, _turn) = (source, source?.Turn ?? new Turn(client, id.Value.Timestamp));
+        _turn.Want(checks, writes);
     }
-
-    /// <summary>The transaction, or null for a plain write.</summary>
-    internal Transaction? Source { get; init; }
 
     private TransactionId Id => new(_owner.Id, _history);
 
     internal async ValueTask<TransactionResult> RunAsync()
     {
+        uint? committedIn = null;
         try
         {
-            return await CommitAsync().ConfigureAwait(false);
+            TransactionResult result = await CommitAsync().ConfigureAwait(false);
+            committedIn = result.Certificate?.Decision.Group;
+            return result;
         }
         catch (OperationCanceledException) when (_preparing is not null)
         {
             await _client.Resolver.Detach(AbandonAsync(_preparing)).ConfigureAwait(false);
             throw;
+        }
+        finally
+        {
+            if (committedIn.HasValue || !_turn.CanRetry)
+            {
+                await _turn.LeaveAsync(committedIn).ConfigureAwait(false);
+            }
         }
     }
 
@@ -84,6 +99,17 @@ internal sealed class Coordinator
         if (_isInDoubt && await _call.HasLeftAsync(_history).ConfigureAwait(false))
         {
             return (await AbortAsync(Refusals.HistoryChanged).ConfigureAwait(false)).InOtherHistory();
+        }
+
+        if (await _turn.IsBehindAsync(_call).ConfigureAwait(false))
+        {
+            // The callers ahead are likely to overwrite what it has read, so it waits before its next attempt.
+            if (_turn.CanRetry && _checks.Count > 0)
+            {
+                return TransactionResult.Refused(Id, Refusals.Of(StoreStatus.Conflict));
+            }
+
+            await _turn.WaitAsync(_call).ConfigureAwait(false);
         }
 
         while (true)
@@ -120,6 +146,7 @@ internal sealed class Coordinator
         {
             Owner = _owner,
             Timestamp = _least,
+            Limit = _turn.Number,
             Range = _locked.Count == 0 ? default : _locked.Aggregate(static (a, b) => a.Cover(b)),
             Checks = _checks,
             Writes = _writes,
@@ -131,6 +158,7 @@ internal sealed class Coordinator
         _isInDoubt = true;
         (GroupOutcome outcome, StoreReply? reply) = await _call.SendAsync(home, commit).ConfigureAwait(false);
         _isInDoubt = wasInDoubt || outcome == GroupOutcome.Unknown || reply?.Status == StoreStatus.Malformed;
+        _client.Contended.Learn(reply);
         return reply;
     }
 
@@ -166,6 +194,7 @@ internal sealed class Coordinator
 
             if (reply is { Status: StoreStatus.Ok })
             {
+                _client.Contended.Learn(reply);
                 _prepares.Add(reply.Entry);
                 _least = ulong.Max(_least, reply.Timestamp);
                 parts.Remove(part);
@@ -181,10 +210,29 @@ internal sealed class Coordinator
     private async ValueTask<bool> OvercomeAsync(StoreReply? reply) => reply switch
     {
         null or { Status: StoreStatus.Busy } => await _call.BackOffAsync().ConfigureAwait(false),
-        { Status: StoreStatus.Locked, Locks: [var held] } => await _client.Resolver
-            .ClearAsync(_call, held, _locked.Count > 0 ? _owner.Id : null).ConfigureAwait(false),
+        { Status: StoreStatus.Locked, Locks: [var held] } => await PassAsync(held).ConfigureAwait(false),
         _ => reply.Status == StoreStatus.Ok,
     };
+
+    /// <summary>Clears a lock. From the second one on, it also takes a place, so that no new locks follow.</summary>
+    /// <returns>False if the deadline passed.</returns>
+    private async ValueTask<bool> PassAsync(KeyLock held)
+    {
+        bool hasLocks = _locked.Count > 0;
+        if (!await _client.Resolver.ClearAsync(_call, held, hasLocks ? _owner.Id : null).ConfigureAwait(false))
+        {
+            return false;
+        }
+
+        // With locks it must not wait, because an older caller may be waiting for them.
+        if (++_timesBlocked > 1)
+        {
+            await (hasLocks ? (Task)_turn.EnqueueAsync(_call).AsTask() : _turn.WaitAsync(_call).AsTask())
+                .ConfigureAwait(false);
+        }
+
+        return true;
+    }
 
     /// <summary>Frees the keys of a commit whose caller has stopped waiting.</summary>
     private async Task AbandonAsync(Task preparing)
@@ -211,7 +259,7 @@ internal sealed class Coordinator
         }
 
         // The abort is not recorded. Releasing the locks without it is safe only if nobody can commit under this ID.
-        if (!_isInDoubt && _locked.Count > 0 && Source?.WithdrawId() is { } unused)
+        if (!_isInDoubt && _locked.Count > 0 && _source?.WithdrawId() is { } unused)
         {
             await _client.Resolver.StartCleanup(_owner, null, _locked, finishes: false).ConfigureAwait(false);
             return TransactionResult.Refused(unused, reason);

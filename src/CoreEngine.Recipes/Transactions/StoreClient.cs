@@ -23,12 +23,15 @@ internal sealed class StoreClient
     {
         (_router, _timeout) = (router, timeout);
         Clock = new ClientClock(router.Time);
+        Contended = new ContendedKeys(router.Time);
         Resolver = new LockResolver(router, Clock, timeout);
     }
 
     internal ClientClock Clock { get; }
 
     internal LockResolver Resolver { get; }
+
+    internal ContendedKeys Contended { get; }
 
     internal StoreCall NewCall(CancellationToken cancellationToken) => new(_router, Clock, _timeout, cancellationToken);
 
@@ -90,7 +93,7 @@ internal sealed class StoreClient
             ? new(TransactionResult.Refused(default, refusal))
             : WriteAsync(new KeyWrite(key, null), cancellationToken);
 
-    internal Transaction Begin(TransactionOptions? options = null)
+    internal Transaction Begin(TransactionOptions? options = null, Turn? turn = null)
     {
         options ??= TransactionOptions.Default;
         string? error = options switch
@@ -100,7 +103,9 @@ internal sealed class StoreClient
             { MaxAttempts: < 1 } => "MaxAttempts must be at least 1.",
             _ => null,
         };
-        return error is null ? new Transaction(this, options) : throw new ArgumentException(error, nameof(options));
+        return error is null
+            ? new Transaction(this, options, turn ?? new Turn(this, Clock.Now))
+            : throw new ArgumentException(error, nameof(options));
     }
 
     /// <summary>Runs and commits a transaction, again after each conflict, but never after an unknown outcome.
@@ -120,28 +125,28 @@ internal sealed class StoreClient
         }
 
         StoreCall? pauses = null;
-        for (int attempt = 1; ; attempt++)
+        var turn = new Turn(this, Clock.Now);
+        try
         {
-            cancellationToken.ThrowIfCancellationRequested();
-            Transaction transaction = Begin(options);
-            TransactionResult result;
-            try
+            for (int attempt = 1; ; attempt++)
             {
-                await body(transaction).ConfigureAwait(false);
-                result = await transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
-            }
-            catch (StoreException error)
-            {
-                result = TransactionResult.Refused(transaction.Id, error.Refusal);
-            }
+                turn.CanRetry = attempt < options.MaxAttempts;
+                TransactionResult result =
+                    await AttemptAsync(body, options, turn, cancellationToken).ConfigureAwait(false);
+                if (result.Outcome != Outcome.Refused || !Refusals.IsTransient(result.Refusal) || !turn.CanRetry)
+                {
+                    return result;
+                }
 
-            if (result.Outcome != Outcome.Refused || !Refusals.IsTransient(result.Refusal)
-                || attempt == options.MaxAttempts)
-            {
-                return result;
+                if (!await turn.WaitToRetryAsync(NewCall(cancellationToken)).ConfigureAwait(false))
+                {
+                    await (pauses ??= NewCall(cancellationToken)).PauseAsync().ConfigureAwait(false);
+                }
             }
-
-            await (pauses ??= NewCall(cancellationToken)).PauseAsync().ConfigureAwait(false);
+        }
+        finally
+        {
+            await turn.LeaveAsync().ConfigureAwait(false);
         }
     }
 
@@ -211,6 +216,22 @@ internal sealed class StoreClient
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
             // The store is being disposed. The other replicas continue to sweep.
+        }
+    }
+
+    private async ValueTask<TransactionResult> AttemptAsync(
+        Func<Transaction, ValueTask> body, TransactionOptions options, Turn turn, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        Transaction transaction = Begin(options, turn);
+        try
+        {
+            await body(transaction).ConfigureAwait(false);
+            return await transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (StoreException error)
+        {
+            return TransactionResult.Refused(transaction.Id, error.Refusal);
         }
     }
 

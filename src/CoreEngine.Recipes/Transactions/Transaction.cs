@@ -35,9 +35,9 @@ public sealed class Transaction
     /// <summary>Once a limit is exceeded, the transaction lacks a read or write and must not commit.</summary>
     private StoreRefusal? _tooLarge;
 
-    internal Transaction(StoreClient client, TransactionOptions options)
+    internal Transaction(StoreClient client, TransactionOptions options, Turn turn)
     {
-        (_client, _options, _reads) = (client, options, new ReadSet(client));
+        (_client, _options, _reads, Turn) = (client, options, new ReadSet(client), turn);
         _id = options.Id ?? default;
     }
 
@@ -54,6 +54,8 @@ public sealed class Transaction
             }
         }
     }
+
+    internal Turn Turn { get; }
 
     /// <summary>Reads a key, taking this transaction's writes into account.</summary>
     /// <returns>The value, which belongs to the caller, or null if there is none.</returns>
@@ -93,6 +95,8 @@ public sealed class Transaction
             Require(null);
             StoreKey[] all = MultiKeyReads.Copy(keys);
             StoreKey[] stored = Array.FindAll(all, key => !_writes.ContainsKey(key));
+            StoreCall call = _client.NewCall(cancellationToken);
+            await Turn.WaitToReadAsync(call, stored.Select(KeyRange.Of)).ConfigureAwait(false);
             Dictionary<StoreKey, byte[]> found = await _client
                 .ReadManyAsync(stored, _reads.Next, AcceptAsync, cancellationToken).ConfigureAwait(false);
             return Array.ConvertAll(all, key =>
@@ -193,8 +197,8 @@ public sealed class Transaction
                 : TransactionResult.Unknown(Id, error.Refusal);
         }
 
-        return await new Coordinator(_client, call, _id, checks, writes, _options.Id.HasValue) { Source = this }
-            .RunAsync().ConfigureAwait(false);
+        return await new Coordinator(_client, call, _id, checks, writes, _options.Id.HasValue, this).RunAsync()
+            .ConfigureAwait(false);
     }
 
     /// <summary>Replaces an ID that the application has not seen, so that nobody can ever commit under it.</summary>
@@ -240,6 +244,7 @@ public sealed class Transaction
     {
         Require(null);
         StoreCall call = _client.NewCall(cancellationToken);
+        await Turn.WaitToReadAsync(call, [range]).ConfigureAwait(false);
         ReadPage page = await _client.ReadAsync(call, range, _reads.Next, limit).ConfigureAwait(false);
         return await _reads.ReconcileAsync(call, page, range, limit).ConfigureAwait(false);
     }

@@ -168,7 +168,8 @@ public sealed class RandomHistoryTests
             return outcome != Outcome.Unknown && user.Process.IsAlive;
         }
 
-        /// <summary>Fills in the reads. Some keys are read by a scan of their neighbourhood.</summary>
+        /// <summary>Fills in the reads. Some keys are read by a scan of their neighbourhood, or together with the
+        /// others.</summary>
         private async Task<Outcome> ExecuteAsync(Transaction transaction, TransactionStep[] steps)
         {
             try
@@ -177,9 +178,12 @@ public sealed class RandomHistoryTests
                 {
                     string key = steps[i].Key;
                     var around = new KeyRange($"{(char)(key[0] - 1)}~", $"{(char)(key[0] + 1)}");
-                    byte[] list = (Cluster.Random.Next(3) == 0
-                        ? (await transaction.ScanAsync(around).SingleOrDefaultAsync()).Value
-                        : await transaction.GetAsync(key)) ?? [];
+                    byte[] list = Cluster.Random.Next(6) switch
+                    {
+                        < 2 => (await transaction.ScanAsync(around).SingleOrDefaultAsync()).Value,
+                        2 => (await transaction.GetManyAsync([.. steps.Select(static it => (StoreKey)it.Key)]))[i],
+                        _ => await transaction.GetAsync(key),
+                    } ?? [];
                     if (steps[i].Function == TransactionFunction.Read)
                     {
                         steps[i] = Read(key, list);

@@ -4,7 +4,6 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Storage;
-using CoreEngine.Recipes.Tests.Sharding;
 using CoreEngine.Recipes.Transactions;
 using Xunit;
 using Xunit.Abstractions;

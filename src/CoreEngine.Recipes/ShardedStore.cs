@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.Metrics;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -16,6 +17,8 @@ namespace CoreEngine.Recipes;
 public sealed partial class ShardedStore : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
+    private readonly EngineReplica _replica;
+    private readonly Meter _meter;
     private readonly StoreRouter _router;
     private readonly MapClient _map;
     private readonly IDisposable _registration;
@@ -25,13 +28,15 @@ public sealed partial class ShardedStore : IAsyncDisposable
     private ShardedStore(Engine engine, EngineReplica replica, StoreSettings settings)
     {
         Name = settings.Name;
-        _router = new StoreRouter(replica, settings.MapGroup, settings.MapReplicas);
+        _replica = replica;
+        _router = new StoreRouter(replica, settings.MapGroup, settings.MapReplicas, settings.Options.Logger);
         _map = new MapClient(replica, _router, settings);
         _client = new StoreClient(_router, settings.Options.Timeout);
 
         // Registered while any of its groups is open, so that a backup never copies them one by one.
         _registration = engine.Register(new StoreOwner(
             replica, settings, new StoreBackup(_router, _client, Name), new RangePlacer(_router, _map, settings)));
+        _meter = StoreMetrics.Publish(Name, replica);
         _disposal = new(() => StopAsync(replica));
     }
 
@@ -76,6 +81,10 @@ public sealed partial class ShardedStore : IAsyncDisposable
         replica.LogFailureOf(store._running);
         return store;
     }
+
+    /// <summary>Returns the size and load of the data groups on this replica, in order of their IDs. It does not wait
+    /// for the groups, so the figures can be slightly out of date.</summary>
+    public IReadOnlyList<RangeStatus> GetLocalRanges() => [.. _replica.Statuses.OrderBy(static it => it.Group)];
 
     /// <summary>Reads the map linearizably. For a new store, it waits until the first groups exist.</summary>
     /// <param name="cancellationToken">Stops the wait.</param>
@@ -139,6 +148,7 @@ public sealed partial class ShardedStore : IAsyncDisposable
     {
         await _disposal.Value.ConfigureAwait(false);
         _registration.Dispose();
+        _meter.Dispose();
         _stopping.Dispose();
     }
 

@@ -80,6 +80,9 @@ public sealed partial class Engine : IAsyncDisposable
     /// <summary>The reason that a shard stopped, or null if all are running. Other shards keep running.</summary>
     public EngineFault? Fault => _host.Fault;
 
+    /// <summary>Whether <see cref="DisposeAsync"/> has begun to close the engine.</summary>
+    public bool IsDisposed => _host.IsDisposed;
+
     /// <summary>The groups that were opened and not closed, including faulted ones, in order of ID.</summary>
     public IReadOnlyList<Group> Groups =>
         [.. _host.Shards.ToArray().SelectMany(static shard => shard.Groups).OrderBy(static group => group.Number)];

@@ -7,7 +7,9 @@ using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Recipes;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace CoreEngine.Hosting.Dashboard;
 
@@ -17,12 +19,18 @@ internal sealed record DashboardStatus(
     EngineSummary Engine, GroupPage Groups, GroupRow? Selected, MemberRow[] Members, ChartPoint[] History)
 {
     private const int PageSize = 12;
+    private const int RangesPerGroupMax = 4;
 
     private static readonly TimeSpan ShardTimeout = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>The data groups of sharded stores on this page of groups.</summary>
+    public RangeRow[] Ranges { get; init; } = [];
 
     internal static async Task WriteAsync(HttpContext context, Engine engine, ChartHistory history)
     {
         DashboardStatus status = await ReadAsync(engine, context.Request.Query, history.Points).ConfigureAwait(false);
+        ShardedStore[] stores = context.RequestServices.GetService<EngineService>()?.Stores ?? [];
+        status = status with { Ranges = [.. RangesOf(stores, status.Groups)] };
         await context.Response.WriteAsJsonAsync(status, DashboardJson.Default.DashboardStatus).ConfigureAwait(false);
     }
 
@@ -64,6 +72,16 @@ internal sealed record DashboardStatus(
         return new GroupPage(page, page * size, matches.Length, [.. matches.Skip(page * size).Take(size)]);
     }
 
+    private static IEnumerable<RangeRow> RangesOf(ShardedStore[] stores, GroupPage page) =>
+        from store in stores
+        from it in store.GetLocalRanges()
+            .OrderBy(static it => it.Ranges is [var first, ..] ? first.Start : default)
+        where page.Rows.Any(row => row.Id == it.Group)
+        let text = string.Join(", ", it.Ranges.Take(RangesPerGroupMax))
+            + (it.Ranges.Count > RangesPerGroupMax ? ", …" : "")
+        select new RangeRow(
+            store.Name, it.Group, text, it.Bytes, it.Keys, it.Reads, it.Writes, it.Conflicts, it.LockWaits);
+
     private static async Task<MemberRow[]> MembersAsync(Group group)
     {
         using var timeout = new CancellationTokenSource(ShardTimeout);
@@ -96,6 +114,10 @@ internal sealed record EngineSummary(
     string? ClusterName, int? FaultTolerance, IReadOnlyList<ReplicaStatus> Peers);
 
 internal sealed record GroupPage(int Page, int Skipped, int Matches, GroupRow[] Rows);
+
+internal sealed record RangeRow(
+    string Store, uint Group, string Range, long Bytes, long Keys, long Reads, long Writes, long Conflicts,
+    long LockWaits);
 
 internal sealed record MemberRow(uint Replica, MemberKind Kind, string? Address, PeerStatus? Peer);
 

@@ -14,6 +14,7 @@ let points = [];
 let latestRequest = 0;
 let timer;
 let updatedAt;
+let earlier = { time: 0, ranges: [] };
 
 // Unchanged text is left alone, so that it can be selected and copied.
 function set(element, text, className = element.className) {
@@ -73,6 +74,21 @@ function showGroups({ engine, groups, selected }) {
     $("previous").disabled = page === 0;
     $("next").disabled = end === groups.matches;
     $("previous").hidden = $("next").hidden = groups.rows.length === groups.matches;
+}
+
+function showRanges({ ranges }) {
+    const time = performance.now() / 1000;
+    $("stores").hidden = ranges.length === 0;
+    fillTable($("ranges"), ["span", "a", ...Array(6).fill("span")], ranges, (range, cells) => {
+        const before = earlier.ranges.find(it => it.group === range.group);
+        // The counters start again when the replica restarts.
+        const rates = ["reads", "writes", "conflicts", "lockWaits"].map(name =>
+            range[name] >= before?.[name] ? (range[name] - before[name]) / (time - earlier.time) : null);
+        [range.store, range.range || "None", short(range.bytes), exact(range.keys), ...rates.map(short)]
+            .forEach((text, i) => set(cells[i], text));
+        cells[1].href = `#${range.group}`;
+    });
+    earlier = { time, ranges };
 }
 
 function connectionOf(peer, engine) {
@@ -181,6 +197,7 @@ async function refresh() {
     showEngine(status.engine);
     showGroups(status);
     showDetail(status);
+    showRanges(status);
     drawCharts();
 }
 

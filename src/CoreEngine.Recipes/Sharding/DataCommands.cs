@@ -17,6 +17,7 @@ internal enum DataOperation : byte
     Drop = 7,
     Export = 8,
     Resume = 9,
+    Count = 10,
 }
 
 /// <summary>Encodes the requests of <see cref="DataMachine"/>. Those of a transfer carry its map version, may be
@@ -85,6 +86,23 @@ internal static class DataCommands
         writer.WriteBytes(cursor);
         writer.WriteBytes(next);
         writer.WriteBytes(chunk);
+        return writer.WrittenMemory;
+    }
+
+    /// <summary>Returns the cursor that follows an import.</summary>
+    internal static byte[] NextOf(ReadOnlySpan<byte> import)
+    {
+        var reader = new WireReader(import);
+        _ = (reader.ReadOperation(), reader.ReadVarint(), reader.ReadRange(), reader.ReadBytes().Length);
+        return reader.ReadBytes().ToArray();
+    }
+
+    /// <summary>A query that returns the number of keys in a range, and then the first key that it did not count, if
+    /// there is one.</summary>
+    internal static ReadOnlyMemory<byte> Count(KeyRange range)
+    {
+        ArrayBufferWriter<byte> writer = ShardingWire.Begin((byte)DataOperation.Count);
+        writer.WriteRange(range);
         return writer.WrittenMemory;
     }
 

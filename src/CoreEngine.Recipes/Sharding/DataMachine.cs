@@ -2,6 +2,7 @@ using System;
 using System.Buffers;
 using System.IO;
 using System.IO.Pipelines;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Encoding;
@@ -14,7 +15,7 @@ namespace CoreEngine.Recipes.Sharding;
 /// slice can be exported only after its source has given it up.</remarks>
 internal sealed class DataMachine : IStoreMachine, IKeyOwnership
 {
-    private const int MaxChunkBytes = 256 * 1024;
+    internal const int MaxChunkBytes = 256 * 1024;
 
     private readonly ArrayBufferWriter<byte> _reply = new();
     private volatile GroupState _state;
@@ -36,6 +37,17 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
     internal GroupState State => _state;
 
     internal GroupStore Store { get; }
+
+    /// <summary>Any thread may read it.</summary>
+    internal RangeStatus Status
+    {
+        get
+        {
+            (Placement self, RangeTable<uint> owned, _) = _state;
+            KeyRange[] ranges = [.. Enumerable.Range(0, owned.Count).Where(i => owned[i] != 0).Select(owned.RangeOf)];
+            return new RangeStatus(self.Group, ranges, Store);
+        }
+    }
 
     private Transfer Transfer => _state.Transfer;
 
@@ -59,6 +71,7 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
         var operation = (DataOperation)reader.ReadOperation();
         if (operation == DataOperation.Storage)
         {
+            Store.Counters.Writes++;
             var coordinate = new EntryCoordinate(_state.Self.Group, entry.Term, entry.Index);
             return Store.Apply(reader.Rest, coordinate, entry.Stamp, this, reply)
                 ? GroupOutcome.Applied
@@ -89,12 +102,14 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
 
     public GroupOutcome Query(ReadOnlySpan<byte> query, ArrayBufferWriter<byte> reply)
     {
+        Store.Counters.Reads++;
         var reader = new WireReader(query);
         return (DataOperation)reader.ReadOperation() switch
         {
             DataOperation.Storage =>
                 Store.Query(reader.Rest, this, reply) ? GroupOutcome.Applied : GroupOutcome.WrongOwner,
             DataOperation.Export => Export(ref reader, reply),
+            DataOperation.Count => Count(ref reader, reply),
             _ => GroupOutcome.Refused,
         };
     }
@@ -194,6 +209,24 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
         }
 
         reply.Write(DataCommands.Import(version, Transfer.Slice, cursor, chunk.Next, chunk.Chunk.Span).Span);
+        return GroupOutcome.Applied;
+    }
+
+    private GroupOutcome Count(ref WireReader reader, ArrayBufferWriter<byte> reply)
+    {
+        KeyRange range = reader.ReadRange();
+        if (!reader.IsComplete)
+        {
+            return GroupOutcome.Refused;
+        }
+
+        int count = Store.State.Versions.Chains.In(range).Take(SliceSizer.CountedKeysMax + 1).Count();
+        reply.WriteCount(int.Min(count, SliceSizer.CountedKeysMax));
+        if (count > SliceSizer.CountedKeysMax)
+        {
+            reply.WriteKey(Store.State.Versions.Chains.In(range).ElementAt(SliceSizer.CountedKeysMax).Key);
+        }
+
         return GroupOutcome.Applied;
     }
 

@@ -8,6 +8,7 @@ using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Recipes.Storage;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -24,7 +25,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     /// <summary>The shared pool keeps too few buffers for hundreds of proposals in flight.</summary>
     private static readonly ArrayPool<byte> ReplyBuffers = ArrayPool<byte>.Create(Limits.ReplyBytesMax, 1024);
 
-    private readonly ConcurrentDictionary<uint, (Group Group, IStoreMachine Machine)> _groups = new();
+    private readonly ConcurrentDictionary<uint, HostedGroup> _groups = new();
     private readonly Dictionary<uint, long> _failedAt = [];
     private readonly List<StoredGroup> _restored = [];
     private readonly List<Task> _deletions = [];
@@ -48,6 +49,11 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
 
     public IReadOnlyList<GroupState> Hosted =>
         [.. _groups.Values.Select(static open => open.Machine).OfType<DataMachine>().Select(static data => data.State)];
+
+    internal IEnumerable<RangeStatus> Statuses =>
+        _groups.Values.Select(static open => open.Machine).OfType<DataMachine>().Select(static data => data.Status);
+
+    public bool IsDisposed => engine.IsDisposed;
 
     public Action? Woken { get; set; }
 
@@ -185,6 +191,8 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     private static async ValueTask<GroupReply> QueryAsync(
         Group group, GroupCall call, CancellationToken cancellationToken)
     {
+        // A frozen slice only loses garbage, so every replica that has applied the freeze can export it.
+        Read level = call.Request.Span is [_, (byte)DataOperation.Export, ..] ? Read.Local : Read.Linearizable;
         (ReadResult point, (GroupOutcome outcome, ReadOnlyMemory<byte> payload)) = await group.QueryAsync(
             static (IStoreMachine machine, ReadOnlyMemory<byte> query) =>
             {
@@ -192,7 +200,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
                 return (machine.Query(query.Span, writer), writer.WrittenMemory);
             },
             call.Request,
-            Read.Linearizable,
+            level,
             cancellationToken).ConfigureAwait(false);
         var reply = new GroupReply(outcome, payload) { Leader = group.Status.Leader };
         return point.IsGranted
@@ -245,8 +253,8 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
 
     private async Task OpenGroupAsync(
         string name, IStoreMachine machine, GroupOptions options, CancellationToken cancellationToken) =>
-        _groups[options.Group] =
-            (await engine.OpenGroupAsync(name, machine, options, cancellationToken).ConfigureAwait(false), machine);
+        _groups[options.Group] = new(
+            await engine.OpenGroupAsync(name, machine, options, cancellationToken).ConfigureAwait(false), machine);
 
     private async ValueTask<GroupReply> CallPeerAsync(uint replica, GroupCall call, CancellationToken cancellationToken)
     {
@@ -269,10 +277,13 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
                 return new(new GroupReply(GroupOutcome.Applied, GroupState.EncodeAll(Hosted)));
             case CallKind.IsJoining when engine.Members.Count == 0:
                 return new(new GroupReply(GroupOutcome.Applied));
+            case CallKind.Clock:
+                return new(new GroupReply(GroupOutcome.Applied) { Stamp = HybridTime.Of(Time.GetUtcNow()) });
             case CallKind.Wake:
                 Woken?.Invoke();
                 return new(new GroupReply(GroupOutcome.Applied));
-            case CallKind.Propose or CallKind.Query when _groups.TryGetValue(call.Group, out var open):
+            case CallKind.Propose or CallKind.Query
+                when _groups.TryGetValue(call.Group, out var open) && open.HasCaughtUp():
                 return call.Kind == CallKind.Propose
                     ? ProposeAsync(open.Group, call, cancellationToken)
                     : QueryAsync(open.Group, call, cancellationToken);

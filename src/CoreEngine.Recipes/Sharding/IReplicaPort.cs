@@ -21,6 +21,9 @@ internal enum CallKind : byte
 
     /// <summary>Is refused unless the replica has yet to join the cluster's groups.</summary>
     IsJoining = 5,
+
+    /// <summary>Returns the replica's wall clock as the reply's stamp.</summary>
+    Clock = 6,
 }
 
 internal readonly record struct GroupCall(
@@ -40,6 +43,9 @@ internal interface IReplicaPort
     TimeProvider Time { get; }
 
     bool LeadsMap { get; }
+
+    /// <summary>The engine was disposed, so no call can succeed.</summary>
+    bool IsDisposed => false;
 
     /// <summary>What each data group on this replica has applied.</summary>
     IReadOnlyList<GroupState> Hosted { get; }

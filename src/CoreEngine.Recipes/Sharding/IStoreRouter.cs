@@ -17,7 +17,7 @@ internal interface IStoreRouter
 {
     TimeProvider Time { get; }
 
-    /// <summary>The store was disposed, and every request is refused.</summary>
+    /// <summary>The store or its engine was disposed, and every request is refused.</summary>
     bool IsClosed { get; }
 
     /// <summary>The history of the map's group when it was last read; 0 before that.</summary>
@@ -25,6 +25,10 @@ internal interface IStoreRouter
 
     /// <summary>Whether the map is known to be in another history. It reads the map once if need be.</summary>
     ValueTask<bool> HasLeftAsync(ulong history, CancellationToken cancellationToken);
+
+    /// <summary>After a group has reported clock skew, logs it and returns a time that a majority of the cluster has
+    /// reached, or 0.</summary>
+    Task<ulong> PollClocksAsync(uint group, uint leader, ulong groupClock, CancellationToken cancellationToken);
 
     /// <summary>Returns a random ID, which a test can seed.</summary>
     UInt128 NewId();
@@ -39,6 +43,7 @@ internal interface IStoreRouter
     /// <summary>Runs a linearizable storage query, whose reply may have up to 700 KiB.</summary>
     ValueTask<GroupReply> QueryAsync(uint group, ReadOnlyMemory<byte> query, CancellationToken cancellationToken);
 
-    /// <summary>Starts to refresh the cached map, and waits longer with each attempt, counted from 0.</summary>
+    /// <summary>Starts to refresh the cached map, and waits longer with each attempt, counted from 0. The wait
+    /// ends early if a route changes.</summary>
     ValueTask BackoffAsync(int attempt, CancellationToken cancellationToken);
 }

@@ -138,10 +138,37 @@ internal sealed class MapClient(IReplicaPort port, StoreRouter router, StoreSett
         (uint[] hosts, MapResult? refused) = group != 0
             ? ([], null)
             : await PlaceAsync(map, replicas, running, start, cancellationToken).ConfigureAwait(false);
+        refused ??= await CheckSourceAsync(map, range, start, cancellationToken).ConfigureAwait(false);
         UInt128 id = port.NewId();
         return refused ?? await RunAsync(
             id, MapCommands.Begin(id, expectedVersion, range, new(group, hosts)), map, start, cancellationToken)
             .ConfigureAwait(false);
+    }
+
+    /// <summary>A move that cannot start would keep all others from starting.</summary>
+    private async Task<MapResult?> CheckSourceAsync(
+        MapState map, KeyRange range, long start, CancellationToken cancellationToken)
+    {
+        while (map.Owners.ValueOf(range) is { } source
+            && !await router.HasQuorumAsync(source, cancellationToken).ConfigureAwait(false))
+        {
+            // Another change may have emptied and deleted the group.
+            MapState latest = await router.ReadMapAsync(cancellationToken).ConfigureAwait(false) ?? map;
+            if (latest.Version > map.Version)
+            {
+                return Refused(latest, StoreRefusalCode.VersionChanged);
+            }
+
+            if (!HasTime(start))
+            {
+                return Refused(map, StoreRefusalCode.Unavailable, $"The group that holds {range} did not answer. "
+                    + $"Start a majority of its replicas [{string.Join(", ", map.Groups[source].Replicas)}].");
+            }
+
+            await router.DelayAsync(5 * PollMs, cancellationToken).ConfigureAwait(false);
+        }
+
+        return null;
     }
 
     /// <summary>A new group forms only once all its replicas have met, so they must be running.</summary>

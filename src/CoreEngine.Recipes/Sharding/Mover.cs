@@ -9,16 +9,21 @@ using CoreEngine.Recipes.Storage;
 namespace CoreEngine.Recipes.Sharding;
 
 /// <summary>Carries out the map's decisions: it creates the first groups, and moves ranges slice by slice.</summary>
-/// <remarks>It has no state. Every step is fenced by the map version in the group that applies it, so any number of
-/// movers may run, stop and start again at any point. A slice is unavailable from its freeze to its last import.
-/// </remarks>
+/// <remarks>It keeps nothing but the size of slices. Every step is fenced by the map version in the group that applies
+/// it, so any number of movers may run, stop and start again at any point. A slice is unavailable from its freeze to
+/// its last import.</remarks>
 internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings settings)
 {
     private const int RetryMs = 25;
 
+    /// <summary>Their chunks take less than half of what a leader may hold uncommitted.</summary>
+    private const int ImportsInFlightMax = 24;
+
     /// <summary>After a restore, the old cluster has stopped before this time, and this one has served nothing.
     /// </summary>
     private readonly ulong _openedAt = HybridTime.Of(port.Time.GetUtcNow());
+
+    private SliceSizer? _sizer;
 
     /// <summary>Works until the map has nothing to do, cannot be read, or has another leader.</summary>
     internal async Task RunAsync(MapState? map, CancellationToken cancellationToken)
@@ -93,14 +98,25 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
         ulong version = map.Version;
         if (move.Stop != StoreRefusalCode.None)
         {
-            switch (await SendAsync(move.Source, version, DataCommands.Fence(version), cancellationToken)
-                .ConfigureAwait(false))
+            // A slice is frozen only after its target was prepared, so either group can rule the freeze out.
+            ReadOnlyMemory<byte> fence = DataCommands.Fence(version);
+            switch (await SendAsync(move.Source, version, fence, cancellationToken).ConfigureAwait(false)
+                ?? await SendAsync(move.Target, version, fence, cancellationToken).ConfigureAwait(false))
             {
                 case null:
                     return null;
                 case { Phase: TransferPhase.None }:
                     return MapCommands.Advance(version, null);
             }
+        }
+
+        _sizer = _sizer?.Move.Id == move.Id ? _sizer : new SliceSizer(router, move, settings.SliceBytes);
+        int bytes = await _sizer.NextAsync(version, move.Remaining, cancellationToken).ConfigureAwait(false);
+
+        // While the target is not prepared, the move can be cancelled without the source.
+        if (!await router.HasQuorumAsync(move.Source, cancellationToken).ConfigureAwait(false))
+        {
+            return null;
         }
 
         // The target answers first, so that nothing is frozen for a group that is down or full.
@@ -116,8 +132,7 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
             return MapCommands.Stop(move.Id, StoreRefusalCode.StoreFull);
         }
 
-        ReadOnlyMemory<byte> freeze =
-            DataCommands.Freeze(version, move.Remaining, map.Groups[move.Target], settings.SliceBytes);
+        ReadOnlyMemory<byte> freeze = DataCommands.Freeze(version, move.Remaining, map.Groups[move.Target], bytes);
         Transfer? source = await SendAsync(move.Source, version, freeze, cancellationToken).ConfigureAwait(false);
         if (source?.Target.Group != move.Target
             || !await DeliverAsync(move.Source, source, target, cancellationToken).ConfigureAwait(false))
@@ -133,15 +148,16 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
         uint group, Transfer frozen, Transfer? target, CancellationToken cancellationToken)
     {
         ulong version = frozen.Version;
+        long start = port.Time.GetTimestamp();
         while (target is { Phase: TransferPhase.Receiving })
         {
-            var export = new GroupCall(
-                CallKind.Query, group, DataCommands.Export(version, target.Cursor.Span, settings.ChunkBytes));
-            GroupReply import = await router.SendAsync(export, cancellationToken).ConfigureAwait(false);
-            target = import.Outcome != GroupOutcome.Applied
-                ? null
-                : await SendAsync(frozen.Target.Group, version, import.Payload, cancellationToken)
-                    .ConfigureAwait(false);
+            target = await CopyAsync(group, frozen, target.Cursor, cancellationToken).ConfigureAwait(false);
+        }
+
+        // By now the slice's callers retry at their longest interval.
+        if (target is not null && port.Time.GetElapsedTime(start).TotalMilliseconds > StoreRouter.MaxBackoffMs)
+        {
+            router.WakeReplicas();
         }
 
         Transfer? source = target is { Phase: TransferPhase.Received } ? frozen : null;
@@ -152,6 +168,41 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
         }
 
         return source is { Phase: TransferPhase.Dropped };
+    }
+
+    /// <summary>Sends chunks without waiting for each to commit, until the last one or until one is not imported. The
+    /// target ignores a chunk that has overtaken another.</summary>
+    /// <returns>The target's last reply.</returns>
+    private async Task<Transfer?> CopyAsync(
+        uint group, Transfer frozen, ReadOnlyMemory<byte> cursor, CancellationToken cancellationToken)
+    {
+        Queue<(Task<Transfer?> Reply, ReadOnlyMemory<byte> Next)> imports = [];
+        Transfer? target = null;
+        for (bool sends = true; sends || imports.Count > 0;)
+        {
+            if (imports.TryPeek(out var oldest)
+                && (!sends || oldest.Reply.IsCompleted || imports.Count == ImportsInFlightMax))
+            {
+                target = await imports.Dequeue().Reply.ConfigureAwait(false);
+                sends &= target is not null && target.Cursor.Span.SequenceEqual(oldest.Next.Span);
+                continue;
+            }
+
+            var export = new GroupCall(
+                CallKind.Query, group, DataCommands.Export(frozen.Version, cursor.Span, settings.ChunkBytes));
+            GroupReply import = await router.SendAsync(export, cancellationToken).ConfigureAwait(false);
+            cursor = default;
+            if (import.Outcome == GroupOutcome.Applied)
+            {
+                cursor = DataCommands.NextOf(import.Payload.Span);
+                imports.Enqueue(
+                    (SendAsync(frozen.Target.Group, frozen.Version, import.Payload, cancellationToken), cursor));
+            }
+
+            sends = !cursor.IsEmpty;
+        }
+
+        return target;
     }
 
     /// <returns>The group's transfer after the command, or null unless it is the one of this version.</returns>

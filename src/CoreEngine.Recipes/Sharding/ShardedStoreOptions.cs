@@ -33,12 +33,14 @@ public sealed record ShardedStoreOptions
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>About how many bytes a move pauses and copies at a time, from 1 KiB to 64 MiB. Larger slices move
-    /// faster and pause their keys for longer. The default is 256 KiB.</summary>
+    /// faster and pause their keys for longer. Slices grow beyond it while keys are added faster than they move.
+    /// The default is 256 KiB.</summary>
     public int SliceBytes { get; init; } = 256 * 1024;
 
     /// <summary>The snapshot policy of the data groups.</summary>
     public SnapshotOptions Snapshots { get; init; } = new();
 
-    /// <summary>Is told when a data group is opened or deleted on this replica, or cannot be. May be null.</summary>
+    /// <summary>Is told when a data group is opened or deleted on this replica, or cannot be, and about clock skew.
+    /// May be null.</summary>
     public ILogger? Logger { get; init; }
 }

@@ -37,7 +37,11 @@ internal sealed class StoreNode(IReplicaPort port, StoreRouter router, StoreSett
                 }
 
                 Task poll = router.DelayAsync(map is { HasWork: false } ? IdlePollMs : BusyPollMs, cancellationToken);
-                _ = await Task.WhenAny(_woken.Task, poll).ConfigureAwait(false);
+                if (await Task.WhenAny(_woken.Task, poll).ConfigureAwait(false) != poll && map?.Move is not null)
+                {
+                    // A slice has arrived, and the map records that only after the source has deleted its copy.
+                    _ = router.SurveyAsync(CancellationToken.None);
+                }
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

@@ -9,7 +9,7 @@ public enum StoreRefusalCode : byte
     /// <summary>A group or replica that the call needs did not answer in time. The call can be retried.</summary>
     Unavailable = 1,
 
-    /// <summary>The store was disposed.</summary>
+    /// <summary>The store or its engine was disposed.</summary>
     Closed = 2,
 
     /// <summary>The map is not at the expected version.</summary>
@@ -72,7 +72,8 @@ public enum StoreRefusalCode : byte
 /// <param name="Message">The cause and remedy. The wording may change, so programs should use the code.</param>
 public readonly record struct StoreRefusal(StoreRefusalCode Code, string? Message)
 {
-    internal static StoreRefusal Closed => new(StoreRefusalCode.Closed, "The store was disposed. Open it again.");
+    internal static StoreRefusal Closed =>
+        new(StoreRefusalCode.Closed, "The store or its engine was disposed. Open it again.");
 
     /// <summary>Formats the code and the message.</summary>
     public override string ToString() => Message is null ? Code.ToString() : $"{Code}: {Message}";

@@ -5,18 +5,22 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Storage;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace CoreEngine.Recipes.Sharding;
 
 /// <summary>Finds a replica for each request, and keeps the routes fresh.</summary>
 /// <remarks>Routes are hints: a data group refuses the keys that it does not own, whatever a client believes.</remarks>
-internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyList<uint> mapReplicas) : IStoreRouter
+internal sealed class StoreRouter(
+    IReplicaPort port, uint mapGroup, IReadOnlyList<uint> mapReplicas, ILogger? logger = null) : IStoreRouter
 {
     /// <summary>After this many failed attempts, a client stops relying on the map alone.</summary>
     private const int SurveyAfterAttempts = 5;
 
-    private const int MaxBackoffMs = 100;
+    internal const int MaxBackoffMs = 100;
 
+    private readonly ClockPoll _clocks = new(port, logger ?? NullLogger.Instance);
     private volatile GroupHosts _mapHosts = new(mapReplicas, port.Replica);
     private volatile CachedMap? _map;
     private volatile bool _isClosed;
@@ -26,7 +30,7 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
 
     public TimeProvider Time => port.Time;
 
-    public bool IsClosed => _isClosed;
+    public bool IsClosed => _isClosed || port.IsDisposed;
 
     public ulong History => Volatile.Read(ref _history);
 
@@ -47,6 +51,14 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
         return History != 0 && History != history;
     }
 
+    /// <remarks>Each caller gets a task of its own, because those that await a shared one resume on other threads.
+    /// </remarks>
+    public Task<ulong> PollClocksAsync(
+        uint group, uint leader, ulong groupClock, CancellationToken cancellationToken) =>
+        _clocks.RunAsync(group, leader, groupClock).ContinueWith(
+            static poll => poll, cancellationToken, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default)
+            .Unwrap();
+
     public Route Locate(StoreKey key) => Routes.Locate(key);
 
     public ValueTask<GroupReply> ProposeAsync(
@@ -59,6 +71,7 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
 
     public ValueTask BackoffAsync(int attempt, CancellationToken cancellationToken)
     {
+        Task rerouted = Routes.Changed;
         if (Interlocked.Exchange(ref _isReading, 1) == 0)
         {
             _ = RefreshFromMapAsync();
@@ -69,7 +82,8 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
             _ = RefreshFromGroupsAsync();
         }
 
-        return new(DelayAsync(int.Min(1 << int.Min(attempt, 7), MaxBackoffMs), cancellationToken));
+        Task delay = DelayAsync(int.Min(1 << int.Min(attempt, 7), MaxBackoffMs), cancellationToken);
+        return new(Task.WhenAny(delay, rerouted).Unwrap());
     }
 
     internal void Close() => _isClosed = true;
@@ -81,7 +95,7 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
     internal async ValueTask<GroupReply> SendAsync(GroupCall call, CancellationToken cancellationToken)
     {
         GroupHosts? hosts = call.Group == mapGroup ? FindMapHosts() : Routes.HostsOf(call.Group);
-        for (int left = hosts?.Count ?? 0; left > 0 && !_isClosed; left--)
+        for (int left = hosts?.Count ?? 0; left > 0 && !IsClosed; left--)
         {
             uint replica = hosts!.Preferred;
             GroupReply reply = await port.CallAsync(replica, call, cancellationToken).ConfigureAwait(false);
@@ -100,6 +114,11 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
 
         return new GroupReply(GroupOutcome.Refused);
     }
+
+    /// <summary>Makes one attempt at an empty linearizable query.</summary>
+    internal async Task<bool> HasQuorumAsync(uint group, CancellationToken cancellationToken) =>
+        (await QueryAsync(group, new StoreRequest(StoreOperation.Validate).Encode(), cancellationToken)
+            .ConfigureAwait(false)).Outcome == GroupOutcome.Applied;
 
     internal ValueTask<GroupReply> ProposeToMapAsync(
         ReadOnlyMemory<byte> command, CancellationToken cancellationToken) =>

@@ -76,7 +76,7 @@ internal sealed record StoreSettings
     internal int SliceBytes { get; init; }
 
     /// <summary>With one oversized item on top, a chunk still fits in a command.</summary>
-    internal int ChunkBytes { get; init; } = 192 * 1024;
+    internal int ChunkBytes { get; init; } = DataMachine.MaxChunkBytes;
 
     /// <summary>The first keys of the initial ranges, in order.</summary>
     internal IReadOnlyList<StoreKey> Starts { get; }

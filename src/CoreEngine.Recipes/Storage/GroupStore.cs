@@ -24,6 +24,8 @@ internal sealed class GroupStore(StoreLimits? limits = null)
 
     internal WaitQueue Queue { get; } = new();
 
+    internal StoreCounters Counters { get; } = new();
+
     internal ulong Digest => State.Digest;
 
     /// <summary>Whether the group holds as much live data as it may. Imports are accepted regardless.</summary>
@@ -62,7 +64,8 @@ internal sealed class GroupStore(StoreLimits? limits = null)
         else
         {
             State.AdvanceClock(ulong.Max(stamp, request.Clock));
-            result = Queue.Observe(request, StoreCommands.Execute(State, request, entry, stamp, ownership), stamp);
+            result = Counters.Count(
+                Queue.Observe(request, StoreCommands.Execute(State, request, entry, stamp, ownership), stamp));
             State.Collect(stamp, CollectionBudget + (2 * request.Writes.Count));
         }
 
@@ -90,7 +93,7 @@ internal sealed class GroupStore(StoreLimits? limits = null)
             return false;
         }
 
-        StoreQueries.Execute(State, Queue, request).WriteTo(reply, ReportedClock);
+        Counters.Count(StoreQueries.Execute(State, Queue, request)).WriteTo(reply, ReportedClock);
         return true;
     }
 

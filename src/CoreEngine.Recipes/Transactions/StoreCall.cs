@@ -30,9 +30,9 @@ internal sealed class StoreCall(
         router.IsClosed ? StoreRefusal.Closed : reply is null ? Refusals.Unavailable : Refusals.Of(reply.Status);
 
     /// <summary>Makes one attempt. The reply is null unless the outcome is Applied.</summary>
-    /// <remarks>A leader that pauses after reading its clock stamps a newer request with that old time. A request that
-    /// is refused for clock skew is therefore sent once more, and gets a time that was read after it was made.
-    /// </remarks>
+    /// <remarks>A leader that pauses after reading its clock stamps a newer request with that old time, and so does one
+    /// whose clock is slow. A request that is refused for clock skew is therefore sent once more, with the time of a
+    /// majority.</remarks>
     internal async ValueTask<(GroupOutcome Outcome, StoreReply? Reply)> SendAsync(uint group, StoreRequest request)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -56,6 +56,10 @@ internal sealed class StoreCall(
             {
                 return (reply.Outcome, decoded);
             }
+
+            clock.ObserveGroup(await router.PollClocksAsync(group, reply.Leader, decoded.Clock, cancellationToken)
+                .ConfigureAwait(false));
+            bytes = request.Encode(clock.Groups);
         }
     }
 

@@ -72,6 +72,8 @@ internal sealed class EngineHost : IEngineHost
 
     public GroupOwners Owners { get; } = new();
 
+    internal bool IsDisposed => Volatile.Read(ref _disposed) != 0;
+
     public Roster Roster { get; }
 
     internal ReplicaChanges Changes { get; }

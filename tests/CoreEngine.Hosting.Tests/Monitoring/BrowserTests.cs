@@ -146,6 +146,18 @@ public sealed class BrowserTests : IAsyncLifetime
         Assert.True(await IsAsync("!document.querySelector('.stale') && !offline.checkVisibility()"));
     }
 
+    [ToolFact("chromium")]
+    public async Task Ranges_show_their_load_and_markup_in_keys_stays_text()
+    {
+        await using HostCluster cluster = await DashboardTests.StartStoreAsync(Markup);
+        await _page.GoToAsync($"{cluster.UrlOf(1)}coreengine");
+        await ShowsAsync("#ranges a", Markup);
+        await ShowsAsync("#ranges tbody tr:nth-child(2)", @"end\)661[\d.]+$");
+        Assert.True(await IsAsync("!window.ran && !document.querySelector('img')"));
+        await ScreenshotAsync("ranges");
+        await UsePhoneAsync();
+    }
+
     private static async Task LoadAsync(Group[] groups, int seconds)
     {
         for (var clock = Stopwatch.StartNew(); clock.Elapsed.TotalSeconds < seconds; await Task.Delay(20))

@@ -1,8 +1,11 @@
 using System;
+using System.Linq;
 using System.Net;
 using System.Net.Http;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
+using CoreEngine.Recipes;
+using CoreEngine.Recipes.Sharding;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -105,6 +108,39 @@ public sealed class DashboardTests
             JsonArray peers = engine["peers"]!.AsArray();
             return $"{engine["faultTolerance"]} {peers[0]!["isReachable"]} {peers[1]!["isReachable"]}";
         }
+    }
+
+    [Fact]
+    public async Task The_data_has_a_row_for_each_range_of_the_listed_groups()
+    {
+        await using HostCluster cluster = await StartStoreAsync("<b>");
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        string json = await http.GetStringAsync(new Uri(cluster.UrlOf(1), "coreengine?format=json"));
+        JsonArray rows = JsonNode.Parse(json)!["ranges"]!.AsArray();
+
+        Assert.DoesNotContain("<b>", json, StringComparison.Ordinal);
+        Assert.Equal(
+            ["['', '<b>') 0 0", "['<b>', end) 1 66"],
+            rows.Select(static row => $"{row!["range"]} {row["keys"]} {row["bytes"]}"));
+        json = await http.GetStringAsync(new Uri(cluster.UrlOf(1), "coreengine?format=json&filter=map"));
+        Assert.Empty(JsonNode.Parse(json)!["ranges"]!.AsArray());
+    }
+
+    /// <summary>Serves the dashboard of a store with two ranges. The second has one key.</summary>
+    internal static async Task<HostCluster> StartStoreAsync(string boundary)
+    {
+        var options = new ShardedStoreOptions
+        {
+            InitialRanges = [new(new(default, boundary)), new(new(boundary, null))],
+            Timeout = TimeSpan.FromMinutes(1),
+        };
+        var cluster = new HostCluster(1, builder => builder.AddShardedStore(options: options))
+        {
+            Map = static app => app.MapCoreEngineDashboard().AllowAnonymous(),
+        };
+        await cluster.StartAllAsync();
+        Assert.True((await cluster[1].GetRequiredService<ShardedStore>().PutAsync("z", [1])).IsCommitted);
+        return cluster;
     }
 
     private static async Task<JsonNode> StatusAsync(MonitoredCluster cluster, string query) =>

@@ -250,6 +250,8 @@ internal sealed class FakeCluster
         {
             case CallKind.Survey:
                 return new GroupReply(GroupOutcome.Applied, GroupState.EncodeAll(host.Hosted));
+            case CallKind.Clock:
+                return new GroupReply(GroupOutcome.Applied) { Stamp = HybridTime.Of(host.Time.GetUtcNow()) };
             case CallKind.Wake:
                 host.Woken?.Invoke();
                 return new GroupReply(GroupOutcome.Applied);

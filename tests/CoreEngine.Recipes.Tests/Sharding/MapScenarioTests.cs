@@ -192,14 +192,14 @@ public sealed class MapScenarioTests
     public void A_change_is_refused_while_another_is_in_progress()
     {
         var cluster = new FakeCluster(1, TwoRanges);
-        cluster.Groups[12].IsDown = true;
+        cluster.Groups[11].IsDown = true;
         cluster.Run(async () =>
         {
             MapResult stuck = await cluster[1].Map.MergeAsync(Key(12), 2, default);
             MapResult second = await cluster[2].Map.SplitAsync("b", stuck.Map.Version, null, default);
             Assert.Equal(StoreRefusalCode.MoveInProgress, second.Refusal.Code);
 
-            cluster.Groups[12].IsDown = false;
+            cluster.Groups[11].IsDown = false;
             await SettleAsync(cluster);
             Assert.Equal(":123", Describe(cluster.Map));
         });

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.Metrics;
 using System.IO;
 using System.Linq;
 using System.Threading;
@@ -7,6 +8,7 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
+using CoreEngine.Recipes.Transactions;
 using Xunit;
 using static CoreEngine.Recipes.Tests.Sharding.RegisterLoad;
 using static CoreEngine.Recipes.Tests.Sharding.StoreCluster;
@@ -148,6 +150,89 @@ public sealed class ShardedStoreTests
         await using ShardedStore reopened =
             await ShardedStore.OpenAsync(engine, "test", new() { MapGroup = 100, Timeout = StoreCluster.Timeout });
         await CheckAllAsync(reopened, 3);
+    }
+
+    [Fact]
+    public async Task A_replica_that_has_not_caught_up_since_its_restart_is_served_by_its_peers()
+    {
+        await using StoreCluster cluster = await StartAsync(3, Small);
+        await PutAllAsync(cluster[3], 0);
+        cluster.Engines.Partition(3);
+        await cluster.RestartAsync(3);
+
+        // The blocked state machine stands for a long replay. It gives up before a local read would time out.
+        using var gate = new ManualResetEventSlim();
+        Group data = cluster.Engines[3].Groups.Single(static group => group.Name != "test@map");
+        await PutAllAsync(cluster[1], 1);
+        var blocked = data.QueryAsync(
+            static (IStateMachine _, ManualResetEventSlim open) => open.Wait(9000), gate, Read.Local).AsTask();
+        cluster.Engines.Heal();
+        await CheckAllAsync(cluster[3], 1);
+        await PutAllAsync(cluster[3], 2);
+        gate.Set();
+        (_, bool wasReleased) = await blocked;
+        Assert.True(wasReleased);
+
+        await UntilAsync(async () =>
+        {
+            long before = cluster[3].GetLocalRanges()[0].Reads;
+            await CheckAllAsync(cluster[3], 2);
+            return cluster[3].GetLocalRanges()[0].Reads >= before + Keys;
+        });
+    }
+
+    [Theory]
+    [InlineData(1u)]
+    [InlineData(2u)]
+    public async Task Calls_on_a_disposed_engine_say_so_whether_or_not_it_hosts_a_group(uint replica)
+    {
+        await using StoreCluster cluster =
+            await StartAsync(2, new() { MapReplicas = [1], InitialRanges = [new(KeyRange.All, [1])] });
+        ShardedStore store = cluster[replica];
+        await PutAllAsync(store, 0);
+        await cluster.Engines[replica].DisposeAsync();
+
+        TransactionResult put = await store.PutAsync("a", []);
+        Assert.Equal((Outcome.Refused, StoreRefusalCode.Closed), (put.Outcome, put.Refusal.Code));
+        Assert.Contains("engine was disposed", put.Refusal.Message, StringComparison.Ordinal);
+        StoreException read = await Assert.ThrowsAsync<StoreException>(() => store.GetAsync("a").AsTask());
+        Assert.Equal(put.Refusal, read.Refusal);
+        Assert.Equal(put.Refusal, (await store.GetMapAsync()).Refusal);
+    }
+
+    [Fact]
+    public async Task Each_range_has_metrics_whose_tags_hold_no_key()
+    {
+        await using StoreCluster cluster = await StartAsync(1, new() { MapGroup = 7700 });
+        await PutAllAsync(cluster[1], 0);
+        _ = Completed(await cluster[1].SplitAsync(Key(20), 2));
+        Dictionary<string, long> values = [];
+        using var listener = new MeterListener
+        {
+            InstrumentPublished = static (instrument, self) =>
+            {
+                if (instrument.Name.StartsWith("coreengine.store.", StringComparison.Ordinal))
+                {
+                    self.EnableMeasurementEvents(instrument);
+                }
+            },
+        };
+        listener.SetMeasurementEventCallback<long>(
+            (source, value, tags, _) => values[$"{source.Name} {string.Concat(tags.ToArray())}"] = value);
+        listener.Start();
+        listener.RecordObservableInstruments();
+
+        Assert.Equal([20, 4], [Of("keys", 7701), Of("keys", 7702)]);
+        Assert.Equal(4 * VersionTable.SizeOf(Key(0), Value(0)), Of("size", 7702));
+        Assert.InRange(Of("writes", 7701), Keys, long.MaxValue);
+        Assert.InRange(Of("reads", 7701), 1, long.MaxValue);
+        Assert.Equal([0, 0], [Of("conflicts", 7701), Of("lock_waits", 7701)]);
+        Assert.Equal(
+            [new(default, Key(20)), new(Key(20), null)],
+            cluster[1].GetLocalRanges().SelectMany(static it => it.Ranges));
+
+        long Of(string name, uint group) =>
+            values[$"coreengine.store.{name} [replica.id, 1][store.name, test][group.id, {group}]"];
     }
 
     private static byte[] Value(int round) => [.. BitConverter.GetBytes(round), .. new byte[500]];

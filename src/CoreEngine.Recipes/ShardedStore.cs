@@ -77,6 +77,7 @@ public sealed partial class ShardedStore : IAsyncDisposable
 
         store._running = Task.WhenAll(
             new StoreNode(replica, store._router, settings).RunAsync(store._stopping.Token),
+            new IdleCollector(replica).RunAsync(store._stopping.Token),
             store._client.SweepPeriodicallyAsync(store._stopping.Token));
         replica.LogFailureOf(store._running);
         return store;

@@ -27,6 +27,9 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
         }
     }
 
+    /// <summary>Reads fields that must have exactly these bytes.</summary>
+    internal void Expect(scoped ReadOnlySpan<byte> fields) => Require(Take(fields.Length).SequenceEqual(fields));
+
     internal byte ReadByte() => Take(1) is [byte value] ? value : (byte)0;
 
     internal bool ReadBool()
@@ -42,17 +45,21 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     /// <summary>Reads an unsigned LEB128 number of at most <paramref name="max"/>.</summary>
     internal ulong ReadVarint(ulong max = ulong.MaxValue)
     {
+        ReadOnlySpan<byte> rest = Rest;
         ulong value = 0;
-        byte next = 0x80;
-        for (int shift = 0; next >= 0x80; shift += 7)
+        for (int i = 0; i < rest.Length && (i < 9 || rest[i] <= 1); i++)
         {
-            next = ReadByte();
-            Require(shift < 63 || next <= 1);
-            value |= (ulong)(next & 0x7F) << shift;
+            value |= (ulong)(rest[i] & 0x7F) << (7 * i);
+            if (rest[i] < 0x80)
+            {
+                Rest = rest[(i + 1)..];
+                Require(value <= max);
+                return HasFailed ? 0 : value;
+            }
         }
 
-        Require(value <= max);
-        return HasFailed ? 0 : value;
+        Require(false);
+        return 0;
     }
 
     /// <summary>Reads a length, or a number of items that take at least one byte each. It never exceeds the bytes that

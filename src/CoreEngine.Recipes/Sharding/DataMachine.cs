@@ -20,6 +20,7 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
     private readonly ArrayBufferWriter<byte> _reply = new();
     private volatile GroupState _state;
     private ulong _stateDigest;
+    private ulong _collectAt = ulong.MaxValue;
 
     internal DataMachine(Placement self, StoreLimits? limits = null)
     {
@@ -35,6 +36,9 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
 
     /// <summary>Any thread may read it.</summary>
     internal GroupState State => _state;
+
+    /// <summary>The <see cref="StoreState.CollectAt"/> after the last batch. Any thread may read it.</summary>
+    internal ulong CollectAt => Volatile.Read(ref _collectAt);
 
     internal GroupStore Store { get; }
 
@@ -62,8 +66,11 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
 
     public bool Owns(KeyRange range) => _state.Owned.ValueOf(range) > 0;
 
-    public void Apply(in CommittedBatch batch, ref ReplyWriter replies) =>
+    public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
+    {
         MachineReplies.Apply(this, _reply, batch, ref replies);
+        Volatile.Write(ref _collectAt, Store.State.CollectAt);
+    }
 
     public GroupOutcome Execute(ReadOnlySpan<byte> command, EntryPosition entry, ArrayBufferWriter<byte> reply)
     {
@@ -73,7 +80,7 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
         {
             Store.Counters.Writes++;
             var coordinate = new EntryCoordinate(_state.Self.Group, entry.Term, entry.Index);
-            return Store.Apply(reader.Rest, coordinate, entry.Stamp, this, reply)
+            return Store.Apply(reader.Rest, coordinate, entry.Stamp, this, entry.IsUnawaited ? null : reply)
                 ? GroupOutcome.Applied
                 : GroupOutcome.WrongOwner;
         }
@@ -132,6 +139,7 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
         GroupState state = GroupState.Read(ref fields);
         state = state.Self.Group == 0 ? state with { Self = _state.Self } : state;
         Set(fields.IsComplete ? state : throw new InvalidDataException(Error));
+        Volatile.Write(ref _collectAt, Store.State.CollectAt);
     }
 
     private static ReadOnlyMemory<byte> Encode(GroupState state)

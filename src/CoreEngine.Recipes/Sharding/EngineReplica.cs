@@ -4,7 +4,7 @@ using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Linq;
-using System.Security.Cryptography;
+using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -57,12 +57,17 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
 
     public Action? Woken { get; set; }
 
+    /// <summary>IDs must be unique, not secret. Each thread's generator is seeded by the operating system.</summary>
     public UInt128 NewId()
     {
         Span<byte> bytes = stackalloc byte[16];
-        RandomNumberGenerator.Fill(bytes);
+        Random.Shared.NextBytes(bytes);
         return BinaryPrimitives.ReadUInt128LittleEndian(bytes);
     }
+
+    public ulong CollectAt(uint group) =>
+        _groups.TryGetValue(group, out var open) && open.Machine is DataMachine data
+        && open.Group.Status.Leader == Replica ? data.CollectAt : ulong.MaxValue;
 
     public ValueTask<GroupReply> CallAsync(uint replica, GroupCall call, CancellationToken cancellationToken) =>
         replica == Replica ? ServeAsync(call, cancellationToken) : CallPeerAsync(replica, call, cancellationToken);
@@ -168,15 +173,19 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     [LoggerMessage(4, LogLevel.Critical, "The background work of store '{Store}' has failed. Restart this replica.")]
     private static partial void LogStopped(ILogger logger, Exception error, string store);
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private static async ValueTask<GroupReply> ProposeAsync(
         Group group, GroupCall call, CancellationToken cancellationToken)
     {
-        byte[] buffer = ReplyBuffers.Rent(int.Min(call.MaxReplyBytes, Limits.ReplyBytesMax - 1) + 1);
+        int size = int.Min(call.MaxReplyBytes, Limits.ReplyBytesMax - 1) + 1;
+        byte[]? rented = call.Reply is null ? ReplyBuffers.Rent(size) : null;
+        Memory<byte> buffer = call.Reply?.GetMemory(size) ?? rented;
         Receipt receipt = await group.ProposeAsync(call.Request.Span, buffer, cancellationToken).ConfigureAwait(false);
+        Memory<byte> payload = buffer[..int.Min(receipt.ReplyLength, buffer.Length)];
         GroupReply reply = receipt.Outcome switch
         {
             Outcome.Committed when receipt.ReplyLength <= buffer.Length =>
-                MachineReplies.Read(buffer.AsSpan(0, receipt.ReplyLength).ToArray()) with
+                MachineReplies.Read(rented is null ? payload : payload.ToArray()) with
                 {
                     Coordinate = receipt.Coordinate,
                     Stamp = receipt.Stamp,
@@ -184,22 +193,27 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
             Outcome.Refused => new GroupReply(GroupOutcome.Refused) { Refusal = receipt.Refusal },
             _ => default,
         };
-        ReplyBuffers.Return(buffer);
+        if (rented is not null)
+        {
+            ReplyBuffers.Return(rented);
+        }
+
         return reply with { Leader = group.Status.Leader };
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private static async ValueTask<GroupReply> QueryAsync(
         Group group, GroupCall call, CancellationToken cancellationToken)
     {
         // A frozen slice only loses garbage, so every replica that has applied the freeze can export it.
         Read level = call.Request.Span is [_, (byte)DataOperation.Export, ..] ? Read.Local : Read.Linearizable;
         (ReadResult point, (GroupOutcome outcome, ReadOnlyMemory<byte> payload)) = await group.QueryAsync(
-            static (IStoreMachine machine, ReadOnlyMemory<byte> query) =>
+            static (IStoreMachine machine, GroupCall query) =>
             {
-                var writer = new ArrayBufferWriter<byte>(SmallQueryReplyBytes);
-                return (machine.Query(query.Span, writer), writer.WrittenMemory);
+                ArrayBufferWriter<byte> writer = query.Reply ?? new(SmallQueryReplyBytes);
+                return (machine.Query(query.Request.Span, writer), writer.WrittenMemory);
             },
-            call.Request,
+            call,
             level,
             cancellationToken).ConfigureAwait(false);
         var reply = new GroupReply(outcome, payload) { Leader = group.Status.Leader };

@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
@@ -27,7 +28,11 @@ internal enum CallKind : byte
 }
 
 internal readonly record struct GroupCall(
-    CallKind Kind, uint Group = 0, ReadOnlyMemory<byte> Request = default, int MaxReplyBytes = 0);
+    CallKind Kind, uint Group = 0, ReadOnlyMemory<byte> Request = default, int MaxReplyBytes = 0)
+{
+    /// <summary>An empty buffer that the reply's payload may use, or null.</summary>
+    internal ArrayBufferWriter<byte>? Reply { get; init; }
+}
 
 /// <summary>Everything that a store needs from its replica: the engine, or a deterministic fake.</summary>
 internal interface IReplicaPort
@@ -54,6 +59,9 @@ internal interface IReplicaPort
     Action? Woken { get; set; }
 
     UInt128 NewId();
+
+    /// <summary>The stamp from which a data group has garbage; the maximum unless this replica leads it.</summary>
+    ulong CollectAt(uint group);
 
     /// <summary>Makes one attempt at a replica, which may be this one. It ends within a bounded time, and throws only
     /// when cancelled.</summary>

@@ -3,7 +3,8 @@ using System.Buffers;
 
 namespace CoreEngine.Recipes.Sharding;
 
-internal readonly record struct EntryPosition(ulong Term, ulong Index, ulong Stamp);
+/// <param name="IsUnawaited">No caller waits on this replica, so the reply may be left out.</param>
+internal readonly record struct EntryPosition(ulong Term, ulong Index, ulong Stamp, bool IsUnawaited = false);
 
 /// <summary>The state machine of the map or of a data group. Requests and replies are bytes, so that they can come
 /// from another replica.</summary>
@@ -25,7 +26,8 @@ internal static class MachineReplies
         foreach (CommittedEntry entry in batch)
         {
             reply.ResetWrittenCount();
-            GroupOutcome outcome = machine.Execute(entry.Command, new(entry.Term, entry.Index, entry.Stamp), reply);
+            var position = new EntryPosition(entry.Term, entry.Index, entry.Stamp, IsUnawaited: !replies.IsWanted);
+            GroupOutcome outcome = machine.Execute(entry.Command, position, reply);
             reply.Write([(byte)outcome]);
             replies.Reply(entry, reply.WrittenSpan);
         }

@@ -36,6 +36,9 @@ internal interface IStoreRouter
     /// <summary>Looks a key up in the cached map.</summary>
     Route Locate(StoreKey key);
 
+    /// <summary>Makes one attempt at a group, skipping the replicas that are unreachable or do not run it.</summary>
+    ValueTask<GroupReply> SendAsync(GroupCall call, CancellationToken cancellationToken);
+
     /// <summary>Proposes a storage command. A reply longer than <paramref name="maxReplyBytes"/> is Unknown.</summary>
     ValueTask<GroupReply> ProposeAsync(
         uint group, ReadOnlyMemory<byte> command, int maxReplyBytes, CancellationToken cancellationToken);

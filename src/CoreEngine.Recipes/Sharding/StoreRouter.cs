@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -91,8 +92,8 @@ internal sealed class StoreRouter(
     internal Task DelayAsync(int milliseconds, CancellationToken cancellationToken) =>
         Task.Delay(TimeSpan.FromMilliseconds(milliseconds), Time, cancellationToken);
 
-    /// <summary>Makes one attempt at a group, skipping the replicas that are unreachable or do not run it.</summary>
-    internal async ValueTask<GroupReply> SendAsync(GroupCall call, CancellationToken cancellationToken)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<GroupReply> SendAsync(GroupCall call, CancellationToken cancellationToken)
     {
         GroupHosts? hosts = call.Group == mapGroup ? FindMapHosts() : Routes.HostsOf(call.Group);
         for (int left = hosts?.Count ?? 0; left > 0 && !IsClosed; left--)

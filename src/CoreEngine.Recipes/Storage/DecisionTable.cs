@@ -1,17 +1,21 @@
+using System;
 using System.Collections.Generic;
 using System.Linq;
 
 namespace CoreEngine.Recipes.Storage;
 
 /// <summary>The decisions of the transactions and plain writes that are anchored at a group's keys.</summary>
+/// <remarks>Every write adds one, so they are structs in arrays, and only a move sorts them by key.</remarks>
 internal sealed class DecisionTable
 {
-    private readonly Dictionary<RequestId, Decision> _decisions = [];
-    private readonly SortedSet<RequestId> _order = [];
+    private readonly Dictionary<RequestId, Slot> _decisions = [];
     private readonly HashSet<RequestId> _unfinished = [];
 
     /// <summary>The finished decisions, oldest ID first. Removed ones stay until they reach the front.</summary>
-    private readonly PriorityQueue<Decision, (ulong Timestamp, ulong Nonce, StoreKey Anchor)> _evictable = new();
+    private readonly PriorityQueue<bool, Age> _evictable = new();
+
+    /// <summary>The sorted IDs of the range that a move last asked for. Some may have been removed since.</summary>
+    private (KeyRange Range, RequestId[] Ids)? _sorted;
 
     /// <summary>An ID up to this timestamp may have lost its decision, so it can never get one. It only rises.
     /// </summary>
@@ -23,13 +27,18 @@ internal sealed class DecisionTable
 
     internal ulong Digest { get; private set; }
 
-    /// <summary>In no particular order.</summary>
-    internal IEnumerable<Decision> All => _decisions.Values;
+    /// <summary>A copy, in no particular order.</summary>
+    internal IEnumerable<Decision> All => _decisions.ToArray().Select(static pair => pair.Value.ToDecision(pair.Key));
 
     /// <summary>In no particular order.</summary>
-    internal IEnumerable<Decision> Unfinished => _unfinished.Select(id => _decisions[id]);
+    internal IEnumerable<Decision> Unfinished => _unfinished.Select(id => _decisions[id].ToDecision(id));
 
-    internal Decision? Find(RequestId id) => _decisions.GetValueOrDefault(id);
+    /// <summary>The time from which the next eviction's age is counted, or null if there is nothing to evict.</summary>
+    internal ulong? Oldest => _evictable.TryPeek(out _, out Age oldest)
+        ? ulong.Max(oldest.Id.Timestamp, FindFinished(oldest.Id)?.Timestamp ?? 0)
+        : null;
+
+    internal Decision? Find(RequestId id) => _decisions.TryGetValue(id, out Slot slot) ? slot.ToDecision(id) : null;
 
     internal void RaiseFloor(ulong timestamp) => Floor = ulong.Max(Floor, timestamp);
 
@@ -38,62 +47,50 @@ internal sealed class DecisionTable
     /// <param name="first">Where to start, if not at the start of the range.</param>
     internal IEnumerable<Decision> In(KeyRange range, RequestId? first = null)
     {
-        RequestId start = first ?? new RequestId(range.Start, 0, 0);
-        return Count == 0 || start.CompareTo(_order.Max) > 0
-            ? []
-            : _order.GetViewBetween(start, _order.Max)
-                .TakeWhile(id => range.Contains(id.Anchor)).Select(id => _decisions[id]);
+        if (_sorted?.Range.Contains(range) != true)
+        {
+            _sorted = (range, [.. _decisions.Keys.Where(id => range.Contains(id.Anchor))]);
+            Array.Sort(_sorted.Value.Ids);
+        }
+
+        RequestId[] ids = _sorted!.Value.Ids;
+        int start = Array.BinarySearch(ids, first ?? new RequestId(range.Start, 0, 0));
+        return ids.Skip(start < 0 ? ~start : start)
+            .TakeWhile(id => range.Contains(id.Anchor)).Select(Find).OfType<Decision>();
     }
 
     /// <summary>Adds a decision, unless its ID has one.</summary>
     internal void Add(Decision decision)
     {
-        RequestId id = decision.Id;
-        if (!_decisions.TryAdd(id, decision))
-        {
-            return;
-        }
-
-        _order.Add(id);
-        Digest ^= HashOf(decision);
-        if (decision.Unfinished.HasValue)
-        {
-            _unfinished.Add(id);
-        }
-        else
-        {
-            _evictable.Enqueue(decision, (id.Timestamp, id.Nonce, id.Anchor));
-        }
+        (LockOwner owner, StoreStatus status, ulong timestamp, EntryCoordinate entry, _, _) = decision;
+        Decision? whole = decision is { Prepares: [], Unfinished: null } ? null : decision;
+        TryAdd(owner.Id, new Slot(owner.Hash, timestamp, entry.Term, entry.Index, entry.Group, status, whole));
     }
 
-    internal void Remove(Decision decision)
-    {
-        _decisions.Remove(decision.Id);
-        _order.Remove(decision.Id);
-        Digest ^= HashOf(decision);
-        if (decision.Unfinished.HasValue)
-        {
-            _unfinished.Remove(decision.Id);
-        }
-    }
+    /// <summary>Adds a commit without other participants, unless its ID has a decision.</summary>
+    internal bool TryAddCommit(LockOwner owner, ulong timestamp, EntryCoordinate entry) =>
+        TryAdd(owner.Id, new Slot(owner.Hash, timestamp, entry.Term, entry.Index, entry.Group, StoreStatus.Ok, null));
+
+    internal void Remove(Decision decision) => Remove(decision.Id);
 
     /// <summary>Evicts the finished decision with the oldest ID if it is old enough or there are too many.</summary>
     internal bool TryEvict(ulong olderThan, int countMax)
     {
-        while (_evictable.TryPeek(out Decision? oldest, out _))
+        bool isOver = Count - UnfinishedCount > countMax;
+        while (_evictable.TryPeek(out _, out Age oldest) && (isOver || oldest.Id.Timestamp < olderThan))
         {
             // Both times count: an ID from a fast clock must not lift the floor above the IDs of correct clocks.
-            bool isDue = ulong.Max(oldest.Timestamp, oldest.Id.Timestamp) < olderThan;
-            bool isPresent = ReferenceEquals(Find(oldest.Id), oldest);
-            if (isPresent && !isDue && Count - UnfinishedCount <= countMax)
+            Slot? slot = FindFinished(oldest.Id);
+            if (!isOver && slot?.Timestamp >= olderThan)
             {
                 return false;
             }
 
             _evictable.Dequeue();
-            if (isPresent)
+            _evictable.ShrinkIfSparse();
+            if (slot.HasValue)
             {
-                Remove(oldest);
+                Remove(oldest.Id);
                 RaiseFloor(oldest.Id.Timestamp);
                 return true;
             }
@@ -102,15 +99,79 @@ internal sealed class DecisionTable
         return false;
     }
 
-    private static ulong HashOf(Decision decision)
+    private Slot? FindFinished(RequestId id) =>
+        _decisions.TryGetValue(id, out Slot slot) && !slot.IsUnfinished ? slot : null;
+
+    private bool TryAdd(RequestId id, in Slot slot)
     {
-        StableHash hash = new StableHash(decision.Timestamp)
-            .Add(decision.Id).Add(decision.Owner.Hash).Add((ulong)decision.Status).Add(decision.Entry);
-        foreach (EntryCoordinate prepare in decision.Prepares)
+        if (!_decisions.TryAdd(id, slot))
         {
-            hash = hash.Add(prepare);
+            return false;
         }
 
-        return (decision.Unfinished is { } range ? hash.Add(range) : hash).Value;
+        Digest ^= slot.DigestOf(id);
+        if (_sorted?.Range.Contains(id.Anchor) == true)
+        {
+            _sorted = null;
+        }
+
+        if (slot.IsUnfinished)
+        {
+            _unfinished.Add(id);
+        }
+        else
+        {
+            _evictable.Enqueue(true, new Age(id));
+        }
+
+        return true;
+    }
+
+    private void Remove(RequestId id)
+    {
+        _decisions.Remove(id, out Slot slot);
+        Digest ^= slot.DigestOf(id);
+        if (slot.IsUnfinished)
+        {
+            _unfinished.Remove(id);
+        }
+
+        if (Shrinking.IsSparse(Count, _decisions.Capacity))
+        {
+            _decisions.TrimExcess();
+            _sorted = null;
+        }
+    }
+
+    /// <summary>A decision without its ID.</summary>
+    /// <param name="Whole">The decision itself if it has other participants.</param>
+    private readonly record struct Slot(
+        ulong Hash, ulong Timestamp, ulong Term, ulong Index, uint Group, StoreStatus Status, Decision? Whole)
+    {
+        internal bool IsUnfinished => Whole?.Unfinished is not null;
+
+        private EntryCoordinate Entry => new(Group, Term, Index);
+
+        internal Decision ToDecision(RequestId id) => Whole ?? new(new(id, Hash), Status, Timestamp, Entry, [], null);
+
+        internal ulong DigestOf(RequestId id)
+        {
+            StableHash hash = new StableHash(Timestamp).Add(id).Add(Hash).Add((ulong)Status).Add(Entry);
+            foreach (EntryCoordinate prepare in Whole?.Prepares ?? [])
+            {
+                hash = hash.Add(prepare);
+            }
+
+            return (Whole?.Unfinished is { } range ? hash.Add(range) : hash).Value;
+        }
+    }
+
+    /// <summary>Orders IDs by timestamp, nonce and anchor.</summary>
+    private readonly record struct Age(RequestId Id) : IComparable<Age>
+    {
+        public int CompareTo(Age other) =>
+            Id.Timestamp != other.Id.Timestamp ? (Id.Timestamp < other.Id.Timestamp ? -1 : 1)
+            : Id.Nonce != other.Id.Nonce ? (Id.Nonce < other.Id.Nonce ? -1 : 1)
+            : Id.Anchor.CompareTo(other.Id.Anchor);
     }
 }

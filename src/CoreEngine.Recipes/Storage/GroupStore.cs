@@ -52,6 +52,18 @@ internal sealed class GroupStore(StoreLimits? limits = null)
         IKeyOwnership ownership,
         IBufferWriter<byte>? reply)
     {
+        if (Queue.Count == 0 && new PlainWrite(command) is { IsValid: true } write
+            && write.TryCommit(State, entry, stamp, ownership) is { } timestamp)
+        {
+            State.Collect(stamp, CollectionBudget + 2);
+            if (reply is not null)
+            {
+                write.WriteReply(reply, ReportedClock, timestamp, entry);
+            }
+
+            return true;
+        }
+
         StoreReply result;
         if (StoreRequest.Decode(command) is not { IsQuery: false } request)
         {
@@ -82,6 +94,11 @@ internal sealed class GroupStore(StoreLimits? limits = null)
     /// <returns>False if a key is not owned. Nothing was written.</returns>
     internal bool Query(ReadOnlySpan<byte> query, IKeyOwnership ownership, IBufferWriter<byte> reply)
     {
+        if (PlainRead.TryAnswer(State, query, ownership, ReportedClock, reply))
+        {
+            return true;
+        }
+
         if (StoreRequest.Decode(query) is not { IsQuery: true } request)
         {
             new StoreReply(StoreStatus.Malformed).WriteTo(reply, ReportedClock);

@@ -200,6 +200,6 @@ internal static class StoreCommands
         return new StoreReply(status);
     }
 
-    private static bool IsTooFarAhead(StoreState state, ulong timestamp) =>
+    internal static bool IsTooFarAhead(StoreState state, ulong timestamp) =>
         timestamp > state.Clock + HybridTime.Of(StoreLimits.ClockSkewMax);
 }

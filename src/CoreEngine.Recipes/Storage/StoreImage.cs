@@ -10,7 +10,7 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.Recipes.Storage;
 
-/// <summary>A snapshot of a group's state. Capturing copies references only; the chunks are encoded later.</summary>
+/// <summary>A snapshot of a group's state. Capturing copies no key or value; the chunks are encoded later.</summary>
 /// <remarks>Each chunk follows its length as a little-endian 32-bit number, and a length of 0 ends the image.</remarks>
 internal sealed class StoreImage(StoreState state) : ISnapshot
 {
@@ -22,10 +22,8 @@ internal sealed class StoreImage(StoreState state) : ISnapshot
     private readonly ulong _floor = state.Decisions.Floor;
     private readonly SnapshotPin[] _pins = [.. state.Pins];
     private readonly KeyLock[] _locks = [.. state.Locks.All];
-    private readonly Decision[] _decisions = [.. state.Decisions.All];
-
-    private readonly (StoreKey Key, ArraySegment<KeyVersion> Versions)[] _chains =
-        [.. state.Versions.Chains.Values.Select(static chain => (chain.Key, chain.Versions))];
+    private readonly IEnumerable<Decision> _decisions = state.Decisions.All;
+    private readonly List<VersionChain> _chains = state.Versions.Chains.Copy();
 
     /// <summary>Reads an image into an empty state, and consumes nothing after it.</summary>
     /// <exception cref="InvalidDataException">The image is malformed or incomplete.</exception>

@@ -13,6 +13,9 @@ internal readonly record struct RequestId(StoreKey Anchor, ulong Timestamp, ulon
         ? order
         : (Timestamp, Nonce).CompareTo((other.Timestamp, other.Nonce));
 
+    /// <summary>The nonce is random, so the anchor need not be read.</summary>
+    public override int GetHashCode() => HashCode.Combine(Timestamp, Nonce);
+
     internal bool IsOlderThan(RequestId other) =>
         (Timestamp, Nonce, Anchor).CompareTo((other.Timestamp, other.Nonce, other.Anchor)) < 0;
 }

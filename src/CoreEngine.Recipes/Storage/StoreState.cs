@@ -39,6 +39,22 @@ internal sealed class StoreState(StoreLimits limits)
         }
     }
 
+    /// <summary>The first stamp at which a command collects something for its age, or the maximum.</summary>
+    internal ulong CollectAt
+    {
+        get
+        {
+            ulong? needed = Versions.CollectableAt;
+            ulong version = needed + HybridTime.Of(limits.VersionRetention) ?? ulong.MaxValue;
+            foreach (SnapshotPin pin in Pins)
+            {
+                version = pin.Timestamp < needed ? ulong.Max(version, pin.Expiry + 1) : version;
+            }
+
+            return ulong.Min(version, Decisions.Oldest + HybridTime.Of(limits.DecisionRetention) + 1 ?? ulong.MaxValue);
+        }
+    }
+
     internal void AdvanceClock(ulong timestamp) => Clock = ulong.Max(Clock, timestamp);
 
     /// <summary>Returns a timestamp that is above every earlier one and not below <paramref name="least"/>.</summary>

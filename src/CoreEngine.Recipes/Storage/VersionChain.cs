@@ -1,25 +1,13 @@
-using System;
+using System.Collections;
+using System.Collections.Generic;
+using System.Numerics;
 
 namespace CoreEngine.Recipes.Storage;
 
-/// <summary>The versions of one key, oldest first.</summary>
-/// <remarks>No slot of the array is written twice, so a copy of <see cref="Versions"/> stays valid while a snapshot
-/// is written.</remarks>
-internal sealed class VersionChain(StoreKey key)
+/// <summary>A key and its versions, oldest first. It is valid until its table changes.</summary>
+internal readonly record struct VersionChain(StoreKey Key, VersionList Versions)
 {
-    internal StoreKey Key => key;
-
-    internal ArraySegment<KeyVersion> Versions { get; private set; } = ArraySegment<KeyVersion>.Empty;
-
     internal KeyVersion Latest => Versions[^1];
-
-    /// <summary>Reads from this timestamp on do not need the oldest version. Null if they all may.</summary>
-    internal ulong? CollectableAt => Versions switch
-    {
-        [{ Value: null } tombstone, ..] => tombstone.Timestamp,
-        [_, var second, ..] => second.Timestamp,
-        _ => null,
-    };
 
     /// <summary>Returns how many versions are at or before a timestamp.</summary>
     internal int CountUpTo(ulong timestamp)
@@ -33,35 +21,85 @@ internal sealed class VersionChain(StoreKey key)
 
         return low;
     }
+}
 
-    internal void Append(KeyVersion version)
+/// <summary>One value, inline, or the queue of a key that has something to collect.</summary>
+internal readonly struct VersionList : IReadOnlyList<KeyVersion>
+{
+    private const ulong Queued = ulong.MaxValue;
+
+    private readonly ulong _timestamp;
+    private readonly object _data;
+
+    internal VersionList(ulong timestamp, byte[] value) => (_timestamp, _data) = (timestamp, value);
+
+    internal VersionList(VersionQueue queue) => (_timestamp, _data) = (Queued, queue);
+
+    public int Count => Queue?.Count ?? 1;
+
+    internal VersionQueue? Queue => _timestamp == Queued ? (VersionQueue)_data : null;
+
+    public KeyVersion this[int index] => Queue is { } queue ? queue[index] : new(_timestamp, (byte[])_data);
+
+    public IEnumerator<KeyVersion> GetEnumerator()
     {
-        if (Versions.Offset + Versions.Count == Versions.Array!.Length)
+        for (int i = 0; i < Count; i++)
         {
-            Reallocate(int.Max(1, 2 * Versions.Count));
+            yield return this[i];
         }
-
-        Versions.Array![Versions.Offset + Versions.Count] = version;
-        Versions = new ArraySegment<KeyVersion>(Versions.Array, Versions.Offset, Versions.Count + 1);
     }
 
-    internal void RemoveOldest()
-    {
-        Versions = Versions.Slice(1);
+    IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+}
 
-        // The array keeps the values of removed versions alive.
-        if (2 * Versions.Offset >= Versions.Count)
+/// <summary>Versions in a ring whose length is a power of two.</summary>
+internal sealed class VersionQueue
+{
+    private KeyVersion[] _ring = [];
+    private int _first;
+
+    internal int Count { get; private set; }
+
+    /// <summary>Reads from this timestamp on do not need the oldest version.</summary>
+    internal ulong CollectableAt => this[this[0].Value is null ? 0 : 1].Timestamp;
+
+    internal KeyVersion this[int index] => _ring[(_first + index) & (_ring.Length - 1)];
+
+    internal VersionQueue Copy() => new() { _ring = ToRing(Count), Count = Count };
+
+    internal void Clear() => (_ring, _first, Count) = ([], 0, 0);
+
+    internal void Enqueue(KeyVersion version)
+    {
+        if (Count == _ring.Length)
         {
-            Reallocate(Versions.Count + (Versions.Count / 2));
+            (_ring, _first) = (ToRing(Count + 1), 0);
         }
+
+        _ring[(_first + Count++) & (_ring.Length - 1)] = version;
     }
 
-    internal void Clear() => Versions = ArraySegment<KeyVersion>.Empty;
-
-    private void Reallocate(int capacity)
+    internal KeyVersion Dequeue()
     {
-        var array = new KeyVersion[capacity];
-        Versions.CopyTo(array);
-        Versions = new ArraySegment<KeyVersion>(array, 0, Versions.Count);
+        KeyVersion oldest = _ring[_first];
+        _ring[_first] = default;
+        (_first, Count) = ((_first + 1) & (_ring.Length - 1), Count - 1);
+        if (Shrinking.IsSparse(Count, _ring.Length))
+        {
+            (_ring, _first) = (ToRing(Count), 0);
+        }
+
+        return oldest;
+    }
+
+    private KeyVersion[] ToRing(int capacity)
+    {
+        var ring = new KeyVersion[BitOperations.RoundUpToPowerOf2((uint)int.Max(capacity, 2))];
+        for (int i = 0; i < Count; i++)
+        {
+            ring[i] = this[i];
+        }
+
+        return ring;
     }
 }

@@ -7,13 +7,19 @@ internal sealed class VersionTable
 {
     private const int VersionOverheadBytes = 64;
 
-    /// <summary>Each chain that has an old version, once. The order is total, so it is the same after a restore.
-    /// Removed chains stay until they reach the front.</summary>
-    private readonly PriorityQueue<VersionChain, (ulong At, StoreKey Key)> _collectable = new();
+    /// <summary>The queue of each key that has an old version, once. The order is total, so it is the same after a
+    /// restore. Those of removed keys are empty, and stay until they reach the front.</summary>
+    private readonly PriorityQueue<VersionQueue, (ulong At, StoreKey Key)> _collectable = new();
+
+    /// <summary>An empty queue. Under steady writes, one key needs a queue whenever another is done with it.</summary>
+    private VersionQueue? _spare;
 
     private long _bytes;
 
-    internal KeyIndex<VersionChain> Chains { get; } = new();
+    internal ChainIndex Chains { get; } = new();
+
+    /// <summary>The lowest timestamp at which <see cref="TryCollect"/> has work, or null.</summary>
+    internal ulong? CollectableAt => _collectable.TryPeek(out _, out (ulong At, StoreKey) due) ? due.At : null;
 
     /// <summary>Reads below this timestamp may need a version that was collected. It only rises.</summary>
     internal ulong Horizon { get; private set; }
@@ -33,24 +39,35 @@ internal sealed class VersionTable
     /// <summary>Adds a key's newest version. It does nothing if the key has one that is as new.</summary>
     internal void Append(StoreKey key, KeyVersion version)
     {
-        VersionChain? chain = Chains.Find(key);
-        if (chain is null)
-        {
-            Chains.Add(key, chain = new VersionChain(key));
-        }
-        else if (chain.Latest.Timestamp >= version.Timestamp)
+        VersionChain? found = Chains.Find(key);
+        KeyVersion latest = found?.Latest ?? default;
+        if (found.HasValue && latest.Timestamp >= version.Timestamp)
         {
             return;
         }
 
-        bool isQueued = chain.CollectableAt.HasValue;
-        LiveBytes -= LiveBytesOf(chain);
-        chain.Append(version);
-        LiveBytes += LiveBytesOf(chain);
+        key = found?.Key ?? key;
+        LiveBytes += LiveBytesOf(key, version) - LiveBytesOf(key, latest);
         Account(key, version, 1);
-        if (!isQueued)
+        if (found?.Versions.Queue is { } queued)
         {
-            Enqueue(chain);
+            queued.Enqueue(version);
+        }
+        else if (found is null && version.Value is not null)
+        {
+            Chains.Set(new VersionChain(key, new(version.Timestamp, version.Value)));
+        }
+        else
+        {
+            (VersionQueue queue, _spare) = (_spare ?? new(), null);
+            if (found.HasValue)
+            {
+                queue.Enqueue(latest);
+            }
+
+            queue.Enqueue(version);
+            Chains.Set(new VersionChain(key, new(queue)));
+            _collectable.Enqueue(queue, (queue.CollectableAt, key));
         }
     }
 
@@ -66,8 +83,8 @@ internal sealed class VersionTable
             Account(key, version, -1);
         }
 
-        LiveBytes -= LiveBytesOf(chain);
-        chain.Clear();
+        LiveBytes -= LiveBytesOf(key, chain.Latest);
+        chain.Versions.Queue?.Clear();
         Chains.Remove(key);
     }
 
@@ -75,21 +92,30 @@ internal sealed class VersionTable
     /// <returns>False if there is none.</returns>
     internal bool TryCollect(ulong timestamp)
     {
-        while (_collectable.TryPeek(out VersionChain? chain, out (ulong At, StoreKey Key) due) && due.At <= timestamp)
+        while (_collectable.TryPeek(out VersionQueue? queue, out (ulong At, StoreKey Key) due) && due.At <= timestamp)
         {
             _collectable.Dequeue();
-            if (chain.Versions.Count == 0)
+            _collectable.ShrinkIfSparse();
+            if (queue.Count == 0)
             {
                 continue;
             }
 
             RaiseHorizon(due.At);
-            Account(chain.Key, chain.Versions[0], -1);
-            chain.RemoveOldest();
-            Enqueue(chain);
-            if (chain.Versions.Count == 0)
+            Account(due.Key, queue.Dequeue(), -1);
+            if (queue.Count == 0)
             {
-                Chains.Remove(chain.Key);
+                Chains.Remove(due.Key);
+                _spare = queue;
+            }
+            else if (queue.Count == 1 && queue[0].Value is { } value)
+            {
+                Chains.Set(new VersionChain(due.Key, new(queue.Dequeue().Timestamp, value)));
+                _spare = queue;
+            }
+            else
+            {
+                _collectable.Enqueue(queue, (queue.CollectableAt, due.Key));
             }
 
             return true;
@@ -137,16 +163,8 @@ internal sealed class VersionTable
         return until;
     }
 
-    private static int LiveBytesOf(VersionChain chain) =>
-        chain.Versions is [.., { Value: { } value }] ? SizeOf(chain.Key, value) : 0;
-
-    private void Enqueue(VersionChain chain)
-    {
-        if (chain.CollectableAt is { } at)
-        {
-            _collectable.Enqueue(chain, (at, chain.Key));
-        }
-    }
+    private static int LiveBytesOf(StoreKey key, KeyVersion latest) =>
+        latest.Value is null ? 0 : SizeOf(key, latest.Value);
 
     private void Account(StoreKey key, KeyVersion version, int sign)
     {

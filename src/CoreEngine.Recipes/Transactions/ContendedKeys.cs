@@ -18,7 +18,7 @@ internal sealed class ContendedKeys(TimeProvider time)
 
     internal bool IsEmpty => _ranges.Length == 0 || time.GetElapsedTime(_reportedAt) > Retention;
 
-    internal bool Contains(StoreKey key) => !IsEmpty && _ranges.Any(range => range.Contains(key));
+    internal bool Contains(StoreKey key) => !IsEmpty && Overlaps(KeyRange.Of(key));
 
     internal bool Overlaps(KeyRange keys) => !IsEmpty && _ranges.Any(keys.Overlaps);
 

@@ -71,12 +71,13 @@ internal sealed class Coordinator
 
     private TransactionId Id => new(_owner.Id, _history);
 
-    internal async ValueTask<TransactionResult> RunAsync()
+    /// <param name="first">The first attempt of a plain write, if its caller has made one.</param>
+    internal async ValueTask<TransactionResult> RunAsync(GroupReply? first = null)
     {
         uint? committedIn = null;
         try
         {
-            TransactionResult result = await CommitAsync().ConfigureAwait(false);
+            TransactionResult result = await CommitAsync(first).ConfigureAwait(false);
             committedIn = result.Certificate?.Decision.Group;
             return result;
         }
@@ -94,14 +95,14 @@ internal sealed class Coordinator
         }
     }
 
-    private async ValueTask<TransactionResult> CommitAsync()
+    private async ValueTask<TransactionResult> CommitAsync(GroupReply? first)
     {
         if (_isInDoubt && await _call.HasLeftAsync(_history).ConfigureAwait(false))
         {
             return (await AbortAsync(Refusals.HistoryChanged).ConfigureAwait(false)).InOtherHistory();
         }
 
-        if (await _turn.IsBehindAsync(_call).ConfigureAwait(false))
+        if (first is null && await _turn.IsBehindAsync(_call).ConfigureAwait(false))
         {
             // The callers ahead are likely to overwrite what it has read, so it waits before its next attempt.
             if (_turn.CanRetry && _checks.Count > 0)
@@ -112,12 +113,12 @@ internal sealed class Coordinator
             await _turn.WaitAsync(_call).ConfigureAwait(false);
         }
 
-        while (true)
+        for (; ; first = null)
         {
             _call.Cancellation.ThrowIfCancellationRequested();
             uint home = _call.Router.Locate(_owner.Id.Anchor).Group;
-            StoreReply? reply = _call.Router.IsAllIn(home, _checks, _writes)
-                ? await DecideAsync(home).ConfigureAwait(false)
+            StoreReply? reply = first is { } attempt ? Adopt(attempt)
+                : _call.Router.IsAllIn(home, _checks, _writes) ? await DecideAsync(home).ConfigureAwait(false)
                 : await (_preparing = PrepareAsync(home)).WaitAsync(_call.Cancellation).ConfigureAwait(false);
             if (reply?.Status is StoreStatus.Decided or StoreStatus.Expired)
             {
@@ -129,6 +130,17 @@ internal sealed class Coordinator
                 return await AbortAsync(_call.RefusalOf(reply)).ConfigureAwait(false);
             }
         }
+    }
+
+    /// <summary>Takes over an attempt to commit that the caller has made itself.</summary>
+    private StoreReply? Adopt(GroupReply attempt)
+    {
+        StoreReply? reply = _call.Receive(attempt);
+        _isInDoubt |= attempt.Outcome == GroupOutcome.Unknown || reply?.Status == StoreStatus.Malformed;
+        _client.Contended.Learn(reply);
+
+        // Ok makes it send the commit itself, which deals with clock skew.
+        return reply?.Status == StoreStatus.ClockSkew ? new StoreReply(StoreStatus.Ok) : reply;
     }
 
     /// <summary>Orders what stops a round of prepares: first what is final, then what needs new routes.</summary>

@@ -13,7 +13,6 @@ internal sealed class StoreCall(
     private const int PauseMaxMs = 50;
     private const int SmallReplyBytes = 64;
 
-    private readonly long _start = router.Time.GetTimestamp();
     private int _backoffs;
     private int _pauses;
 
@@ -21,7 +20,9 @@ internal sealed class StoreCall(
 
     internal CancellationToken Cancellation => cancellationToken;
 
-    internal bool IsOver => router.IsClosed || router.Time.GetElapsedTime(_start) >= timeout;
+    internal long Start { get; init; } = router.Time.GetTimestamp();
+
+    internal bool IsOver => router.IsClosed || router.Time.GetElapsedTime(Start) >= timeout;
 
     internal ValueTask<bool> HasLeftAsync(ulong history) => router.HasLeftAsync(history, cancellationToken);
 
@@ -50,8 +51,7 @@ internal sealed class StoreCall(
             GroupReply reply = request.IsQuery
                 ? await router.QueryAsync(group, bytes, cancellationToken).ConfigureAwait(false)
                 : await router.ProposeAsync(group, bytes, replyBytes, cancellationToken).ConfigureAwait(false);
-            StoreReply? decoded = reply.Outcome == GroupOutcome.Applied ? StoreReply.Decode(reply.Payload.Span) : null;
-            clock.ObserveGroup(decoded?.Clock ?? 0);
+            StoreReply? decoded = Receive(reply);
             if (isRepeat || decoded?.Status != StoreStatus.ClockSkew)
             {
                 return (reply.Outcome, decoded);
@@ -61,6 +61,14 @@ internal sealed class StoreCall(
                 .ConfigureAwait(false));
             bytes = request.Encode(clock.Groups);
         }
+    }
+
+    /// <summary>Decodes a reply and learns the group's clock. It is null unless the outcome is Applied.</summary>
+    internal StoreReply? Receive(GroupReply reply)
+    {
+        StoreReply? decoded = reply.Outcome == GroupOutcome.Applied ? StoreReply.Decode(reply.Payload.Span) : null;
+        clock.ObserveGroup(decoded?.Clock ?? 0);
+        return decoded;
     }
 
     /// <summary>Repeats a request until the group that owns a key replies.</summary>

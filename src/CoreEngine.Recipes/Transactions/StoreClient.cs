@@ -27,6 +27,8 @@ internal sealed class StoreClient
         Resolver = new LockResolver(router, Clock, timeout);
     }
 
+    internal IStoreRouter Router => _router;
+
     internal ClientClock Clock { get; }
 
     internal LockResolver Resolver { get; }
@@ -34,6 +36,10 @@ internal sealed class StoreClient
     internal ContendedKeys Contended { get; }
 
     internal StoreCall NewCall(CancellationToken cancellationToken) => new(_router, Clock, _timeout, cancellationToken);
+
+    /// <param name="start">The timestamp from which the deadline counts.</param>
+    internal StoreCall NewCall(long start, CancellationToken cancellationToken) =>
+        new(_router, Clock, _timeout, cancellationToken) { Start = start };
 
     internal TransactionId NewId(StoreKey anchor)
     {
@@ -44,9 +50,8 @@ internal sealed class StoreClient
 
     /// <summary>Reads a key linearizably.</summary>
     /// <exception cref="StoreException">The read was refused.</exception>
-    internal async ValueTask<byte[]?> GetAsync(StoreKey key, CancellationToken cancellationToken = default) =>
-        (await this.ReadAsync(NewCall(cancellationToken), KeyRange.Of(key), HybridTime.Latest, 1)
-            .ConfigureAwait(false)).FirstValue;
+    internal ValueTask<byte[]?> GetAsync(StoreKey key, CancellationToken cancellationToken = default) =>
+        SingleKeyCall.GetAsync(this, key, cancellationToken);
 
     /// <exception cref="StoreException">The read was refused.</exception>
     internal async ValueTask<IReadOnlyList<byte[]?>> GetManyAsync(
@@ -86,12 +91,12 @@ internal sealed class StoreClient
         StoreKey key, ReadOnlySpan<byte> value, CancellationToken cancellationToken = default) =>
         Refusals.IfTooLarge(key, value.Length) is { } refusal
             ? new(TransactionResult.Refused(default, refusal))
-            : WriteAsync(new KeyWrite(key, value.ToArray()), cancellationToken);
+            : SingleKeyCall.WriteAsync(this, key, hasValue: true, value, cancellationToken);
 
     internal ValueTask<TransactionResult> DeleteAsync(StoreKey key, CancellationToken cancellationToken = default) =>
         Refusals.IfTooLarge(key) is { } refusal
             ? new(TransactionResult.Refused(default, refusal))
-            : WriteAsync(new KeyWrite(key, null), cancellationToken);
+            : SingleKeyCall.WriteAsync(this, key, hasValue: false, [], cancellationToken);
 
     internal Transaction Begin(TransactionOptions? options = null, Turn? turn = null)
     {
@@ -241,17 +246,19 @@ internal sealed class StoreClient
         return timestamp ?? Clock.Now;
     }
 
-    private async ValueTask<TransactionResult> WriteAsync(KeyWrite write, CancellationToken cancellationToken)
+    /// <summary>Commits a plain write as a transaction, after its first attempt if there was one.</summary>
+    internal async ValueTask<TransactionResult> WriteAsync(
+        StoreCall call, TransactionId id, KeyWrite write, GroupReply? first)
     {
-        StoreCall call = NewCall(cancellationToken);
-        TransactionResult result;
-        do
+        for (; ; (id, first) = (NewId(write.Key), null))
         {
             // The refusal of an expired ID brings the group's clock, so the next ID is new enough.
-            result = await new Coordinator(this, call, NewId(write.Key), [], [write], isIdSupplied: false)
-                .RunAsync().ConfigureAwait(false);
+            TransactionResult result = await new Coordinator(this, call, id, [], [write], isIdSupplied: false)
+                .RunAsync(first).ConfigureAwait(false);
+            if (result is not { Outcome: Outcome.Refused, Refusal.Code: StoreRefusalCode.Expired } || call.IsOver)
+            {
+                return result;
+            }
         }
-        while (result is { Outcome: Outcome.Refused, Refusal.Code: StoreRefusalCode.Expired } && !call.IsOver);
-        return result;
     }
 }

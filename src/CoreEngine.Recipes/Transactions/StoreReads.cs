@@ -29,16 +29,24 @@ internal static class StoreReads
 
     /// <summary>Reads the first page of a range that is not empty, or only some sorted keys of it, the first of
     /// which is its start.</summary>
+    /// <param name="first">The first attempt to read a single key, if the caller has made one.</param>
     /// <exception cref="StoreException">The read was refused.</exception>
     internal static async ValueTask<ReadPage> ReadAsync(
-        this StoreClient client, StoreCall call, KeyRange range, ulong timestamp, int limit, StoreKey[]? keys = null)
+        this StoreClient client,
+        StoreCall call,
+        KeyRange range,
+        ulong timestamp,
+        int limit,
+        StoreKey[]? keys = null,
+        GroupReply? first = null)
     {
         Refusals.ThrowIf(IfTooLarge(range));
-        for (int intents = 0; ;)
+        for (int intents = 0; ; first = null)
         {
             (uint group, KeyRange part) = call.Router.FirstPart(range);
-            (_, StoreReply? reply) = await call.SendAsync(group, RequestOf(part, timestamp, limit, keys))
-                .ConfigureAwait(false);
+            StoreReply? reply = first is { } attempt
+                ? call.Receive(attempt)
+                : (await call.SendAsync(group, RequestOf(part, timestamp, limit, keys)).ConfigureAwait(false)).Reply;
             if (reply is { Status: StoreStatus.Ok })
             {
                 client.Clock.Observe(reply.ValidFrom);

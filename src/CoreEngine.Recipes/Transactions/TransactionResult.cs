@@ -52,13 +52,17 @@ public sealed record TransactionResult
     internal static TransactionResult Unknown(TransactionId id, StoreRefusal reason) =>
         new() { Outcome = Outcome.Unknown, Id = id, Refusal = reason };
 
-    internal static TransactionResult Of(TransactionId id, Decision decision) =>
-        decision.Status != StoreStatus.Ok ? Refused(id, Refusals.Of(decision.Status)) : new TransactionResult
+    internal static TransactionResult Of(TransactionId id, Decision decision) => decision.Status == StoreStatus.Ok
+        ? Committed(id, decision.Timestamp, [.. decision.Prepares, decision.Entry])
+        : Refused(id, Refusals.Of(decision.Status));
+
+    internal static TransactionResult Committed(
+        TransactionId id, ulong timestamp, IReadOnlyList<EntryCoordinate> entries) => new()
         {
             Outcome = Outcome.Committed,
             Id = id,
-            Timestamp = decision.Timestamp,
-            Certificate = new(id, decision.Timestamp, decision.Entry, [.. decision.Prepares, decision.Entry]),
+            Timestamp = timestamp,
+            Certificate = new(id, timestamp, entries[^1], entries),
         };
 
     /// <summary>For an ID of another history: only a commit that this one holds is an answer about it.</summary>

@@ -47,8 +47,14 @@ internal sealed class FakeProcess : IReplicaPort
 
     public UInt128 NewId() => new((ulong)_cluster.Random.NextInt64(), (ulong)_cluster.Random.NextInt64());
 
+    /// <summary>A group's first replica stands for its leader.</summary>
+    public ulong CollectAt(uint group) => _cluster.Groups[group].Placement.Replicas[0] == Replica
+        ? _cluster.Groups[group].Data.Store.State.CollectAt
+        : ulong.MaxValue;
+
+    /// <summary>The request is copied, because it may be delivered after its buffer was reused.</summary>
     public ValueTask<GroupReply> CallAsync(uint replica, GroupCall call, CancellationToken cancellationToken) =>
-        new(_cluster.SendAsync(new FakeCall(this, replica, call)));
+        new(_cluster.SendAsync(new FakeCall(this, replica, call with { Request = call.Request.ToArray() })));
 
     public Task OpenAsync(Placement group)
     {

@@ -98,7 +98,7 @@ public sealed class MoveScenarioTests
             FakeGroup owner = cluster.OwnerOf(Key(20))!;
             Assert.Equal(cluster.OwnerOf(Key(0)), owner);
             Assert.True(sent > 1);
-            Assert.Equal(2, owner.Data.Store.State.Versions.Chains.Find(Key(20))!.Versions.Count);
+            Assert.Equal(2, owner.Data.Store.State.Versions.Chains.Find(Key(20))!.Value.Versions.Count);
         });
     }
 

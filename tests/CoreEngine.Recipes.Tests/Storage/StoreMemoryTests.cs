@@ -39,6 +39,36 @@ public sealed class StoreMemoryTests(ITestOutputHelper output) : IKeyOwnership
         Assert.InRange(heap[^3..].Average() / heap[1..4].Average(), 0, 1.1);
     }
 
+    /// <summary>Rising keys leave the leaves half empty, which is the worst case without deletions.</summary>
+    [Theory]
+    [InlineData(1)]
+    [InlineData(7919)]
+    public void A_key_takes_at_most_120_bytes_beyond_its_key_and_value_and_nothing_once_deleted(long stride)
+    {
+        const int Count = 100_000;
+        long empty = GC.GetTotalMemory(forceFullCollection: true);
+        Assert.InRange((WriteAll(new byte[16]) / Count) - 32, 0, 120);
+        Assert.Equal(Count, _store.State.Versions.Chains.Count);
+        Assert.InRange(WriteAll(null) / Count, -10, 10);
+
+        long WriteAll(byte[]? value)
+        {
+            for (int i = 0; i < Count; i++)
+            {
+                StoreKey key = $"{i * stride % Count:D16}";
+                Apply(new(StoreOperation.Commit) { Owner = new(new(key, Stamp, 0), 1), Writes = [new(key, value)] });
+            }
+
+            _index += HybridTime.Of(TimeSpan.FromMinutes(11));
+            while (_store.State.CollectAt <= Stamp)
+            {
+                Apply(new(StoreOperation.Advance) { Writes = new KeyWrite[StoreLimits.TransactionWritesMax] });
+            }
+
+            return GC.GetTotalMemory(forceFullCollection: true) - empty;
+        }
+    }
+
     bool IKeyOwnership.Owns(StoreKey key) => true;
 
     bool IKeyOwnership.Owns(KeyRange range) => true;

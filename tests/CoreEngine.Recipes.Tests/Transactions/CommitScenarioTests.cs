@@ -193,7 +193,7 @@ public sealed class CommitScenarioTests
             await bank.AssertSettledAsync(2);
             TransactionResult again = await other.Store.ResolveAsync(first.Id);
             Assert.Equal(first.Certificate!.Participants, again.Certificate!.Participants);
-            Assert.Equal(3, bank.GroupOf("k").Data.Store.State.Versions.Chains.Find("k")!.Versions.Count);
+            Assert.Equal(3, bank.GroupOf("k").Data.Store.State.Versions.Chains.Find("k")!.Value.Versions.Count);
         });
 
     [Theory]

@@ -302,7 +302,7 @@ public sealed class IsolationScenarioTests
         await AssertThrowsAsync(
             StoreRefusalCode.SnapshotTooOld,
             async () => await store.PinSnapshotAsync(TimeSpan.FromMinutes(1), pinned.Timestamp));
-        Assert.Equal(2, bank.GroupOf("k").Data.Store.State.Versions.Chains.Find("k")!.Versions.Count);
+        Assert.Equal(2, bank.GroupOf("k").Data.Store.State.Versions.Chains.Find("k")!.Value.Versions.Count);
     });
 
     [Theory]

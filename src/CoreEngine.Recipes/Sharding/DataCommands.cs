@@ -18,6 +18,7 @@ internal enum DataOperation : byte
     Export = 8,
     Resume = 9,
     Count = 10,
+    Peek = 11,
 }
 
 /// <summary>Encodes the requests of <see cref="DataMachine"/>. Those of a transfer carry its map version, may be
@@ -81,7 +82,7 @@ internal static class DataCommands
     internal static ReadOnlyMemory<byte> Import(
         ulong version, KeyRange slice, ReadOnlySpan<byte> cursor, ReadOnlySpan<byte> next, ReadOnlySpan<byte> chunk)
     {
-        ArrayBufferWriter<byte> writer = Begin(DataOperation.Import, version);
+        ArrayBufferWriter<byte> writer = Begin(DataOperation.Import, version, chunk.Length + (2 * Transfer.MaxBytes));
         writer.WriteRange(slice);
         writer.WriteBytes(cursor);
         writer.WriteBytes(next);
@@ -106,13 +107,21 @@ internal static class DataCommands
         return writer.WrittenMemory;
     }
 
+    /// <summary>A query that returns the group's transfer, and then a read of the key if it is frozen there.</summary>
+    internal static ReadOnlyMemory<byte> Peek(StoreKey key)
+    {
+        ArrayBufferWriter<byte> writer = ShardingWire.Begin((byte)DataOperation.Peek);
+        writer.WriteKey(key);
+        return writer.WrittenMemory;
+    }
+
     /// <summary>Deletes part of the source's copy. It must be sent only after the target has received the slice.
     /// </summary>
     internal static ReadOnlyMemory<byte> Drop(ulong version) => Begin(DataOperation.Drop, version).WrittenMemory;
 
-    private static ArrayBufferWriter<byte> Begin(DataOperation operation, ulong version)
+    private static ArrayBufferWriter<byte> Begin(DataOperation operation, ulong version, int capacity = 64)
     {
-        ArrayBufferWriter<byte> writer = ShardingWire.Begin((byte)operation);
+        ArrayBufferWriter<byte> writer = ShardingWire.Begin((byte)operation, capacity);
         writer.WriteVarint(version);
         return writer;
     }

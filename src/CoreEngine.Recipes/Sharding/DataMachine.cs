@@ -117,6 +117,7 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
                 Store.Query(reader.Rest, this, reply) ? GroupOutcome.Applied : GroupOutcome.WrongOwner,
             DataOperation.Export => Export(ref reader, reply),
             DataOperation.Count => Count(ref reader, reply),
+            DataOperation.Peek => Peek(ref reader, reply),
             _ => GroupOutcome.Refused,
         };
     }
@@ -216,6 +217,7 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
             return GroupOutcome.Refused;
         }
 
+        _ = reply.GetSpan(chunk.Chunk.Length + (2 * Transfer.MaxBytes));
         reply.Write(DataCommands.Import(version, Transfer.Slice, cursor, chunk.Next, chunk.Chunk.Span).Span);
         return GroupOutcome.Applied;
     }
@@ -236,6 +238,19 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
         }
 
         return GroupOutcome.Applied;
+    }
+
+    private GroupOutcome Peek(ref WireReader reader, ArrayBufferWriter<byte> reply)
+    {
+        var key = KeyRange.Of(reader.ReadKey());
+        Transfer.Write(reply);
+        if (Transfer.Phase == TransferPhase.Frozen && Transfer.Slice.Contains(key))
+        {
+            var read = new StoreRequest(StoreOperation.Read) { Range = key, Timestamp = HybridTime.Latest };
+            StoreQueries.Execute(Store.State, Store.Queue, read).WriteTo(reply, Store.State.Clock);
+        }
+
+        return reader.IsComplete ? GroupOutcome.Applied : GroupOutcome.Refused;
     }
 
     private bool Import(ulong version, ref WireReader reader)

@@ -46,7 +46,6 @@ internal interface IStoreRouter
     /// <summary>Runs a linearizable storage query, whose reply may have up to 700 KiB.</summary>
     ValueTask<GroupReply> QueryAsync(uint group, ReadOnlyMemory<byte> query, CancellationToken cancellationToken);
 
-    /// <summary>Starts to refresh the cached map, and waits longer with each attempt, counted from 0. The wait
-    /// ends early if a route changes.</summary>
+    /// <summary>Starts to refresh the cached map, and waits longer with each attempt, counted from 0.</summary>
     ValueTask BackoffAsync(int attempt, CancellationToken cancellationToken);
 }

@@ -148,16 +148,9 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
         uint group, Transfer frozen, Transfer? target, CancellationToken cancellationToken)
     {
         ulong version = frozen.Version;
-        long start = port.Time.GetTimestamp();
         while (target is { Phase: TransferPhase.Receiving })
         {
             target = await CopyAsync(group, frozen, target.Cursor, cancellationToken).ConfigureAwait(false);
-        }
-
-        // By now the slice's callers retry at their longest interval.
-        if (target is not null && port.Time.GetElapsedTime(start).TotalMilliseconds > StoreRouter.MaxBackoffMs)
-        {
-            router.WakeReplicas();
         }
 
         Transfer? source = target is { Phase: TransferPhase.Received } ? frozen : null;

@@ -2,7 +2,6 @@ using System.Collections.Generic;
 using System.Collections.Immutable;
 using System.Linq;
 using System.Threading;
-using System.Threading.Tasks;
 using CoreEngine.Recipes.Storage;
 
 namespace CoreEngine.Recipes.Sharding;
@@ -41,15 +40,11 @@ internal sealed class RouteCache(uint self)
     private readonly Lock _lock = new();
     private volatile RangeTable<(uint Group, ulong Version)> _routes = RangeTable<(uint, ulong)>.Empty;
     private volatile ImmutableDictionary<uint, GroupHosts> _hosts = ImmutableDictionary<uint, GroupHosts>.Empty;
-    private TaskCompletionSource _changed = new();
     private ulong _mapVersion;
     private ulong _highestVersion;
 
     /// <summary>The map has committed at least this version.</summary>
     internal ulong HighestVersion => Volatile.Read(ref _highestVersion);
-
-    /// <summary>Completes when a key next gets another owner.</summary>
-    internal Task Changed => Volatile.Read(ref _changed).Task;
 
     internal Route Locate(StoreKey key)
     {
@@ -70,55 +65,42 @@ internal sealed class RouteCache(uint self)
 
     internal void Learn(MapState map)
     {
-        TaskCompletionSource? changed = null;
         lock (_lock)
         {
             Observe(map.Version);
             if (map.Version > _mapVersion)
             {
                 _mapVersion = map.Version;
-                changed = Learn(map.Owners, map.Version, map.Groups.Values);
+                Learn(map.Owners, map.Version, map.Groups.Values);
                 HashSet<uint> routed = [.. _routes.Ranges.Select(static range => range.Value.Group)];
                 _hosts = _hosts.RemoveRange(_hosts.Keys.Where(
                     group => group < map.NextGroup && !map.Groups.ContainsKey(group) && !routed.Contains(group)));
             }
         }
-
-        changed?.SetResult();
     }
 
     /// <summary>A group's own state is as recent as the map version after that of its latest transfer.</summary>
     internal void Learn(GroupState group)
     {
-        TaskCompletionSource? changed = null;
         lock (_lock)
         {
             Transfer transfer = group.Transfer;
             Observe(transfer.Version);
             if (transfer.Version >= _mapVersion)
             {
-                changed = Learn(group.Owned, transfer.Version + 1, [group.Self, transfer.Target]);
+                Learn(group.Owned, transfer.Version + 1, [group.Self, transfer.Target]);
             }
         }
-
-        changed?.SetResult();
     }
 
-    /// <returns>What to complete outside the lock, if an owner has changed.</returns>
-    private TaskCompletionSource? Learn(RangeTable<uint> owners, ulong version, IEnumerable<Placement> groups)
+    private void Learn(RangeTable<uint> owners, ulong version, IEnumerable<Placement> groups)
     {
         foreach (Placement group in groups.Where(group => group.Replicas.Length > 0 && HostsOf(group.Group) is null))
         {
             _hosts = _hosts.Add(group.Group, new GroupHosts(group.Replicas, self));
         }
 
-        bool isChanged = false;
-        _routes = _routes.Combine(owners, (known, owner) =>
-        {
-            bool isNewer = owner != 0 && version > known.Version;
-            isChanged |= isNewer && owner != known.Group;
-            return isNewer ? (owner, version) : known;
-        });
-        return isChanged ? Interlocked.Exchange(ref _changed, new()) : null;
+        _routes = _routes.Combine(
+            owners, (known, owner) => owner != 0 && version > known.Version ? (owner, version) : known);
     }
 }

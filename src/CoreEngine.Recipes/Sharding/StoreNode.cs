@@ -37,11 +37,7 @@ internal sealed class StoreNode(IReplicaPort port, StoreRouter router, StoreSett
                 }
 
                 Task poll = router.DelayAsync(map is { HasWork: false } ? IdlePollMs : BusyPollMs, cancellationToken);
-                if (await Task.WhenAny(_woken.Task, poll).ConfigureAwait(false) != poll && map?.Move is not null)
-                {
-                    // A slice has arrived, and the map records that only after the source has deleted its copy.
-                    _ = router.SurveyAsync(CancellationToken.None);
-                }
+                _ = await Task.WhenAny(_woken.Task, poll).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

@@ -19,7 +19,7 @@ internal sealed class StoreRouter(
     /// <summary>After this many failed attempts, a client stops relying on the map alone.</summary>
     private const int SurveyAfterAttempts = 5;
 
-    internal const int MaxBackoffMs = 100;
+    private const int MaxBackoffMs = 100;
 
     private readonly ClockPoll _clocks = new(port, logger ?? NullLogger.Instance);
     private volatile GroupHosts _mapHosts = new(mapReplicas, port.Replica);
@@ -72,7 +72,6 @@ internal sealed class StoreRouter(
 
     public ValueTask BackoffAsync(int attempt, CancellationToken cancellationToken)
     {
-        Task rerouted = Routes.Changed;
         if (Interlocked.Exchange(ref _isReading, 1) == 0)
         {
             _ = RefreshFromMapAsync();
@@ -83,8 +82,7 @@ internal sealed class StoreRouter(
             _ = RefreshFromGroupsAsync();
         }
 
-        Task delay = DelayAsync(int.Min(1 << int.Min(attempt, 7), MaxBackoffMs), cancellationToken);
-        return new(Task.WhenAny(delay, rerouted).Unwrap());
+        return new(DelayAsync(int.Min(1 << int.Min(attempt, 7), MaxBackoffMs), cancellationToken));
     }
 
     internal void Close() => _isClosed = true;

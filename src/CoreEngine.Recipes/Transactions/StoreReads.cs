@@ -29,7 +29,7 @@ internal static class StoreReads
 
     /// <summary>Reads the first page of a range that is not empty, or only some sorted keys of it, the first of
     /// which is its start.</summary>
-    /// <param name="first">The first attempt to read a single key, if the caller has made one.</param>
+    /// <param name="first">The first attempt of a plain get, which may also read a frozen key.</param>
     /// <exception cref="StoreException">The read was refused.</exception>
     internal static async ValueTask<ReadPage> ReadAsync(
         this StoreClient client,
@@ -41,12 +41,19 @@ internal static class StoreReads
         GroupReply? first = null)
     {
         Refusals.ThrowIf(IfTooLarge(range));
+        bool isPlainGet = first.HasValue;
         for (int intents = 0; ; first = null)
         {
             (uint group, KeyRange part) = call.Router.FirstPart(range);
-            StoreReply? reply = first is { } attempt
-                ? call.Receive(attempt)
-                : (await call.SendAsync(group, RequestOf(part, timestamp, limit, keys)).ConfigureAwait(false)).Reply;
+            (GroupOutcome outcome, StoreReply? reply) = first is { } attempt
+                ? (attempt.Outcome, call.Receive(attempt))
+                : await call.SendAsync(group, RequestOf(part, timestamp, limit, keys)).ConfigureAwait(false);
+            if (isPlainGet && outcome == GroupOutcome.WrongOwner)
+            {
+                reply = await FrozenReads.TryAsync(call, group, range.Start).ConfigureAwait(false);
+                client.Clock.ObserveGroup(reply?.Clock ?? 0);
+            }
+
             if (reply is { Status: StoreStatus.Ok })
             {
                 client.Clock.Observe(reply.ValidFrom);

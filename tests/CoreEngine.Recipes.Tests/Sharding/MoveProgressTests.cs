@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
+using CoreEngine.Recipes.Tests.Transactions;
 using CoreEngine.Recipes.Transactions;
 using Xunit;
 using static CoreEngine.Recipes.Tests.Sharding.MoveScenarioTests;
@@ -160,6 +161,42 @@ public sealed class MoveProgressTests
 
         Assert.Equal(MapOutcome.Stopped, (await merge).Outcome);
         Assert.Equal(TransferPhase.None, cluster.Groups[11].Data.State.Transfer.Phase);
+    });
+
+    [Fact]
+    public void A_frozen_key_is_read_at_its_source_but_only_until_its_target_can_write_it() => Run(async bank =>
+    {
+        (FakeUser reader, FakeUser writer) = (await bank.NewUserAsync(), await bank.NewUserAsync());
+        FakeCluster cluster = bank.Cluster;
+        DataOperation blocked = DataOperation.Import;
+        cluster.Intercept = call => call.Call.Group > 10 && call.Operation == blocked ? CallFault.DropRequest : 0;
+        Task<MapResult> merge = cluster[1].Map.MergeAsync("h", 2, default);
+        await cluster.UntilAsync(() => cluster.OwnerOf("k") is null);
+        Assert.Equal(100, Number(await reader.Store.GetAsync("k")));
+        Assert.Null(await reader.Store.GetAsync("l"));
+
+        // The source still has its copy, and the reader's route still leads there.
+        blocked = DataOperation.Drop;
+        AssertCommitted(await writer.Store.PutAsync("k", Bytes(7)));
+        Assert.Equal(12u, reader.Process.Router.Locate("k").Group);
+        Assert.Equal(TransferPhase.Frozen, cluster.Groups[12].Data.State.Transfer.Phase);
+        Assert.Equal(7, Number(await reader.Store.GetAsync("k")));
+        cluster.Intercept = null;
+        Assert.Equal(MapOutcome.Completed, (await merge).Outcome);
+    });
+
+    [Fact]
+    public void A_frozen_key_with_a_committed_intent_is_not_read_at_its_source() => Run(async bank =>
+    {
+        (FakeUser reader, FakeUser victim) = (await bank.NewUserAsync(), await bank.NewUserAsync());
+        await bank.KillBeforeAsync(victim, await BeginTransferAsync(victim), StoreOperation.Resolve);
+        TimeSpan until = bank.Now + TimeSpan.FromSeconds(1);
+        bank.Cluster.Intercept = call =>
+            call.Operation == DataOperation.Export && bank.Now < until ? CallFault.DropRequest : 0;
+        _ = bank.Cluster[1].Map.MergeAsync("h", 2, default);
+        await bank.Cluster.UntilAsync(() => bank.Cluster.OwnerOf("k") is null);
+
+        Assert.Equal(110, Number(await reader.Store.GetAsync("k")));
     });
 
     /// <summary>Afterwards the source returns, and every key must be at its owner.</summary>

@@ -226,7 +226,7 @@ internal sealed class Coordinator
         _ => reply.Status == StoreStatus.Ok,
     };
 
-    /// <summary>Clears a lock. From the second one on, it also takes a place, so that no new locks follow.</summary>
+    /// <summary>Clears a lock. After several, it also takes a place, so that no new locks follow.</summary>
     /// <returns>False if the deadline passed.</returns>
     private async ValueTask<bool> PassAsync(KeyLock held)
     {
@@ -237,7 +237,7 @@ internal sealed class Coordinator
         }
 
         // With locks it must not wait, because an older caller may be waiting for them.
-        if (++_timesBlocked > 1)
+        if (++_timesBlocked >= Turn.LossesMax)
         {
             await (hasLocks ? (Task)_turn.EnqueueAsync(_call).AsTask() : _turn.WaitAsync(_call).AsTask())
                 .ConfigureAwait(false);

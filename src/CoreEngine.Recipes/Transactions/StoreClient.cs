@@ -143,7 +143,7 @@ internal sealed class StoreClient
                     return result;
                 }
 
-                if (!await turn.WaitToRetryAsync(NewCall(cancellationToken)).ConfigureAwait(false))
+                if (!await turn.WaitToRetryAsync(NewCall(cancellationToken), attempt).ConfigureAwait(false))
                 {
                     await (pauses ??= NewCall(cancellationToken)).PauseAsync().ConfigureAwait(false);
                 }

@@ -12,6 +12,10 @@ namespace CoreEngine.Recipes.Transactions;
 /// that does not answer, or has no queue, holds nobody back.</remarks>
 internal sealed class Turn(StoreClient client, ulong began)
 {
+    /// <summary>How many attempts a caller loses, or locks it meets, before it starts a queue. Under light contention,
+    /// retrying is faster than taking turns.</summary>
+    internal const int LossesMax = 4;
+
     private const int PollMaxMs = 50;
 
     private static readonly TimeSpan RenewInterval = WaitQueue.Lease / 4;
@@ -24,7 +28,7 @@ internal sealed class Turn(StoreClient client, ulong began)
     private LockOwner _ticket;
     private long _takenAt;
     private bool _hasNewKeys;
-    private bool _isContended;
+    private bool _wasBehind;
 
     /// <summary>Whether another attempt follows if this one loses a conflict.</summary>
     internal bool CanRetry { get; set; }
@@ -43,7 +47,7 @@ internal sealed class Turn(StoreClient client, ulong began)
         bool isBehind = _groups is null && !known.IsEmpty
             && (_checks.Any(check => known.Overlaps(check.Range)) || _writes.Any(write => known.Contains(write.Key)))
             && await AskAsync(call, new StoreRequest(StoreOperation.FindTurn)).ConfigureAwait(false) > 1;
-        _isContended |= isBehind;
+        _wasBehind |= isBehind;
         return isBehind;
     }
 
@@ -74,14 +78,10 @@ internal sealed class Turn(StoreClient client, ulong began)
         return position > 0;
     }
 
-    /// <summary>Waits after a lost attempt, unless that was the first sign of contention.</summary>
+    /// <summary>Waits after a lost attempt, if there is a queue or it has lost often enough to start one.</summary>
     /// <returns>False if it has no place, so that it must back off instead.</returns>
-    internal ValueTask<bool> WaitToRetryAsync(StoreCall call)
-    {
-        bool waits = _isContended || _groups is not null;
-        _isContended = true;
-        return waits ? WaitAsync(call) : new(false);
-    }
+    internal ValueTask<bool> WaitToRetryAsync(StoreCall call, int losses) =>
+        losses >= LossesMax || _wasBehind || _groups is not null ? WaitAsync(call) : new(false);
 
     /// <summary>A transaction that cannot be run again waits before it reads, so that it does not read what older
     /// callers are about to overwrite. It then leaves, because it may be dropped without a commit.</summary>

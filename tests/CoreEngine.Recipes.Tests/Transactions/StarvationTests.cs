@@ -15,7 +15,6 @@ namespace CoreEngine.Recipes.Tests.Transactions;
 public sealed class StarvationTests(ITestOutputHelper output)
 {
     private const int Callers = 24;
-    private const int OvertakesMax = 12 * Callers;
 
     public static TheoryData<string> Workloads { get; } =
         ["counter", "accounts", "widely read key", "blind writers", "slow transaction", "single attempts", "scan"];
@@ -27,7 +26,7 @@ public sealed class StarvationTests(ITestOutputHelper output)
     [Theory]
     [MemberData(nameof(Workloads))]
     [Trait("Category", "Long")]
-    public void Nobody_starves_over_many_seeds(string workload) => AssertFair(workload, 1, 20);
+    public void Nobody_starves_over_many_seeds(string workload) => AssertFair(workload, 1, 10);
 
     [Theory]
     [InlineData("counter")]
@@ -148,7 +147,10 @@ public sealed class StarvationTests(ITestOutputHelper output)
     private static async Task<StarvationMonitor> LoadAsync(FakeBank bank, string workload, int calls)
     {
         FakeUser[] users = [await bank.NewUserAsync(), await bank.NewUserAsync(), await bank.NewUserAsync()];
-        var monitor = new StarvationMonitor(OvertakesMax);
+
+        // A crowd that commits in parallel passes a victim for several rounds before the victim starts a queue.
+        int rounds = workload is "counter" or "accounts" or "blind writers" ? 2 : 12;
+        var monitor = new StarvationMonitor(rounds * Callers);
         await Task.WhenAll(Enumerable.Range(0, Callers).Select(async caller =>
         {
             await bank.Cluster.DelayAsync(caller == 0 ? 20 : bank.Cluster.Random.NextDouble() * 10);

@@ -195,6 +195,8 @@ public sealed record EngineOptions
 }
 
 /// <summary>The snapshot schedule and log retention of a group.</summary>
+/// <remarks>If a snapshot holds up commands, each replica waits for its own time slot after a trigger. The log then
+/// grows to at most twice <see cref="LogBytes"/> or <see cref="Age"/>.</remarks>
 public sealed record SnapshotOptions
 {
     /// <summary>The bytes of applied entries that trigger a snapshot. Zero disables this trigger. The default is 256

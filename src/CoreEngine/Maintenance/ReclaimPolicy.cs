@@ -47,6 +47,7 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
         }
 
         _pins.Sort(static (a, b) => (a.Lsn, a.Line.Group).CompareTo((b.Lsn, b.Line.Group)));
+        AnticipateSnapshots();
         foreach ((ulong lsn, LogIndex.GroupIndex line) in _pins)
         {
             long window = WindowOf(CostOf(line));
@@ -102,6 +103,25 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     /// <summary>A trailer shows that the group had a retention, which must last until it is opened again.</summary>
     internal bool RetainsWhileClosed(LogIndex.GroupIndex line) =>
         !Log.IsFull && loop.Shard.Snapshots.Newest(line.Group) is { Trailer.IsEmpty: false };
+
+    /// <summary>Gives the groups that are due after one more segment the time to stagger their snapshots.</summary>
+    private void AnticipateSnapshots()
+    {
+        foreach ((ulong lsn, LogIndex.GroupIndex line) in _pins)
+        {
+            if (loop.Find(line.Group) is not { Snapshots.IsCaptureSlow: true } group || !MaySnapshot(group))
+            {
+                continue;
+            }
+
+            long window = WindowOf(CostOf(line));
+            long span = (long)(Log.StagedEnd - lsn) + Log.SegmentBytes;
+            if (span > window && !IsWithinOwnLimits(line, span))
+            {
+                group.Snapshots.Anticipate(line.LastBefore(lsn + (ulong)(span - (window / 2))));
+            }
+        }
+    }
 
     private long WindowOf(long cost) => (SlackSegments * Log.SegmentBytes) + (2 * SharedCost(cost));
 

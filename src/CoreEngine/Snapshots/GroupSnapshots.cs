@@ -7,6 +7,7 @@ using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Log;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Snapshots;
 
@@ -25,8 +26,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     private bool _isFromPeer;
     private bool _isUnsupported;
     private bool _isRequested;
-    private long _bytes;
-    private long _sinceNs;
+    private SnapshotSchedule _schedule;
     private SnapshotRetry _retry;
 
     /// <summary>Set once, when the group is assembled.</summary>
@@ -43,6 +43,9 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     /// <summary>False once the state machine has shown that it has no snapshots.</summary>
     internal bool IsSupported => !_isUnsupported;
+
+    /// <summary>Capturing holds up commands, as a typed state in memory does, or as an earlier one did.</summary>
+    internal bool IsCaptureSlow { get; set; } = group.Machine is IReleasedMachine && applier.Store is null;
 
     /// <summary>The index of an unfinished <see cref="Reclaim"/> request; 0 if there is none.</summary>
     internal ulong ReclaimIndex { get; private set; }
@@ -74,20 +77,16 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         && group.Frontiers.Applied <= group.Frontiers.Durable
         && group.CommitProof.Index >= group.Frontiers.Applied;
 
-    private long AgeDeadline
-    {
-        get
-        {
-            long age = group.Options.Snapshots.Age.Ticks * 100;
-            bool isAging =
-                age > 0 && !IsDue && _sinceNs != 0 && !_isUnsupported && _taking is null && _restoring is null;
-            return isAging && group.Pause is null ? _sinceNs + age : long.MaxValue;
-        }
-    }
+    /// <summary>Members that must agree on a snapshot take it at the same index.</summary>
+    private bool IsStaggered => IsCaptureSlow && Signed?.Agreement is null;
+
+    private bool MaySchedule =>
+        !IsDue && !_isUnsupported && _taking is null && _restoring is null && group.Pause is null;
 
     /// <summary>When the group's snapshots next need a turn.</summary>
     internal long Deadline => long.Min(
-        long.Min(AgeDeadline, _retry.Deadline), long.Min(Transfer.Deadline, Retention?.Deadline ?? long.MaxValue));
+        long.Min(MaySchedule ? _schedule.DeadlineFor(group.Options.Snapshots) : long.MaxValue, _retry.Deadline),
+        long.Min(Transfer.Deadline, Retention?.Deadline ?? long.MaxValue));
 
     /// <summary>Any thread: requests a snapshot now. The waiter is null if nobody needs the result.</summary>
     internal void Request(TaskCompletionSource<SnapshotResult>? waiter)
@@ -103,12 +102,21 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         _isRequested |= maySnapshot && index > (shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0);
     }
 
+    /// <summary>Schedules the snapshot that <see cref="Reclaim"/> will soon need on all members at once.</summary>
+    internal void Anticipate(ulong index)
+    {
+        if (IsStaggered && MaySchedule && index > (shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0))
+        {
+            _schedule.AwaitSlot(group);
+            group.Control.Signal();
+        }
+    }
+
     /// <summary>Called after the state machine has applied these records.</summary>
     public void Applied(ReadOnlySpan<byte> records)
     {
         Retention?.Applied(records);
-        _bytes += records.Length;
-        _sinceNs = _sinceNs == 0 ? shard.Now : _sinceNs;
+        _schedule.Applied(records.Length, shard.Now);
     }
 
     /// <summary>Restores the snapshot that recovery found, before any entry is applied.</summary>
@@ -201,9 +209,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return false;
         }
 
-        SnapshotOptions policy = group.Options.Snapshots;
-        bool isLarge = policy.LogBytes > 0 && _bytes >= policy.LogBytes;
-        if (!(IsDue || _isRequested || isLarge || shard.Now >= AgeDeadline))
+        if (!(IsDue || _isRequested || _schedule.IsDue(group, IsStaggered)))
         {
             return false;
         }
@@ -212,8 +218,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         if (group.Frontiers.Applied <= newest)
         {
             // The newest snapshot, perhaps a peer's, covers everything applied, so reset the triggers.
-            _bytes = 0;
-            _sinceNs = 0;
+            _schedule = default;
             if (_isRequested && newest > 0)
             {
                 Complete(shard.Snapshots.Newest(group.Id)!);
@@ -231,7 +236,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         Refusal refusal = agreement.Want(IsDue);
         if (IsDue)
         {
-            (IsDue, _isRequested, _bytes, _sinceNs) = (false, true, 0, 0);
+            (IsDue, _isRequested, _schedule) = (false, true, default);
         }
 
         if (refusal.Code != RefusalCode.None)
@@ -264,8 +269,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         IsDue = false;
-        _bytes = 0;
-        _sinceNs = 0;
+        _schedule = default;
         _taking = new SnapshotTaking(shard, group, applier, Waker(), configuration, Signed)
         {
             Trailer = Retention?.Capture() ?? default,
@@ -285,6 +289,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
         SnapshotTaking ended = _taking;
         _taking = null;
+        IsCaptureSlow |= ended.WasCaptureSlow;
         Signed?.Agreement?.End();
         if (ended is { File: null, Refusal.Code: RefusalCode.None })
         {
@@ -401,8 +406,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
         Restored++;
         Installed += _isFromPeer ? 1 : 0;
-        _bytes = 0;
-        _sinceNs = 0;
+        _schedule = default;
         SnapshotManifest manifest = ended.File.Manifest;
         applier.Sessions.Restore(ended.Sessions);
         bool isValid = ended.AreSessionsValid;

@@ -23,6 +23,7 @@ namespace CoreEngine.Snapshots;
 internal sealed class SnapshotTaking : IThreadPoolWorkItem
 {
     private const int PauseBytes = 512 * 1024;
+    private const long SlowCaptureNs = 50_000_000;
     private const int Idle = 0;
     private const int Running = 1;
     private const int Done = 2;
@@ -104,6 +105,9 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     /// <summary>Nothing may be applied while the state machine is being captured.</summary>
     internal bool HoldsApply => _sink is null && !IsOver;
 
+    /// <summary>The capture held up commands for long enough that callers notice.</summary>
+    internal bool WasCaptureSlow { get; private set; }
+
     /// <summary>Whether the snapshot was published or aborted; see <see cref="File"/>.</summary>
     internal bool IsOver { get; private set; }
 
@@ -171,8 +175,10 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
 
     private void Capture()
     {
+        long startNs = _shard.FreshNow();
         _error = _producer.Capture();
         _sessions = _stage.Capture();
+        WasCaptureSlow = _shard.FreshNow() - startNs >= SlowCaptureNs;
     }
 
     private bool Pass()

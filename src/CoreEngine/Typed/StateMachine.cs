@@ -12,7 +12,8 @@ namespace CoreEngine;
 
 /// <summary>A state machine with typed commands and replies, whose in-memory state is snapshotted for it.</summary>
 /// <remarks>The rules of <see cref="IStateMachine"/> apply. Commands wait while the state is serialized for a
-/// snapshot, which must be smaller than 2 GiB.</remarks>
+/// snapshot, unless it has only sealed types with read-only fields and immutable collections. A snapshot must be
+/// smaller than 2 GiB.</remarks>
 [SuppressMessage("Design", "CA1033", Justification = "only the engine calls the span API")]
 [SuppressMessage("ApiDesign", "RS0022", Justification = "the base class has no protected members")]
 public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine<TCommand, TReply>, IStateMachine

@@ -40,24 +40,11 @@ internal sealed class StateSnapshots<TState>
         }
     }
 
-    internal IComparableState Capture(TState state, ulong digest, ApplyRules rules = default, int migrations = 0)
-    {
-        // TSM1 cannot record migrations, so they would run again.
-        bool isOld = migrations == 0 && (!rules.IsStrict || _json is null);
-        var bytes = new ArrayBufferWriter<byte>((int)long.Min(_lastBytes * 9L / 8 + 256, Array.MaxLength));
-        string? loss = null;
-        void Write(object? value, IBufferWriter<byte> writer)
-        {
-            JsonContract contract = _json!.Contract;
-            string? found = JsonOutput.WriteAndInspect(
-                writer, value, isOld ? contract.Original : contract.Writing, contract);
-            loss ??= found;
-        }
-
-        (_format?.With(Write, _ => null) ?? _serializer).Serialize(state, bytes);
-        _lastBytes = bytes.WrittenCount;
-        return new View(this, bytes.WrittenMemory, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
-    }
+    /// <summary>An immutable state is serialized later, beside the commands that replace it.</summary>
+    internal IComparableState Capture(TState state, ulong digest, ApplyRules rules = default, int migrations = 0) =>
+        Immutability.IsProven(state)
+            ? new DeferredView(() => Serialize(state, digest, rules, migrations))
+            : Serialize(state, digest, rules, migrations);
 
     internal async Task<(TState State, ulong Digest)> ReadAsync(
         PipeReader reader, IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations, CancellationToken cancellationToken)
@@ -96,6 +83,33 @@ internal sealed class StateSnapshots<TState>
         ISerializer<TState> serializer = _format?.With(
             (_, _) => { }, json => _json!.Restore(json, shape, [.. migrations.Skip(done)])) ?? _serializer;
         return (serializer.Deserialize(state), BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(8)));
+    }
+
+    private View Serialize(TState state, ulong digest, ApplyRules rules, int migrations)
+    {
+        // TSM1 cannot record migrations, so they would run again.
+        bool isOld = migrations == 0 && (!rules.IsStrict || _json is null);
+        var bytes = new ArrayBufferWriter<byte>((int)long.Min(_lastBytes * 9L / 8 + 256, Array.MaxLength));
+        string? loss = null;
+        void Write(object? value, IBufferWriter<byte> writer)
+        {
+            JsonContract contract = _json!.Contract;
+            string? found = JsonOutput.WriteAndInspect(
+                writer, value, isOld ? contract.Original : contract.Writing, contract);
+            loss ??= found;
+        }
+
+        (_format?.With(Write, _ => null) ?? _serializer).Serialize(state, bytes);
+        _lastBytes = bytes.WrittenCount;
+        return new View(this, bytes.WrittenMemory, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
+    }
+
+    private sealed class DeferredView(Func<View> serialize) : IComparableState
+    {
+        public ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken) =>
+            serialize().WriteAsync(writer, cancellationToken);
+
+        public StateSummary Hash(CancellationToken cancellationToken) => serialize().Hash(cancellationToken);
     }
 
     /// <param name="loss">What the inspection found. It fails the snapshot, but not a comparison.</param>

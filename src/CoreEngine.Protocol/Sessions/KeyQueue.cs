@@ -17,7 +17,11 @@ internal sealed class KeyQueue
     private const int SignersMax = 1 << (32 - LengthBits);
 
     /// <summary>A link is these bits of a serial number, plus one. Zero ends a chain.</summary>
-    private const int LinkMask = (1 << 30) - 1;
+    private const int LinkMask = KeyCapacity.Max - 1;
+
+    /// <summary>The bits of a bucket that hold its first link. The other seven are a Bloom filter of its chain, which
+    /// saves most new keys from a cache miss for each key in it.</summary>
+    private const int FirstMask = (2 * KeyCapacity.Max) - 1;
 
     private readonly PagedArray<int> _buckets = new(BucketShift);
     private PagedArray<Slot> _slots = new(7);
@@ -45,7 +49,8 @@ internal sealed class KeyQueue
     /// <returns>The key's position, or -1.</returns>
     internal int Find(ulong high, ulong low)
     {
-        for (int link = Count == 0 ? 0 : BucketOf(high, low); link != 0;)
+        int hash = HashOf(high, low), bucket = Count == 0 ? 0 : BucketOf(hash);
+        for (int link = (bucket & FilterOf(hash)) == 0 ? 0 : bucket & FirstMask; link != 0;)
         {
             ref Slot slot = ref At(PositionOf(link));
             if (slot.High == high && slot.Low == low)
@@ -76,7 +81,7 @@ internal sealed class KeyQueue
         {
             int added = _bucketCount++;
             _buckets.Edit(added)[0] = 0;
-            Rehash(added & ~(1 << BitOperations.Log2((uint)added)));
+            _ = Relink(ref _buckets.From(added & ~(1 << BitOperations.Log2((uint)added)))[0]);
         }
 
         Set(Count, key);
@@ -100,22 +105,18 @@ internal sealed class KeyQueue
     internal void Link(int position)
     {
         ref Slot slot = ref At(position);
-        ref int first = ref BucketOf(slot.High, slot.Low);
-        (slot.Next, first) = (first, (int)((_head + position) & LinkMask) + 1);
+        int hash = HashOf(slot.High, slot.Low);
+        ref int bucket = ref BucketOf(hash);
+        slot.Next = bucket & FirstMask;
+        bucket = (bucket & ~FirstMask) | FilterOf(hash) | ((int)((_head + position) & LinkMask) + 1);
     }
 
     /// <summary>Removes a position from the hash index.</summary>
     internal void Unlink(int position)
     {
         ref Slot slot = ref At(position);
-        ref int link = ref BucketOf(slot.High, slot.Low);
-        while (PositionOf(link) != position)
-        {
-            Invariant.Holds(link != 0);
-            link = ref At(PositionOf(link)).Next;
-        }
-
-        link = slot.Next;
+        bool wasLinked = Relink(ref BucketOf(HashOf(slot.High, slot.Low)), except: position);
+        Invariant.Holds(wasLinked);
     }
 
     /// <summary>Drops the oldest keys, which must be unlinked, and frees their memory.</summary>
@@ -125,7 +126,7 @@ internal sealed class KeyQueue
         (_head, Count) = (_head + count, Count - count);
         while (_bucketCount > 64 && Count < _bucketCount * 7 / 4)
         {
-            Rehash(--_bucketCount);
+            _ = Relink(ref _buckets.From(--_bucketCount)[0]);
             int pageEnd = _bucketCount + (1 << BucketShift);
             _buckets.Release(pageEnd - 1, pageEnd);
         }
@@ -135,28 +136,40 @@ internal sealed class KeyQueue
     internal KeyQueue Share() =>
         new() { _slots = _slots.Share(), _signers = _signers[..], _head = _head, Count = Count };
 
+    /// <summary>The default hash folds each half to 32 bits first, so a client could make all keys collide.</summary>
+    private static int HashOf(ulong high, ulong low) => (high, high >> 32, low, low >> 32).GetHashCode();
+
+    /// <summary>The top byte of a hash never selects the bucket.</summary>
+    private static int FilterOf(int hash) => (FirstMask + 1) << ((hash >>> 24) % 7);
+
     /// <summary>Links change in shared pages too, since copies do not read them.</summary>
     private ref Slot At(int position) => ref _slots.From(_head + position)[0];
 
     private int PositionOf(int link) => (int)((link - 1 - _head) & LinkMask);
 
-    private ref int BucketOf(ulong high, ulong low)
+    private ref int BucketOf(int hash)
     {
-        // The default hash folds each half to 32 bits first, so a client could make all keys collide.
         int mask = (int)BitOperations.RoundUpToPowerOf2((uint)_bucketCount) - 1;
-        int bucket = (high, high >> 32, low, low >> 32).GetHashCode() & mask;
+        int bucket = hash & mask;
         return ref _buckets.From(bucket < _bucketCount ? bucket : bucket & (mask >> 1))[0];
     }
 
-    private void Rehash(int bucket)
+    /// <summary>Empties a bucket and links its keys again. Returns whether it had the one to leave out.</summary>
+    private bool Relink(ref int bucket, int except = -1)
     {
-        (int link, _buckets.From(bucket)[0]) = (_buckets.From(bucket)[0], 0);
+        (int link, bool isFound, bucket) = (bucket & FirstMask, false, 0);
         while (link != 0)
         {
             int position = PositionOf(link);
             link = At(position).Next;
-            Link(position);
+            isFound |= position == except;
+            if (position != except)
+            {
+                Link(position);
+            }
         }
+
+        return isFound;
     }
 
     [StructLayout(LayoutKind.Sequential, Pack = 4)]

@@ -12,6 +12,9 @@ using CoreEngine.Typed;
 
 namespace CoreEngine.Apply;
 
+/// <summary>A persistent state machine that keeps no part of a batch, so that commands need not be copied.</summary>
+internal interface IBorrowsCommands;
+
 /// <summary>Drives an <see cref="IPersistentStateMachine"/>.</summary>
 /// <remarks>
 /// After a restart the log is replayed from the snapshot as for any group, which rebuilds the session table. Up to
@@ -28,6 +31,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
 
     private readonly CancellationTokenSource _stopped = new();
     private readonly Queue<ProgressRecord> _page = new();
+    private readonly List<PersistentCommand>? _borrowed = machine is IBorrowsCommands ? [] : null;
     private bool _isPartlyRestored;
 
     /// <summary>A restore has returned. It is recorded only after the snapshot and digest have been verified.</summary>
@@ -201,10 +205,13 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
         in CommittedBatch run, ReadOnlyMemory<byte> log, SessionStage sessions, ReplyBuffer replies, VersionRise? rise)
     {
         Invariant.Holds(run.First == _stored + 1);
-        var commands = new List<PersistentCommand>(run.Count);
+        List<PersistentCommand> commands = _borrowed ?? new(run.Count);
         foreach (CommittedEntry entry in run)
         {
-            commands.Add(new PersistentCommand(entry.Index, entry.Term, entry.Stamp, entry.Command.ToArray()));
+            ReadOnlyMemory<byte> bytes = _borrowed is not null && log.Span.Overlaps(entry.Command, out int offset)
+                ? log.Slice(offset, entry.Command.Length)
+                : entry.Command.ToArray();
+            commands.Add(new PersistentCommand(entry.Index, entry.Term, entry.Stamp, bytes));
         }
 
         (ulong first, ulong last) = (run.First, _stored + (ulong)run.Count);
@@ -232,6 +239,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
         finally
         {
             batch.Close();
+            _borrowed?.Clear();
         }
 
         _stored = batch.IsRecorded

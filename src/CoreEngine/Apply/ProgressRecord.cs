@@ -19,6 +19,9 @@ internal sealed class ProgressRecord
     private const int EntryBytes = 8;
     private const int TooLarge = -1;
 
+    [ThreadStatic]
+    private static ArrayBufferWriter<byte>? _entries;
+
     private readonly byte[] _bytes;
     private int _offset = HeaderBytes;
     private ulong _next;
@@ -55,9 +58,11 @@ internal sealed class ProgressRecord
         return bytes;
     }
 
+    /// <returns>Valid until this thread's next call.</returns>
     internal static ReadOnlySpan<byte> EncodeEntries(ReadOnlySpan<byte> log, SessionStage sessions, ReplyBuffer replies)
     {
-        var target = new ArrayBufferWriter<byte>();
+        ArrayBufferWriter<byte> target = _entries?.Capacity <= Limits.ReplyBytesMax ? _entries : _entries = new();
+        target.ResetWrittenCount();
         for (; !log.IsEmpty; log = log[RecordHeader.SizeAt(log, out _)..])
         {
             ulong index = RecordHeader.IndexOf(log);

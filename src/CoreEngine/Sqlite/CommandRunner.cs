@@ -11,7 +11,14 @@ namespace CoreEngine.Sqlite;
 /// <summary>Runs each command atomically, on a connection that keeps no trace of what ran before.</summary>
 internal sealed class CommandRunner : IDisposable
 {
-    private readonly Dictionary<string, DbCommand> _prepared = [];
+    internal const int CachedMax = 128;
+    private const int CachedLengthMax = 4096;
+
+    /// <summary>The engine's statements. Their texts are constants, so references are compared.</summary>
+    private readonly Dictionary<string, PreparedSql> _prepared = new(ReferenceEqualityComparer.Instance);
+
+    /// <summary>The application's statements. Emptied when the connection is reset after a change.</summary>
+    private readonly Dictionary<CacheKey, PreparedSql> _cached = [];
     private readonly SqlErrors _errors;
     private readonly SqlHooks? _hooks;
 
@@ -36,6 +43,8 @@ internal sealed class CommandRunner : IDisposable
     }
 
     internal DbConnection Connection { get; }
+
+    internal int CachedCount => _cached.Count;
 
     internal string[] FactorySettings { get; }
 
@@ -84,17 +93,25 @@ internal sealed class CommandRunner : IDisposable
     /// <summary>Runs one of the engine's constant statements, which is compiled only once.</summary>
     internal void ExecutePrepared(string sql, params ReadOnlySpan<object?> values)
     {
-        if (!_prepared.TryGetValue(sql, out DbCommand? command))
+        if (!_prepared.TryGetValue(sql, out PreparedSql? prepared))
         {
-            _prepared[sql] = command = Connection.Command(sql, values);
+            _prepared[sql] = prepared = new(Connection, _hooks?.Handle, sql, values.Length);
         }
 
-        for (int i = 0; i < values.Length; i++)
+        _ = _wasClosed ? Connection.Execute(sql, values) : prepared.Run(values, null);
+    }
+
+    /// <summary>Runs the application's SQL, and keeps it compiled if it changes nothing but rows.</summary>
+    internal int Execute(string sql, ReadOnlySpan<object?> values, Action<DbDataReader>? row, bool isStrict)
+    {
+        PreparedSql? prepared = null;
+        if (!isStrict || _wasClosed || _hooks is not { AllowsReuse: true } || sql is not { Length: <= CachedLengthMax }
+            || (_cached.TryGetValue(new(sql, values.Length, _hooks.Scope), out prepared) && prepared.IsRunning))
         {
-            command.Parameters[i].Value = values[i];
+            return Connection.Run(sql, values, row, isStrict);
         }
 
-        _ = command.ExecuteNonQuery();
+        return prepared?.Run(values, row) ?? ExecuteFirst(_hooks, sql, values, row);
     }
 
     /// <summary>Gives the reason if a query's statement failed because it was refused.</summary>
@@ -129,7 +146,7 @@ internal sealed class CommandRunner : IDisposable
     /// <summary>Runs the application's code inside the batch's transaction.</summary>
     /// <exception cref="CommandRejectedException">Its changes are undone. See also <see cref="TakeRollback"/>.
     /// </exception>
-    internal T Run<T>(SqlScope scope, CommandContext context, Func<T> apply)
+    internal T Run<TInput, T>(SqlScope scope, CommandContext context, TInput input, Func<TInput, CommandContext, T> run)
     {
         if (scope == SqlScope.Command)
         {
@@ -141,10 +158,11 @@ internal sealed class CommandRunner : IDisposable
         }
 
         // The DELETE sets changes() to 0.
-        ExecutePrepared("SAVEPOINT coreengine_command; DELETE FROM coreengine_state WHERE 0");
+        ExecutePrepared("SAVEPOINT coreengine_command");
+        ExecutePrepared("DELETE FROM coreengine_state WHERE 0");
         try
         {
-            T result = Watch(scope, context, apply);
+            T result = Watch(scope, context, input, run);
             if ((_errors.LocalFailure ?? _hooks?.Rollback ?? Discarded(scope)) is { } hidden)
             {
                 ExceptionDispatchInfo.Throw(hidden);
@@ -168,8 +186,41 @@ internal sealed class CommandRunner : IDisposable
 
     public void Dispose()
     {
+        ClearCache();
+        _prepared.Values.ToList().ForEach(static prepared => prepared.Dispose());
         Connection.Dispose();
         _hooks?.Dispose();
+    }
+
+    private int ExecuteFirst(SqlHooks hooks, string sql, ReadOnlySpan<object?> values, Action<DbDataReader>? row)
+    {
+        if (_cached.Count >= CachedMax)
+        {
+            ClearCache();
+        }
+
+        PreparedSql? prepared = new(Connection, hooks.Handle, sql, values.Length);
+        try
+        {
+            int changes = prepared.Run(values, row);
+            bool isKept = hooks.AllowsReuse && _cached.Count < CachedMax
+                && _cached.TryAdd(new(sql, values.Length, hooks.Scope), prepared);
+            prepared = isKept ? null : prepared;
+            return changes;
+        }
+        finally
+        {
+            prepared?.Dispose();
+        }
+    }
+
+    private void ClearCache()
+    {
+        foreach (var (key, prepared) in _cached.Where(static entry => !entry.Value.IsRunning).ToList())
+        {
+            prepared.Dispose();
+            _ = _cached.Remove(key);
+        }
     }
 
     private List<string> DropTemporaryObjects() => Connection.Query(
@@ -178,19 +229,20 @@ internal sealed class CommandRunner : IDisposable
 
     private void ReadStoredExpressions()
     {
+        ClearCache();
         _hooks?.IsDirty = false;
         _hooks?.Functions.StoredExpressions = [.. Connection
             .Column<string>("SELECT sql FROM sqlite_schema WHERE type IN ('table', 'index') AND sql NOT NULL")
             .SelectMany(SqlText.StoredExpressions)];
     }
 
-    private T Watch<T>(SqlScope scope, CommandContext context, Func<T> apply)
+    private T Watch<TInput, T>(SqlScope scope, CommandContext context, TInput input, Func<TInput, CommandContext, T> run)
     {
         _hooks?.BeginCommand(scope, context);
         _errors.Start();
         try
         {
-            return apply();
+            return run(input, context);
         }
         finally
         {
@@ -257,6 +309,9 @@ internal sealed class CommandRunner : IDisposable
 
         return error;
     }
+
+    /// <param name="Scope">The authorizer's answers depend on it, and are compiled into the statement.</param>
+    private readonly record struct CacheKey(string Sql, int ValueCount, SqlScope Scope);
 
     internal readonly struct EngineScope(SqlHooks? hooks) : IDisposable
     {

@@ -37,12 +37,17 @@ internal static class SqlCommands
         return rows;
     }
 
-    /// <summary>Passes on each row of the first result, and returns the number of changed rows.</summary>
-    /// <remarks>Unless it is strict, the driver discards errors after the first result, as it did in 0.2.0.</remarks>
     internal static int Run(
         this DbConnection db, string sql, ReadOnlySpan<object?> values, Action<DbDataReader>? row, bool isStrict)
     {
         using DbCommand command = db.Command(sql, values);
+        return command.Run(row, isStrict);
+    }
+
+    /// <summary>Passes on each row of the first result, and returns the number of changed rows.</summary>
+    /// <remarks>Unless it is strict, the driver discards errors after the first result, as it did in 0.2.0.</remarks>
+    internal static int Run(this DbCommand command, Action<DbDataReader>? row, bool isStrict)
+    {
         if (row is null && !isStrict)
         {
             return command.ExecuteNonQuery();

@@ -43,7 +43,8 @@ internal sealed unsafe class SqlFunctions : IDisposable
     private readonly Dictionary<(string Name, int Count), nint> _statements = [];
     private readonly List<(nint Value, string? Text)> _arguments = [];
     private readonly Prng _queryRandom = new(BitConverter.ToUInt64(Guid.NewGuid().ToByteArray(), 8));
-    private (CommandContext Context, bool IsUtc, Prng Random, int Changes)? _command;
+    private (CommandContext Context, bool IsUtc, int Changes)? _command;
+    private Prng? _commandRandom;
 
     /// <param name="db">The connection.</param>
     /// <param name="builtIn">The functions that SQLite has and the application has not replaced.</param>
@@ -73,7 +74,7 @@ internal sealed unsafe class SqlFunctions : IDisposable
     internal List<string> StoredExpressions { get; set; } = [];
 
     internal void BeginCommand(CommandContext context, bool isUtc) =>
-        _command = (context, isUtc, new(new Prng(context.Index).Next() ^ context.Stamp), Api.TotalChanges(_db));
+        (_command, _commandRandom) = ((context, isUtc, Api.TotalChanges(_db)), null);
 
     internal void EndCommand() => _command = null;
 
@@ -97,9 +98,11 @@ internal sealed unsafe class SqlFunctions : IDisposable
     private static void OnCall(nint call, int count, nint* values)
     {
         (SqlFunctions self, string name) = (Tuple<SqlFunctions, string>)((GCHandle)Api.UserData(call)).Target!;
-        Prng random = self._command?.Random ?? self._queryRandom;
         try
         {
+            Prng random = self._command?.Context is { } context
+                ? self._commandRandom ??= new(new Prng(context.Index).Next() ^ context.Stamp)
+                : self._queryRandom;
             switch (name)
             {
                 case "random":

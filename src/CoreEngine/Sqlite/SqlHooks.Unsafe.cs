@@ -44,17 +44,19 @@ internal sealed unsafe class SqlHooks : IDisposable
         ],
         StringComparer.OrdinalIgnoreCase);
 
-    private readonly SafeHandle _handle;
     private readonly nint _db;
     private readonly Func<bool> _isStrict;
     private readonly nint _self;
+
+    /// <summary>The application has begun a transaction since the last command started.</summary>
+    private bool _hasTransaction;
 
     internal SqlHooks(SafeHandle handle, IEnumerable<string> builtInFunctions, Func<bool> isStrict)
     {
         // The pointer stays valid even if the application closes the connection.
         bool isHeld = false;
         handle.DangerousAddRef(ref isHeld);
-        (_handle, _db, _isStrict) = (handle, handle.DangerousGetHandle(), isStrict);
+        (Handle, _db, _isStrict) = (handle, handle.DangerousGetHandle(), isStrict);
         _self = (nint)GCHandle.Alloc(this);
         Functions = new(_db, builtInFunctions);
         _ = Api.SetAuthorizer(_db, (delegate* unmanaged<nint, int, nint, nint, nint, nint, int>)&OnPrepare, _self);
@@ -63,12 +65,21 @@ internal sealed unsafe class SqlHooks : IDisposable
         _ = Api.TraceV2(_db, 1, (delegate* unmanaged<uint, nint, nint, nint, int>)&OnStatement, _self);
     }
 
+    internal SafeHandle Handle { get; }
+
     internal SqlFunctions Functions { get; }
 
     internal SqlScope Scope { get; set; }
 
     /// <summary>The schema, the statistics, temporary tables or settings may have changed.</summary>
     internal bool IsDirty { get; set; } = true;
+
+    /// <summary>Whether a statement that was compiled earlier in this scope does what it would if compiled now.
+    /// </summary>
+    /// <remarks>The authorizer runs only during compilation. After a schema change SQLite compiles again by itself, but
+    /// a failure would look like an error from input. The driver ties a statement to its transaction object.</remarks>
+    internal bool AllowsReuse =>
+        Scope is SqlScope.Command or SqlScope.Query && !IsDirty && !_hasTransaction && Rollback is null;
 
     /// <summary>Why a statement or a commit was last refused.</summary>
     internal string? Denial { get; set; }
@@ -106,6 +117,7 @@ internal sealed unsafe class SqlHooks : IDisposable
     internal void BeginCommand(SqlScope scope, CommandContext context)
     {
         (Scope, Denial, Violation, Rollback, TransactionError) = (scope, null, null, null, 0);
+        _hasTransaction = false;
         DroppedTables.Clear();
         Api.SetLastInsertRowid(_db, 0);
         Functions.BeginCommand(context, isUtc: scope != SqlScope.Lenient);
@@ -122,7 +134,7 @@ internal sealed unsafe class SqlHooks : IDisposable
     /// <summary>Call it after closing the connection.</summary>
     public void Dispose()
     {
-        _handle.DangerousRelease();
+        Handle.DangerousRelease();
         Functions.Dispose();
         ((GCHandle)_self).Free();
     }
@@ -165,8 +177,8 @@ internal sealed unsafe class SqlHooks : IDisposable
     [UnmanagedCallersOnly]
     private static int OnStatement(uint kind, nint self, nint statement, nint text)
     {
-        if (Api.StmtReadonly(statement) != 0 && Api.ColumnCount(statement) == 0
-            && From(self) is { Scope: SqlScope.Command or SqlScope.Schema } hooks)
+        if (From(self) is { Scope: SqlScope.Command or SqlScope.Schema } hooks
+            && Api.StmtReadonly(statement) != 0 && Api.ColumnCount(statement) == 0)
         {
             string[] tokens = SqlText.Normalize(Text(Api.Sql(statement))).ToUpperInvariant().Split(' ');
             ReadOnlySpan<byte> replacement = tokens switch
@@ -200,6 +212,7 @@ internal sealed unsafe class SqlHooks : IDisposable
     private int Authorize(int action, nint first, nint second, nint database)
     {
         IsDirty |= ChangesConnection(action, first, database);
+        _hasTransaction |= action == Transaction;
         if (Scope == SqlScope.Lenient || (Scope == SqlScope.Query && !_isStrict()))
         {
             return Allow;

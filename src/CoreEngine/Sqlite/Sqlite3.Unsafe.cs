@@ -1,5 +1,6 @@
 using System;
 using System.Data.Common;
+using System.Reflection;
 using System.Runtime.InteropServices;
 
 namespace CoreEngine.Sqlite;
@@ -19,6 +20,11 @@ internal static unsafe class Sqlite3
     /// <summary>Keeps an open connection of Microsoft's driver from returning to its pool.</summary>
     internal static void ClearPool(DbConnection connection) =>
         Type.GetType(Driver)!.GetMethod("ClearPool")!.Invoke(null, [connection]);
+
+    /// <summary>Throws what the driver would throw for the connection's last error.</summary>
+    internal static void ThrowAsDriver(int code, SafeHandle handle) =>
+        Type.GetType("Microsoft.Data.Sqlite.SqliteException, Microsoft.Data.Sqlite")!.GetMethod("ThrowExceptionForRC")!
+            .Invoke(null, BindingFlags.DoNotWrapExceptions, null, [code, handle], null);
 
     /// <summary>An open connection's sqlite3 pointer, or null if <see cref="Api"/> cannot be used with it.</summary>
     internal static SafeHandle? HandleOf(DbConnection connection)
@@ -42,6 +48,7 @@ internal static unsafe class Sqlite3
     internal static class Api
     {
         internal static readonly delegate* unmanaged<nint, int> GetAutocommit = Unary("get_autocommit");
+        internal static readonly delegate* unmanaged<nint, int> Changes = Unary("changes");
         internal static readonly delegate* unmanaged<nint, int> TotalChanges = Unary("total_changes");
         internal static readonly delegate* unmanaged<nint, int> StmtReadonly = Unary("stmt_readonly");
         internal static readonly delegate* unmanaged<nint, int> ColumnCount = Unary("column_count");
@@ -95,6 +102,27 @@ internal static unsafe class Sqlite3
 
         internal static readonly delegate* unmanaged<nint, char*, int, nint*, nint, int> Prepare16V2 =
             (delegate* unmanaged<nint, char*, int, nint*, nint, int>)Find("prepare16_v2");
+
+        internal static readonly delegate* unmanaged<nint, byte*, int, nint*, nint*, int> PrepareV2 =
+            (delegate* unmanaged<nint, byte*, int, nint*, nint*, int>)Find("prepare_v2");
+
+        internal static readonly delegate* unmanaged<nint, byte*, int> BindParameterIndex =
+            (delegate* unmanaged<nint, byte*, int>)Find("bind_parameter_index");
+
+        internal static readonly delegate* unmanaged<nint, int, int> BindNull =
+            (delegate* unmanaged<nint, int, int>)Find("bind_null");
+
+        internal static readonly delegate* unmanaged<nint, int, long, int> BindInt64 =
+            (delegate* unmanaged<nint, int, long, int>)Find("bind_int64");
+
+        internal static readonly delegate* unmanaged<nint, int, double, int> BindDouble =
+            (delegate* unmanaged<nint, int, double, int>)Find("bind_double");
+
+        internal static readonly delegate* unmanaged<nint, int, byte*, int, nint, int> BindText =
+            (delegate* unmanaged<nint, int, byte*, int, nint, int>)Find("bind_text");
+
+        internal static readonly delegate* unmanaged<nint, int, byte*, int, nint, int> BindBlob =
+            (delegate* unmanaged<nint, int, byte*, int, nint, int>)Find("bind_blob");
 
         internal static readonly delegate* unmanaged<nint, int, nint, int> BindValue =
             (delegate* unmanaged<nint, int, nint, int>)Find("bind_value");

@@ -17,7 +17,8 @@ namespace CoreEngine;
 /// snapshots.</summary>
 /// <remarks>The application provides the driver, such as Microsoft.Data.Sqlite. Each replica and group needs its own
 /// file, which nothing else may write. Dispose the state machine after the engine.</remarks>
-public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMachine<TCommand, TReply>, IDisposable
+public abstract class SqliteStateMachine<TCommand, TReply>
+    : PersistentStateMachine<TCommand, TReply>, IDisposable, IBorrowsCommands
 {
     /// <summary>The index of a progress row that only a file with nothing but its initial content has.</summary>
     private const long Unused = -1;
@@ -64,7 +65,7 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
     /// <summary>The highest version that this release implements. The default is that of the last migration.</summary>
     protected override int ApplicationVersion => SchemaMigrations.Keys.Append(0).Max();
 
-    private CommandRunner Runner =>
+    internal CommandRunner Runner =>
         _runner ?? throw new InvalidOperationException("The database is not open. Use it in Apply or a query.");
 
     private SchemaRecord Record => _record ??= new(Schema, SchemaMigrations);
@@ -156,6 +157,12 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
                 batch.CreateRecord(),
                 batch is { Commands.Count: 0, Rise: null, KeepFrom: 0 } ? Unused : (long)batch.KeepFrom,
                 unchecked((long)RejectionDigest));
+        }
+        catch
+        {
+            // The rollback may undo a schema change.
+            _isReset = false;
+            throw;
         }
         finally
         {
@@ -268,7 +275,7 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
     {
         try
         {
-            return Connection.Run(sql, values, row, Rules.IsStrict);
+            return Runner.Execute(sql, values, row, Rules.IsStrict);
         }
         catch (DbException error) when (Runner.TakeDenial() is { } denial)
         {
@@ -304,7 +311,7 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
                 INSERT INTO coreengine_progress VALUES ($1, x'00');
                 """,
                 Unused);
-            _ = Runner.Run(SqlScope.Schema, default, () => Connection.Execute($"{Schema};"));
+            _ = Runner.Run(SqlScope.Schema, default, Connection, (db, _) => db.Execute($"{Schema};"));
             Record.Create(Connection, Runner.FactorySettings);
             _ = Connection.Execute("COMMIT");
         }
@@ -349,6 +356,7 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
     {
         SqlScope scope = Rules.IsStrict ? SqlScope.Command : SqlScope.Lenient;
         (ulong digest, Dictionary<ulong, CommandRejectedException> rejections) = (RejectionDigest, []);
+        Func<TCommand, CommandContext, TReply> apply = Apply;
         for (bool isLost = true; isLost;)
         {
             (isLost, RejectionDigest) = (false, digest);
@@ -362,7 +370,7 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
                     {
                         return rejections.TryGetValue(context.Index, out CommandRejectedException? known)
                             ? throw new CommandRejectedException(known.Message)
-                            : new(Runner.Run(scope, context, () => Apply(command, context)));
+                            : new(Runner.Run(scope, context, command, apply));
                     }
                     catch (CommandRejectedException rejection) when (Runner.TakeRollback())
                     {
@@ -391,15 +399,16 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
             foreach ((int number, string sql) in migrations)
             {
                 step = $"Migration {number}";
-                _ = Runner.Run(SqlScope.Command, rise.Context, () => Connection.Execute(sql));
+                _ = Runner.Run(SqlScope.Command, rise.Context, Connection, (db, _) => db.Execute(sql));
                 Record.Add(Connection, number);
                 CheckForeignKeys(checksKeys);
             }
 
             // The batch has no commands, so this only calls OnVersionRaised.
             step = $"OnVersionRaised for version {version}";
-            Task CallHook() => ApplyCommandsAsync(batch, static (_, _) => default).AsTask();
-            await Runner.Run(SqlScope.Command, rise.Context, CallHook).ConfigureAwait(false);
+            Task CallHook(PersistentBatch empty, CommandContext context) =>
+                ApplyCommandsAsync(empty, static (_, _) => default).AsTask();
+            await Runner.Run(SqlScope.Command, rise.Context, batch, CallHook).ConfigureAwait(false);
             Record.Add(Connection, version);
             CheckForeignKeys(checksKeys);
         }

@@ -38,6 +38,10 @@ internal sealed class SqlReplica(string schema, Func<DbConnection> connect)
     internal string Rows(string sql) => string.Join(
         ';', Query(sql, static row => string.Join(',', Enumerable.Range(0, row.FieldCount).Select(row.GetValue))));
 
+    internal int Change(string sql, params object?[] values) => Execute(sql, values);
+
+    internal IReadOnlyList<T> Select<T>(string sql, Func<DbDataReader, T> map) => Query(sql, map);
+
     /// <summary>Applies one batch. The reply of a rejected command is "!" and the reason.</summary>
     internal async Task<string[]> BatchAsync(params string[] commands)
     {

@@ -1,0 +1,56 @@
+// Goal: a typed call allocates only what reading its command does, and the record of its idempotency key.
+// Method: the ladder benchmark's cluster, with callers at all replicas. The lowest of three stretches counts,
+// since pools still grow now and then.
+using System;
+using System.IO;
+using System.Linq;
+using System.Text.Json;
+using System.Threading.Tasks;
+using CoreEngine.Load;
+using CoreEngine.Load.Ladder;
+using Xunit;
+
+namespace CoreEngine.Allocation.Tests;
+
+public sealed class TypedAllocationTests
+{
+    /// <summary>Each replica keeps the key and the reply.</summary>
+    private const int Key = 3 * 82;
+
+    /// <summary>On each replica, the boxed argument of Execute, the progress record, and a share of the batch.
+    /// </summary>
+    private const int Insert = 3 * (24 + 10 + 40);
+
+    [Theory]
+    [InlineData("typed", 0)]
+    [InlineData("typed-keyed", Key)]
+    [InlineData("sqlite-keyed", Key + Insert)]
+    public async Task A_call_allocates_only_what_its_command_and_key_need(string row, int extra)
+    {
+        string home = Path.Combine(AppContext.BaseDirectory, $"ladder-{Guid.NewGuid():n}");
+        await using var cluster = new LadderCluster(home, callers: 1024, default);
+        await cluster.OpenAsync(row);
+        _ = await cluster.RunAsync(seconds: 60, 60_000);
+
+        double[] bytes = new double[3];
+        for (int i = 0; i < bytes.Length; i++)
+        {
+            bytes[i] = (await Throughput.OfAsync(() => cluster.RunAsync(seconds: 60, 30_000))).Bytes;
+        }
+
+        // Starting the callers takes about 10 bytes per call. One more object on each replica would take 72.
+        long commands = CommandBytes();
+        Assert.InRange(bytes.Min(), commands - 8, commands + extra + 60);
+    }
+
+    /// <summary>The caller's record, and one reading by the proposer's check and by each replica.</summary>
+    private static long CommandBytes()
+    {
+        Change change = Change.Next() with { Item = Change.Items[^1] };
+        byte[] json = JsonSerializer.SerializeToUtf8Bytes(change, LadderJson.Default.Change);
+        Assert.Equal(change, JsonSerializer.Deserialize(json, LadderJson.Default.Change));
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        _ = JsonSerializer.Deserialize(json, LadderJson.Default.Change);
+        return 40 + (4 * (GC.GetAllocatedBytesForCurrentThread() - before));
+    }
+}

@@ -97,7 +97,8 @@ public sealed class MoveProgressTests
             await load.StopAndCheckAsync();
 
             StoreState moved = cluster.OwnerOf(Key(23))!.Data.Store.State;
-            Assert.Equal((401, 401), (moved.Versions.Chains.Find(Key(23))!.Value.Versions.Count, moved.Decisions.Count));
+            Assert.Equal(
+                (401, 401), (moved.Versions.Chains.Find(Key(23))!.Value.Versions.Count, moved.Decisions.Count));
             _ = steps.RemoveAll(static step => step is not (DataOperation.Export or DataOperation.Import));
             Assert.Contains(
                 (DataOperation.Export, DataOperation.Export, DataOperation.Import),

@@ -231,7 +231,9 @@ public sealed class MoveScenarioTests
             await load.FillAsync();
             load.Start(pauseMs: 50);
             FakeProcess admin = cluster.NewClient();
-            for (int round = 0; round < 6; round++)
+
+            // A change can be invalid by chance, and a run must move something.
+            for (int round = 0; round < 6 || (round < 12 && cluster.Map.Finished.IsEmpty); round++)
             {
                 cluster[(uint)random.Next(1, 6)].LeadsMap = true;
                 Task<MapResult> change = RandomChangeAsync(cluster, admin.Map);

@@ -271,6 +271,7 @@ main() {
             ;;
         bench)
             [ "${1:-}" != crdt-peers ] || crdt_peers "${@:2}"
+            [ "${1:-}" != http ] || want "the web services cannot be loaded" wrk:wrk
             build
             exec "$root/bench/CoreEngine.Load/bin/$configuration/$framework/CoreEngine.Load" "$@"
             ;;

@@ -69,6 +69,13 @@ internal static class FeatureCommands
             "typed writes with five-minute idempotency keys at a fixed rate, with default options",
             KeyRows.RunAsync,
             Size("--rate", "writes per second", 5_000)),
+        Of(
+            "http",
+            "web services on three replicas with TLS, against the same endpoints without the engine",
+            HttpRows.RunAsync,
+            Repetitions(),
+            HttpRows.Services,
+            HttpRows.Connections),
         Of("levels", "the cluster at every level of durability, 16 B", CallRows.LevelsAsync),
         Of("sessions", "session and forwarded proposals against direct ones, 16 B", CallRows.SessionsAsync),
         Of(
@@ -87,6 +94,13 @@ internal static class FeatureCommands
     private static Command[] WithLargeState() =>
     [
         Of("snapshot", "writes while a snapshot is taken, and without", SnapshotRows.RunAsync, MiBOf("state")),
+        Of(
+            "pause",
+            "the longest write at each replica while one takes a snapshot of a typed state, and without",
+            PauseRows.RunAsync,
+            Size("--thousands", "thousands of entries", 2_000),
+            PauseRows.States,
+            PauseRows.Rounds),
         Of("restart", "restart time per GiB of log", RestartRows.RunAsync, MiBOf("log at least")),
         Of(
             "backup",

@@ -19,7 +19,9 @@ namespace CoreEngine.Load.Features;
 internal static class HttpRows
 {
     private const int Servers = 3;
-    private const int WarmUpRounds = 3;
+
+    /// <summary>Six processes share the cores while they compile their hot methods.</summary>
+    private const int WarmUpRounds = 7;
     private const string Bare = "without the engine";
     private const string Replicated = "replicated";
     private const string Web = "bench/CoreEngine.Web/bin/Release/net10.0/CoreEngine.Web.dll";

@@ -73,7 +73,7 @@ internal sealed class PagedArray<T>(int shift)
     internal PagedArray<T> Share()
     {
         _generation++;
-        return new PagedArray<T>(shift) { _pages = [.. _pages], _count = _count };
+        return new PagedArray<T>(shift) { _pages = _pages[..], _count = _count };
     }
 
     private static ref Page SlotOf(Page[] pages, long number) => ref pages[(int)(number & (pages.Length - 1))];

@@ -146,7 +146,7 @@ internal sealed class CommandRunner : IDisposable
     /// <summary>Runs the application's code inside the batch's transaction.</summary>
     /// <exception cref="CommandRejectedException">Its changes are undone. See also <see cref="TakeRollback"/>.
     /// </exception>
-    internal T Run<TInput, T>(SqlScope scope, CommandContext context, TInput input, Func<TInput, CommandContext, T> run)
+    internal T Run<TIn, T>(SqlScope scope, CommandContext context, TIn input, Func<TIn, CommandContext, T> run)
     {
         if (scope == SqlScope.Command)
         {
@@ -236,7 +236,7 @@ internal sealed class CommandRunner : IDisposable
             .SelectMany(SqlText.StoredExpressions)];
     }
 
-    private T Watch<TInput, T>(SqlScope scope, CommandContext context, TInput input, Func<TInput, CommandContext, T> run)
+    private T Watch<TIn, T>(SqlScope scope, CommandContext context, TIn input, Func<TIn, CommandContext, T> run)
     {
         _hooks?.BeginCommand(scope, context);
         _errors.Start();

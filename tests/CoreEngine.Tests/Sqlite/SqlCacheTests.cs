@@ -5,7 +5,6 @@ using System.Data.Common;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Sqlite;
-using Dapper;
 using Microsoft.Data.Sqlite;
 using Xunit;
 
@@ -168,7 +167,7 @@ public sealed class SqlCacheTests : IDisposable
             return replica.Rows("SELECT count(*) FROM t");
         };
         Assert.Equal(["1", "2", "3", "3"], await replica.BatchAsync("keep", "keep", "undo", "keep"));
-        Assert.Equal(3, replica.Database.ExecuteScalar<int>("SELECT count(*) FROM t"));
+        Assert.Equal("3", replica.Rows("SELECT count(*) FROM t"));
     }
 
     [Fact]

@@ -108,6 +108,11 @@ internal static class FeatureCommands
             BackupRows.RunAsync,
             MiBOf("values")),
         Of(
+            "store-scale",
+            "puts, gets and memory per key in a sharded store, against one with a tenth of the keys",
+            StoreScaleRows.RunAsync,
+            Size("--thousands", "thousands of keys", 2_000)),
+        Of(
             "outage",
             "time from the restart of all replicas to the first write",
             OutageRows.RunAsync,

@@ -89,7 +89,7 @@ public sealed partial class Group
         get
         {
             (FrontierValues frontiers, Protocol.CoreStatus status) = _runtime.View.Read();
-            string role = _runtime.View.IsStopped ? "Stopped" : status.Role.ToString();
+            string role = _runtime.View.IsStopped ? "Stopped" : Enum.GetName(status.Role)!;
             return new GroupStatus(role, status.Term, status.Leader, status.Mode, frontiers, _runtime.Slots.InUse);
         }
     }

@@ -1,6 +1,8 @@
 using System;
 using System.Linq;
+using System.Threading.Tasks;
 using CoreEngine.Recipes.Storage;
+using CoreEngine.Recipes.Tests.Sharding;
 using Xunit;
 using Xunit.Abstractions;
 
@@ -67,6 +69,35 @@ public sealed class StoreMemoryTests(ITestOutputHelper output) : IKeyOwnership
 
             return GC.GetTotalMemory(forceFullCollection: true) - empty;
         }
+    }
+
+    /// <summary>The tables grow at first, so the cheapest round counts.</summary>
+    [Fact]
+    public async Task A_put_allocates_at_most_500_bytes_beyond_its_three_stored_values()
+    {
+        const int Callers = 256;
+        const int Puts = 20;
+        await using var cluster = new DiskStore(new(), 1, 2, 3);
+        Array.ForEach<uint>([1, 2, 3], cluster.Format);
+        await cluster.StartAllAsync();
+        byte[] value = new byte[16];
+        long least = long.MaxValue;
+        for (int round = 0; round < 6; round++)
+        {
+            long before = GC.GetTotalAllocatedBytes(precise: true);
+            await Task.WhenAll(Enumerable.Range(0, Callers).Select(caller => Task.Run(async () =>
+            {
+                (ShardedStore store, StoreKey key) = (cluster[(uint)(1 + (caller % 3))], $"key/{caller}");
+                for (int i = 0; i < Puts; i++)
+                {
+                    Assert.True((await store.PutAsync(key, value)).IsCommitted);
+                }
+            })));
+            least = long.Min(least, (GC.GetTotalAllocatedBytes(precise: true) - before) / (Callers * Puts));
+        }
+
+        output.WriteLine($"{least} bytes per put");
+        Assert.InRange(least - (3 * (24 + value.Length)), 0, 500);
     }
 
     bool IKeyOwnership.Owns(StoreKey key) => true;

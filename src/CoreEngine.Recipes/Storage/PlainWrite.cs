@@ -86,7 +86,7 @@ internal readonly ref struct PlainWrite
             return null;
         }
 
-        state.Versions.Append(key, new KeyVersion(state.Tick(), CopyValue()));
+        state.Versions.Append(key, new KeyVersion(state.Tick(), _hasValue ? state.Versions.CopyOf(_value) : null));
         return state.Clock;
     }
 

@@ -145,7 +145,8 @@ internal static class StoreCommands
             // An intent above the commit timestamp comes from a duplicate prepare that arrived after the resolution.
             if (held.IsIntent && held.Timestamp <= request.Timestamp)
             {
-                state.Versions.Append(held.Range.Start, new KeyVersion(request.Timestamp, held.Value));
+                // The value is copied, because a snapshot that is being written may have the intent.
+                state.Versions.Append(held.Range.Start, new KeyVersion(request.Timestamp, held.Value?.ToArray()));
             }
 
             state.Locks.Release(held, released);

@@ -23,7 +23,7 @@ internal sealed class StoreImage(StoreState state) : ISnapshot
     private readonly SnapshotPin[] _pins = [.. state.Pins];
     private readonly KeyLock[] _locks = [.. state.Locks.All];
     private readonly IEnumerable<Decision> _decisions = state.Decisions.All;
-    private readonly List<VersionChain> _chains = state.Versions.Chains.Copy();
+    private readonly List<VersionChain> _chains = state.Versions.Capture();
 
     /// <summary>Reads an image into an empty state, and consumes nothing after it.</summary>
     /// <exception cref="InvalidDataException">The image is malformed or incomplete.</exception>

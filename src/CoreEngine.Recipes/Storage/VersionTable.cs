@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 
 namespace CoreEngine.Recipes.Storage;
@@ -13,6 +14,13 @@ internal sealed class VersionTable
 
     /// <summary>An empty queue. Under steady writes, one key needs a queue whenever another is done with it.</summary>
     private VersionQueue? _spare;
+
+    /// <summary>The array of a collected value. Reusing it leaves the garbage collector nothing to promote.</summary>
+    private byte[]? _spareValue;
+
+    /// <summary>The highest timestamp of any version, now and at the last capture. A snapshot that is being written
+    /// may use the values up to the latter.</summary>
+    private (ulong Now, ulong Captured) _newest;
 
     private long _bytes;
 
@@ -36,7 +44,24 @@ internal sealed class VersionTable
 
     internal void RaiseHorizon(ulong timestamp) => Horizon = ulong.Max(Horizon, timestamp);
 
-    /// <summary>Adds a key's newest version. It does nothing if the key has one that is as new.</summary>
+    /// <summary>Returns all chains in a form that later changes do not affect.</summary>
+    internal List<VersionChain> Capture()
+    {
+        _newest.Captured = _newest.Now;
+        return Chains.Copy();
+    }
+
+    /// <summary>Copies a value for <see cref="Append"/>.</summary>
+    internal byte[] CopyOf(ReadOnlySpan<byte> value)
+    {
+        byte[] copy = _spareValue?.Length == value.Length ? _spareValue : new byte[value.Length];
+        _spareValue = null;
+        value.CopyTo(copy);
+        return copy;
+    }
+
+    /// <summary>Adds a key's newest version, unless it has one that is as new. The table takes over the value's array,
+    /// and may overwrite it later.</summary>
     internal void Append(StoreKey key, KeyVersion version)
     {
         VersionChain? found = Chains.Find(key);
@@ -46,7 +71,7 @@ internal sealed class VersionTable
             return;
         }
 
-        key = found?.Key ?? key;
+        (key, _newest.Now) = (found?.Key ?? key, ulong.Max(_newest.Now, version.Timestamp));
         LiveBytes += LiveBytesOf(key, version) - LiveBytesOf(key, latest);
         Account(key, version, 1);
         if (found?.Versions.Queue is { } queued)
@@ -102,7 +127,9 @@ internal sealed class VersionTable
             }
 
             RaiseHorizon(due.At);
-            Account(due.Key, queue.Dequeue(), -1);
+            KeyVersion oldest = queue.Dequeue();
+            Account(due.Key, oldest, -1);
+            _spareValue = oldest.Timestamp > _newest.Captured ? oldest.Value : null;
             if (queue.Count == 0)
             {
                 Chains.Remove(due.Key);

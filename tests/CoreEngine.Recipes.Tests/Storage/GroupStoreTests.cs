@@ -118,6 +118,23 @@ public sealed class GroupStoreTests
     }
 
     [Fact]
+    public async Task Reusing_the_arrays_of_collected_values_does_not_change_a_captured_snapshot()
+    {
+        var host = new Host(new() { OldBytesMax = 0 });
+        var owner = new LockOwner(new("b", host.Stamp, 0), 1);
+        host.Put("a", [1]);
+        host.Apply(new(StoreOperation.Prepare) { Owner = owner, Writes = [new("b", [2])] });
+        ISnapshot captured = host.Store.Capture();
+        byte[] before = await SaveAsync(captured);
+        host.Apply(new(StoreOperation.Resolve) { Owner = owner, Timestamp = host.Stamp });
+        byte[]? resolved = host.Store.State.Versions.Chains.Find("b")?.Latest.Value;
+        Array.ForEach(["a", "b", "c"], key => host.Put(key, [3]));
+
+        Assert.Same(resolved, host.Store.State.Versions.Chains.Find("c")?.Latest.Value);
+        Assert.Equal(before, await SaveAsync(captured));
+    }
+
+    [Fact]
     public void Slices_and_drops_are_bounded()
     {
         var host = new Host();

@@ -4,7 +4,6 @@
 using System;
 using System.IO;
 using System.Linq;
-using System.Text.Json;
 using System.Threading.Tasks;
 using CoreEngine.Load;
 using CoreEngine.Load.Ladder;
@@ -14,6 +13,9 @@ namespace CoreEngine.Allocation.Tests;
 
 public sealed class TypedAllocationTests
 {
+    /// <summary>The caller's record, and a copy with its strings for the proposer's check and each replica.</summary>
+    private const int Commands = 40 + (4 * (40 + 40 + 424));
+
     /// <summary>Each replica keeps the key and the reply.</summary>
     private const int Key = 3 * 82;
 
@@ -39,18 +41,6 @@ public sealed class TypedAllocationTests
         }
 
         // Starting the callers takes about 10 bytes per call. One more object on each replica would take 72.
-        long commands = CommandBytes();
-        Assert.InRange(bytes.Min(), commands - 8, commands + extra + 60);
-    }
-
-    /// <summary>The caller's record, and one reading by the proposer's check and by each replica.</summary>
-    private static long CommandBytes()
-    {
-        Change change = Change.Next() with { Item = Change.Items[^1] };
-        byte[] json = JsonSerializer.SerializeToUtf8Bytes(change, LadderJson.Default.Change);
-        Assert.Equal(change, JsonSerializer.Deserialize(json, LadderJson.Default.Change));
-        long before = GC.GetAllocatedBytesForCurrentThread();
-        _ = JsonSerializer.Deserialize(json, LadderJson.Default.Change);
-        return 40 + (4 * (GC.GetAllocatedBytesForCurrentThread() - before));
+        Assert.InRange(bytes.Min(), Commands, Commands + extra + 60);
     }
 }

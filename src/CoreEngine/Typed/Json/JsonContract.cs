@@ -29,6 +29,8 @@ internal sealed class JsonContract
     private readonly Dictionary<(Type, string), KeyComparer> _comparers;
     private readonly ConcurrentDictionary<Type, JsonMember[]> _members = new();
     private readonly Dictionary<Type, Shape> _shapes = [];
+    private readonly RecordReader[] _records = [];
+    private readonly ScalarReader? _scalar;
     private bool _writesMore;
 
     /// <param name="comparers">The initial state's, by owner and member. The root has an empty name.</param>
@@ -50,6 +52,12 @@ internal sealed class JsonContract
         Writing = _writesMore ? Reading : original;
         Comparer = comparers.GetValueOrDefault((original.Type, ""));
         Shape = KeepsReferences ? Shape.Any : Root;
+        if (use is JsonUse.Command or JsonUse.Reply && !KeepsReferences)
+        {
+            _records = Root.Kind == Shape.Object ? RecordReader.For(Reading, Root) : [];
+            _scalar = ScalarReader.For(Reading, Root);
+        }
+
         foreach (ShapeMember member in _shapes.Values.SelectMany(static shape => shape.Members.Values))
         {
             member.Initial = use == JsonUse.State && member.Initial is { } initial
@@ -104,8 +112,36 @@ internal sealed class JsonContract
         }
     }
 
+    /// <summary>Returns null unless the JSON is simple enough to be read without the serializer.</summary>
+    /// <remarks>A value type must be unboxed before the next call.</remarks>
+    internal object? ReadDirectly(ReadOnlySpan<byte> bytes)
+    {
+        try
+        {
+            foreach (RecordReader record in _records)
+            {
+                if (record.Read(bytes) is { } value)
+                {
+                    return value;
+                }
+            }
+
+            return _scalar?.Read(ref bytes, 0) is { } scalar && bytes.IsEmpty ? scalar : null;
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // The JSON is malformed or a constructor refuses it. The serializer fails too, and names the path.
+            return null;
+        }
+    }
+
     internal T Read<T>(ReadOnlySpan<byte> bytes)
     {
+        if (ReadDirectly(bytes) is { } value)
+        {
+            return (T)value;
+        }
+
         try
         {
             return Reading is JsonTypeInfo<T> typed && Comparer is null

@@ -266,9 +266,12 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     }
 
     private async Task OpenGroupAsync(
-        string name, IStoreMachine machine, GroupOptions options, CancellationToken cancellationToken) =>
-        _groups[options.Group] = new(
-            await engine.OpenGroupAsync(name, machine, options, cancellationToken).ConfigureAwait(false), machine);
+        string name, IStoreMachine machine, GroupOptions options, CancellationToken cancellationToken)
+    {
+        Group group = await engine.OpenGroupAsync(name, machine, options, cancellationToken).ConfigureAwait(false);
+        HostedGroup hosted = _groups[options.Group] = new(group, machine);
+        LogFailureOf(hosted.CatchUpAsync(() => Woken?.Invoke()));
+    }
 
     private async ValueTask<GroupReply> CallPeerAsync(uint replica, GroupCall call, CancellationToken cancellationToken)
     {
@@ -297,7 +300,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
                 Woken?.Invoke();
                 return new(new GroupReply(GroupOutcome.Applied));
             case CallKind.Propose or CallKind.Query
-                when _groups.TryGetValue(call.Group, out var open) && open.HasCaughtUp():
+                when _groups.TryGetValue(call.Group, out var open) && open.HasCaughtUp:
                 return call.Kind == CallKind.Propose
                     ? ProposeAsync(open.Group, call, cancellationToken)
                     : QueryAsync(open.Group, call, cancellationToken);

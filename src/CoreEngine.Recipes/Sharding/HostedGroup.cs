@@ -1,13 +1,16 @@
+using System;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 
 namespace CoreEngine.Recipes.Sharding;
 
 /// <summary>A group of a store that is open on this replica.</summary>
 internal sealed class HostedGroup(Group group, IStoreMachine machine)
 {
-    /// <summary>A linearizable read, which is granted once this replica has caught up. The map's log is short.
-    /// </summary>
-    private volatile Task<bool> _probe = machine is DataMachine ? ProbeAsync(group) : Task.FromResult(true);
+    private const int ProbeRetryMs = 100;
+
+    /// <summary>The map's log is short, so it counts as caught up from the start.</summary>
+    private volatile bool _hasCaughtUp = machine is not DataMachine;
 
     internal Group Group => group;
 
@@ -15,23 +18,28 @@ internal sealed class HostedGroup(Group group, IStoreMachine machine)
 
     /// <summary>Whether this replica has caught up since it opened the group. Until then a call would wait for the log
     /// to be replayed, so it is better sent to a peer.</summary>
-    internal bool HasCaughtUp()
+    internal bool HasCaughtUp => _hasCaughtUp;
+
+    /// <summary>Repeats a linearizable read until it is granted or the group stops.</summary>
+    /// <param name="caughtUp">Brings this replica's calls back from the peers.</param>
+    internal async Task CatchUpAsync(Action caughtUp)
     {
-        Task<bool> probe = _probe;
-        if (!probe.IsCompleted)
+        while (!_hasCaughtUp)
         {
-            return false;
+            ReadResult read = await group.ReadAsync(Read.Linearizable).ConfigureAwait(false);
+            if (read.IsGranted)
+            {
+                _hasCaughtUp = true;
+                caughtUp();
+            }
+            else if (read.Refusal.Code is RefusalCode.Closing or RefusalCode.GroupFaulted)
+            {
+                return;
+            }
+            else
+            {
+                await Task.Delay(ProbeRetryMs).ConfigureAwait(false);
+            }
         }
-
-        bool isGranted = probe.GetAwaiter().GetResult();
-        if (!isGranted)
-        {
-            _probe = ProbeAsync(group);
-        }
-
-        return isGranted;
     }
-
-    private static async Task<bool> ProbeAsync(Group group) =>
-        (await group.ReadAsync(Read.Linearizable).ConfigureAwait(false)).IsGranted;
 }

@@ -15,7 +15,7 @@ public sealed class StoreMemoryTests(ITestOutputHelper output) : IKeyOwnership
 {
     private const int Keys = 10_000;
 
-    private readonly GroupStore _store = new();
+    private GroupStore _store = new();
     private ulong _index;
 
     /// <summary>The stamps advance so slowly that only the bounds by count and size can remove anything.</summary>
@@ -48,12 +48,20 @@ public sealed class StoreMemoryTests(ITestOutputHelper output) : IKeyOwnership
     public void A_key_takes_at_most_120_bytes_beyond_its_key_and_value_and_nothing_once_deleted(long stride)
     {
         const int Count = 100_000;
-        long empty = GC.GetTotalMemory(forceFullCollection: true);
-        Assert.InRange((WriteAll(new byte[16]) / Count) - 32, 0, 120);
-        Assert.Equal(Count, _store.State.Versions.Chains.Count);
-        Assert.InRange(WriteAll(null) / Count, -10, 10);
+        long full = RetainedBytes(() =>
+        {
+            WriteAll(new byte[16]);
+            Assert.Equal(Count, _store.State.Versions.Chains.Count);
+        });
+        long emptied = RetainedBytes(() =>
+        {
+            WriteAll(new byte[16]);
+            WriteAll(null);
+        });
+        Assert.InRange((full / Count) - 32, 0, 120);
+        Assert.InRange(emptied / Count, -10, 10);
 
-        long WriteAll(byte[]? value)
+        void WriteAll(byte[]? value)
         {
             for (int i = 0; i < Count; i++)
             {
@@ -66,8 +74,6 @@ public sealed class StoreMemoryTests(ITestOutputHelper output) : IKeyOwnership
             {
                 Apply(new(StoreOperation.Advance) { Writes = new KeyWrite[StoreLimits.TransactionWritesMax] });
             }
-
-            return GC.GetTotalMemory(forceFullCollection: true) - empty;
         }
     }
 
@@ -103,6 +109,26 @@ public sealed class StoreMemoryTests(ITestOutputHelper output) : IKeyOwnership
     bool IKeyOwnership.Owns(StoreKey key) => true;
 
     bool IKeyOwnership.Owns(KeyRange range) => true;
+
+    /// <summary>What a new store holds after some writes.</summary>
+    /// <remarks>Buffers that earlier tests left in pools are freed at any collection. A measurement is therefore valid
+    /// only if the heap is as large after dropping the store as it was before filling it.</remarks>
+    private long RetainedBytes(Action write)
+    {
+        for (int attempt = 0; attempt < 10; attempt++)
+        {
+            long before = GC.GetTotalMemory(forceFullCollection: true);
+            write();
+            long filled = GC.GetTotalMemory(forceFullCollection: true);
+            _store = new GroupStore();
+            if (long.Abs(GC.GetTotalMemory(forceFullCollection: true) - before) < 200_000)
+            {
+                return filled - before;
+            }
+        }
+
+        throw new InvalidOperationException("the rest of the heap keeps changing, so the store cannot be measured");
+    }
 
     /// <summary>Every sixteenth transaction also prepares and deletes a key that never recurs.</summary>
     private void Transact(int number)

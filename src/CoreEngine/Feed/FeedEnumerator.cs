@@ -161,7 +161,9 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
         if (refusal.Code == RefusalCode.NotReached)
         {
             // After a linearizable read, this replica knows every position that had been handed out before it.
-            ReadResult read = await _source.Group.ReadAsync(Read.Linearizable, Token).ConfigureAwait(false);
+            // A read with a token would resume on the thread pool, outside the shard's workers and the simulator.
+            ReadResult read =
+                await _source.Group.ReadAsync(Read.Linearizable).AsTask().WaitAsync(Token).ConfigureAwait(false);
             (refusal, committed) = await _feed.CallAsync(() => _feed.Check(position), Token).ConfigureAwait(false);
             if (refusal.Code == RefusalCode.NotReached)
             {

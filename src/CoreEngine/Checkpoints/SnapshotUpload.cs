@@ -20,9 +20,11 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
 
     internal ulong Index => _source?.File.Manifest.Index ?? ulong.MaxValue;
 
-    internal bool HasExpired => _shard.Now > long.Max(_activeNs, _sendAtNs) + _shard.ProposalTimeoutNs;
+    internal bool HasExpired => _shard.Now >= ExpiryNs;
 
-    internal long Deadline => (_isQueried || _remaining > 0) && _sendAtNs > _shard.Now ? _sendAtNs : long.MaxValue;
+    internal long Deadline => (_isQueried || _remaining > 0) && _sendAtNs > _shard.Now ? _sendAtNs : ExpiryNs;
+
+    private long ExpiryNs => long.Max(_activeNs, _sendAtNs) + _shard.ProposalTimeoutNs;
 
     /// <summary>Returns the time that a number of bytes takes at the configured rate.</summary>
     internal static long TransferNs(GroupContext group, long bytes) =>

@@ -26,6 +26,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     private bool _isFromPeer;
     private bool _isUnsupported;
     private bool _isRequested;
+    private bool _isTrimHeld;
     private SnapshotSchedule _schedule;
     private SnapshotRetry _retry;
 
@@ -155,7 +156,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         ReplaceLost();
-        TrimRule.TrimExpired(shard, group, Transfer, Retention);
+        TrimRule.TrimReleased(shard, group, Transfer, Retention, ref _isTrimHeld);
         IsDue = group.Pause is null && IsWanted();
         any |= Signed?.Agreement is { } agreement && BeginIfAgreed(agreement);
         TrimReclaimed();
@@ -318,6 +319,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     private void Trim(SnapshotFile file)
     {
         Signed?.Published();
+        _isTrimHeld = Transfer.OldestSent < file.Manifest.Index;
         TrimCertificate proof = TrimRule.Certify(shard, group, Transfer, Retention, file.Manifest);
         if (proof.IsValid && proof.Index > group.Frontiers.Trimmed)
         {

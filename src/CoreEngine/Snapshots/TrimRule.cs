@@ -35,11 +35,14 @@ internal static class TrimRule
         return index == 0 ? default : manifest.Certificate with { Index = index, Needed = needed };
     }
 
-    /// <summary>Trims the entries that the newest snapshot covers once their retention has ended.</summary>
-    internal static void TrimExpired(
-        ShardContext shard, GroupContext group, ISnapshotTransfer transfer, LogRetention? retention)
+    /// <summary>Trims the entries that the newest snapshot covers once no retention or transfer needs them.</summary>
+    /// <param name="isHeld">A transfer limited the last trim. Cleared when all transfers have ended.</param>
+    internal static void TrimReleased(
+        ShardContext shard, GroupContext group, ISnapshotTransfer transfer, LogRetention? retention, ref bool isHeld)
     {
-        if (retention?.TakeAdvance() == true && shard.Snapshots.Newest(group.Id) is { } newest)
+        bool isReleased = isHeld && transfer.OldestSent == ulong.MaxValue;
+        isHeld &= !isReleased;
+        if ((retention?.TakeAdvance() == true || isReleased) && shard.Snapshots.Newest(group.Id) is { } newest)
         {
             TrimThrough(shard, group, Certify(shard, group, transfer, retention, newest.Manifest).Index);
         }

@@ -39,6 +39,9 @@ public class ResumeTests
         await cluster.PayAsync(14, 36);
         await cluster.AssertRowsAsync(36);
         Assert.NotEqual(0, cluster.Machine().Restores);
+
+        // The transfer holds back its sender's trim, which must follow when the transfer has ended.
+        await Task.WhenAll(cluster.Replicas.Select(cluster.TrimAsync));
     }
 
     [Theory]

@@ -58,6 +58,9 @@ internal sealed class IdempotencyKeys
     /// <inheritdoc cref="KeyQueue.Share"/>
     internal KeyQueue Share() => _keys.Share();
 
+    /// <inheritdoc cref="KeyQueue.Preload"/>
+    internal void Preload(ReadOnlySpan<(ulong High, ulong Low)> keys) => _keys.Preload(keys);
+
     /// <summary>Estimates how near the keys that have not expired are to causing a refusal, from 0 to 1.</summary>
     internal double EstimateUse(ulong index, ulong nowMs)
     {

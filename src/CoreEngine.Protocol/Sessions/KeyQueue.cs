@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Numerics;
 using System.Runtime.InteropServices;
@@ -7,11 +8,14 @@ namespace CoreEngine.Protocol.Sessions;
 
 /// <summary>Idempotency keys in the order of the log, with a hash index, in under 80 bytes each.</summary>
 /// <remarks>
-/// The index uses linear hashing (Litwin, 1980): it gains or loses one bucket at a time, so it is never rebuilt. A key
-/// is addressed by its position, from 0 for the oldest.
+/// The index uses linear hashing (Litwin, 1980): it gains or loses a few buckets at a time, so it is never rebuilt. A
+/// key is addressed by its position, from 0 for the oldest.
 /// </remarks>
 internal sealed class KeyQueue
 {
+    /// <summary>The most chains that are walked side by side.</summary>
+    internal const int ChainsMax = 32;
+
     private const int BucketShift = 8;
     private const int LengthBits = 17;
     private const int SignersMax = 1 << (32 - LengthBits);
@@ -49,8 +53,8 @@ internal sealed class KeyQueue
     /// <returns>The key's position, or -1.</returns>
     internal int Find(ulong high, ulong low)
     {
-        int hash = HashOf(high, low), bucket = Count == 0 ? 0 : BucketOf(hash);
-        for (int link = (bucket & FilterOf(hash)) == 0 ? 0 : bucket & FirstMask; link != 0;)
+        int hash = HashOf(high, low);
+        for (int link = Count == 0 ? 0 : FirstLinkOf(BucketOf(hash), hash); link != 0;)
         {
             ref Slot slot = ref At(PositionOf(link));
             if (slot.High == high && slot.Low == low)
@@ -62,6 +66,31 @@ internal sealed class KeyQueue
         }
 
         return -1;
+    }
+
+    /// <summary>Loads into the CPU's cache what <see cref="Find"/> will read for these keys. Changes nothing.</summary>
+    internal void Preload(ReadOnlySpan<(ulong High, ulong Low)> keys)
+    {
+        Span<int> hashes = stackalloc int[ChainsMax], links = stackalloc int[ChainsMax];
+        int count = Count == 0 ? 0 : keys.Length;
+
+        // Separate short loops without branches on the loaded values keep many loads in flight.
+        for (int i = 0; i < count; i++)
+        {
+            hashes[i] = HashOf(keys[i].High, keys[i].Low);
+        }
+
+        for (int i = 0; i < count; i++)
+        {
+            links[i] = BucketOf(hashes[i]);
+        }
+
+        for (int i = 0; i < count; i++)
+        {
+            links[i] = FirstLinkOf(links[i], hashes[i]);
+        }
+
+        Walk(links[..count]);
     }
 
     /// <returns>False if the key's signer would exceed the limit on distinct signers.</returns>
@@ -79,9 +108,7 @@ internal sealed class KeyQueue
 
         if (Count >= 2 * _bucketCount)
         {
-            int added = _bucketCount++;
-            _buckets.Edit(added)[0] = 0;
-            _ = Relink(ref _buckets.From(added & ~(1 << BitOperations.Log2((uint)added)))[0]);
+            Split();
         }
 
         Set(Count, key);
@@ -142,6 +169,9 @@ internal sealed class KeyQueue
     /// <summary>The top byte of a hash never selects the bucket.</summary>
     private static int FilterOf(int hash) => (FirstMask + 1) << ((hash >>> 24) % 7);
 
+    /// <summary>Zero if the bucket's filter rules the key out.</summary>
+    private static int FirstLinkOf(int bucket, int hash) => (bucket & FilterOf(hash)) == 0 ? 0 : bucket & FirstMask;
+
     /// <summary>Links change in shared pages too, since copies do not read them.</summary>
     private ref Slot At(int position) => ref _slots.From(_head + position)[0];
 
@@ -152,6 +182,37 @@ internal sealed class KeyQueue
         int mask = (int)BitOperations.RoundUpToPowerOf2((uint)_bucketCount) - 1;
         int bucket = hash & mask;
         return ref _buckets.From(bucket < _bucketCount ? bucket : bucket & (mask >> 1))[0];
+    }
+
+    /// <summary>Follows chains to their ends side by side, so that their cache misses overlap.</summary>
+    private void Walk(Span<int> links)
+    {
+        while (links.ContainsAnyExcept(0))
+        {
+            foreach (ref int link in links)
+            {
+                link = link == 0 ? 0 : At(PositionOf(link)).Next;
+            }
+        }
+    }
+
+    /// <summary>Adds several buckets, but so few that <see cref="Drop"/> does not remove them again.</summary>
+    private void Split()
+    {
+        static int SourceOf(int added) => added & ~(1 << BitOperations.Log2((uint)added));
+        Span<int> links = stackalloc int[ChainsMax];
+        int count = int.Min(_bucketCount / 16, ChainsMax);
+        for (int i = 0; i < count; i++)
+        {
+            links[i] = _buckets.From(SourceOf(_bucketCount + i))[0] & FirstMask;
+        }
+
+        Walk(links[..count]);
+        for (int i = 0; i < int.Max(count, 1); i++)
+        {
+            _buckets.Edit(_bucketCount)[0] = 0;
+            _ = Relink(ref _buckets.From(SourceOf(_bucketCount++))[0]);
+        }
     }
 
     /// <summary>Empties a bucket and links its keys again. Returns whether it had the one to leave out.</summary>

@@ -170,6 +170,7 @@ internal sealed class SessionStage
         needsReplies = false;
         int length = 0;
         int restored = 0;
+        int preloaded = 0;
         while (length < records.Length)
         {
             RecordHeader header = RecordHeader.Read(records[length..]);
@@ -182,6 +183,11 @@ internal sealed class SessionStage
                 break;
             }
 
+            if (kind == EntryFlags.Key && length >= preloaded)
+            {
+                preloaded = length + Preload(records[length..]);
+            }
+
             if (kind != EntryFlags.None)
             {
                 needsReplies |= Classify(header, records.Slice(length, size)) == SessionVerdict.Fresh;
@@ -191,6 +197,27 @@ internal sealed class SessionStage
             length += size;
         }
 
+        return length;
+    }
+
+    /// <summary>In a large table each lookup misses the CPU's cache, so the next few are prepared together.</summary>
+    /// <returns>The length of the records that were covered.</returns>
+    private int Preload(ReadOnlySpan<byte> records)
+    {
+        Span<(ulong, ulong)> keys = stackalloc (ulong, ulong)[KeyQueue.ChainsMax];
+        (int count, int length) = (0, 0);
+        while (count < keys.Length && length < records.Length)
+        {
+            RecordHeader header = RecordHeader.Read(records[length..]);
+            if (EntryCodec.TryRead(header, records[length..], out Entry entry) && entry.Identity.Kind == EntryFlags.Key)
+            {
+                keys[count++] = (entry.Identity.First, entry.Identity.Second);
+            }
+
+            length += RecordHeader.SizeOf(header.BodyLength);
+        }
+
+        Table.Keys.Preload(keys[..count]);
         return length;
     }
 

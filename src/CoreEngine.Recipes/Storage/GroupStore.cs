@@ -52,8 +52,8 @@ internal sealed class GroupStore(StoreLimits? limits = null)
         IKeyOwnership ownership,
         IBufferWriter<byte>? reply)
     {
-        if (Queue.Count == 0 && new PlainWrite(command) is { IsValid: true } write
-            && write.TryCommit(State, entry, stamp, ownership) is { } timestamp)
+        if (new PlainWrite(command) is { IsValid: true } write
+            && write.TryCommit(State, Queue, entry, stamp, ownership) is { } timestamp)
         {
             State.Collect(stamp, CollectionBudget + 2);
             if (reply is not null)

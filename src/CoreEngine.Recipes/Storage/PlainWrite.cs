@@ -68,11 +68,12 @@ internal readonly ref struct PlainWrite
     internal byte[]? CopyValue() => _hasValue ? _value.ToArray() : null;
 
     /// <returns>The commit timestamp, or null if anything is in the way. At most the clock has advanced then.</returns>
-    internal ulong? TryCommit(StoreState state, EntryCoordinate entry, ulong stamp, IKeyOwnership ownership)
+    internal ulong? TryCommit(
+        StoreState state, WaitQueue queue, EntryCoordinate entry, ulong stamp, IKeyOwnership ownership)
     {
         // The decision shares the stored key.
         StoreKey key = state.Versions.Chains.Find(_key)?.Key ?? new StoreKey(_key);
-        if (!ownership.Owns(key))
+        if (!ownership.Owns(key) || queue.MustObserve(key, stamp))
         {
             return null;
         }

@@ -69,6 +69,20 @@ internal sealed class WaitQueue
             : reply;
     }
 
+    /// <summary>Whether a write must pass <see cref="Observe"/>: its key is claimed, or a place has expired.</summary>
+    internal bool MustObserve(StoreKey key, ulong stamp)
+    {
+        foreach (Claim claim in _claims)
+        {
+            if (claim.Range.Contains(key) || claim.TakenAt < HybridTime.Before(stamp, Lease))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
     internal StoreReply FindTurn(StoreRequest request) =>
         new(StoreStatus.Ok) { Timestamp = PositionOf(request), Locks = FindContended(request.Checks) };
 
@@ -94,7 +108,8 @@ internal sealed class WaitQueue
         _claims.RemoveAll(claim => claim.Ticket.Nonce == nonce || claim.TakenAt < expired);
     }
 
-    /// <summary>Returns 1 plus the number of older tickets whose claims conflict with the request's.</summary>
+    /// <summary>Returns 1 plus the number of older tickets whose claims conflict with the request's, or 1
+    /// if it may pass them.</summary>
     private ulong PositionOf(StoreRequest request)
     {
         (ulong position, ulong counted) = (1, 0);
@@ -106,7 +121,32 @@ internal sealed class WaitQueue
             }
         }
 
-        return position;
+        return position > 1 && CanPass(request) ? 1 : position;
+    }
+
+    /// <summary>Whether each older ticket that conflicts with the request must itself wait, so that the keys would
+    /// be idle. The oldest ticket never waits, so it is never passed.</summary>
+    private bool CanPass(StoreRequest request)
+    {
+        List<RangeCheck> inUse = [];
+        for (int start = 0, end = 0; start < Count && _claims[start].Ticket.IsOlderThan(request.Owner.Id); start = end)
+        {
+            (bool waits, bool conflicts) = (false, false);
+            for (; end < Count && _claims[end].Ticket.Nonce == _claims[start].Ticket.Nonce; end++)
+            {
+                waits |= _claims[end].Meets(inUse, mustConflict: true);
+                conflicts |= _claims[end].Meets(request.Checks, mustConflict: true);
+            }
+
+            if (conflicts && !waits)
+            {
+                return false;
+            }
+
+            inUse.AddRange(waits ? [] : _claims[start..end].Select(static it => new RangeCheck(it.Range, it.Access)));
+        }
+
+        return true;
     }
 
     /// <summary>Returns the oldest claim on some of the keys, if there is one, in the form of a lock.</summary>

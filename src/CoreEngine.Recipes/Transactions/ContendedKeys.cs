@@ -18,7 +18,19 @@ internal sealed class ContendedKeys(TimeProvider time)
 
     internal bool IsEmpty => _ranges.Length == 0 || time.GetElapsedTime(_reportedAt) > Retention;
 
-    internal bool Contains(StoreKey key) => !IsEmpty && Overlaps(KeyRange.Of(key));
+    /// <remarks>Every put calls it, so it does not allocate.</remarks>
+    internal bool Contains(StoreKey key)
+    {
+        foreach (KeyRange range in _ranges)
+        {
+            if (range.Contains(key))
+            {
+                return !IsEmpty;
+            }
+        }
+
+        return false;
+    }
 
     internal bool Overlaps(KeyRange keys) => !IsEmpty && _ranges.Any(keys.Overlaps);
 

@@ -14,11 +14,16 @@ namespace CoreEngine.Recipes.Transactions;
 /// divided again.</remarks>
 internal sealed class Coordinator
 {
+    /// <summary>Flipped in the hash of writes, it gives a coordinator locks that no other one of its ID shares.
+    /// </summary>
+    private const ulong PrivateLocksBit = 1UL << 63;
+
     private readonly StoreClient _client;
     private readonly Transaction? _source;
     private readonly Turn _turn;
     private readonly LockOwner _owner;
     private readonly ulong _history;
+    private readonly bool _hasPrivateLocks;
     private readonly List<EntryCoordinate> _prepares = [];
 
     /// <summary>Where the transaction may hold locks, including where a prepare got no reply.</summary>
@@ -63,8 +68,11 @@ internal sealed class Coordinator
         }
 
         (_client, _call, _checks, _writes, _isInDoubt) = (client, call, checks, writes, isIdSupplied);
-        _owner = new LockOwner(id.Value, hash | 1);
         _history = id.History;
+
+        // 0.2.0 would take the flipped hash for other writes, but it cannot read an ID that has a history.
+        _hasPrivateLocks = !isIdSupplied && _history != 0 && source is { IsIdKnown: true };
+        _owner = new LockOwner(id.Value, (hash | 1) ^ (_hasPrivateLocks ? PrivateLocksBit : 0));
         (_source, _turn) = (source, source?.Turn ?? new Turn(client, id.Value.Timestamp));
         _turn.Want(checks, writes);
     }
@@ -270,11 +278,11 @@ internal sealed class Coordinator
             }
         }
 
-        // The abort is not recorded. Releasing the locks without it is safe only if nobody can commit under this ID.
-        if (!_isInDoubt && _locked.Count > 0 && _source?.WithdrawId() is { } unused)
+        // The abort is not recorded. Releasing the locks without it is safe only if nobody can commit with them.
+        if (!_isInDoubt && _locked.Count > 0 && (_hasPrivateLocks ? Id : _source?.WithdrawId()) is { } id)
         {
             await _client.Resolver.StartCleanup(_owner, null, _locked, finishes: false).ConfigureAwait(false);
-            return TransactionResult.Refused(unused, reason);
+            return TransactionResult.Refused(id, reason);
         }
 
         return _isInDoubt
@@ -300,12 +308,12 @@ internal sealed class Coordinator
             return _isInDoubt ? TransactionResult.Unknown(Id, expired) : TransactionResult.Refused(Id, expired);
         }
 
-        if (decision.Owner.Hash != 0 && decision.Owner != _owner)
+        if (decision.Owner.Hash != 0 && ((decision.Owner.Hash ^ _owner.Hash) & ~PrivateLocksBit) != 0)
         {
             return TransactionResult.Refused(Id, Refusals.IdReused);
         }
 
-        _client.Clock.Observe(decision.CommitTimestampOf(_owner));
+        _client.Clock.Observe(decision.CommitTimestampOf(decision.Owner));
         return decision.Status != StoreStatus.Ok && reason is { } own
             ? TransactionResult.Refused(Id, own)
             : TransactionResult.Of(Id, decision);

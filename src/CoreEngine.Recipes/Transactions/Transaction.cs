@@ -29,9 +29,6 @@ public sealed class Transaction
     private int _keysRead;
     private TransactionId _id;
 
-    /// <summary>The application has the ID, so another coordinator may commit under it.</summary>
-    private bool _isIdKnown;
-
     /// <summary>Once a limit is exceeded, the transaction lacks a read or write and must not commit.</summary>
     private StoreRefusal? _tooLarge;
 
@@ -49,13 +46,16 @@ public sealed class Transaction
         {
             lock (_reads)
             {
-                _isIdKnown |= _id.IsValid;
+                IsIdKnown |= _id.IsValid;
                 return _id;
             }
         }
     }
 
     internal Turn Turn { get; }
+
+    /// <summary>The application has the ID, so another coordinator may commit under it.</summary>
+    internal bool IsIdKnown { get; private set; }
 
     /// <summary>Reads a key, taking this transaction's writes into account.</summary>
     /// <returns>The value, which belongs to the caller, or null if there is none.</returns>
@@ -207,7 +207,7 @@ public sealed class Transaction
     {
         lock (_reads)
         {
-            return _isIdKnown ? null : _id = _client.NewId(_id.Anchor);
+            return IsIdKnown ? null : _id = _client.NewId(_id.Anchor);
         }
     }
 

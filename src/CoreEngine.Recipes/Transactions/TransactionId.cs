@@ -11,6 +11,7 @@ namespace CoreEngine.Recipes.Transactions;
 public readonly record struct TransactionId
 {
     private const byte HistoryVersion = 2;
+    private const string None = "(none)";
 
     internal TransactionId(RequestId value, ulong history = 0) => (Value, History) = (value, history);
 
@@ -32,7 +33,9 @@ public readonly record struct TransactionId
     /// <exception cref="FormatException">The text is not a transaction ID.</exception>
     public static TransactionId Parse(string text) => TryParse(text, out TransactionId id)
         ? id
-        : throw new FormatException("The text is not a transaction ID. Pass the result of TransactionId.ToString().");
+        : throw new FormatException(text == None
+            ? "The text was saved before the transaction had an ID. Read Transaction.Id after the first write."
+            : "The text is not a transaction ID. Pass the result of TransactionId.ToString().");
 
     /// <summary>Reads what <see cref="ToString"/> returned for a valid ID.</summary>
     public static bool TryParse(string? text, out TransactionId id)
@@ -47,9 +50,15 @@ public readonly record struct TransactionId
         return id.IsValid;
     }
 
-    /// <summary>Formats the ID as URL-safe text, which contains the anchor key and a checksum.</summary>
+    /// <summary>Formats the ID as URL-safe text, which contains the anchor key and a checksum. The text of
+    /// <c>default</c> is "(none)".</summary>
     public override string ToString()
     {
+        if (!IsValid)
+        {
+            return None;
+        }
+
         var writer = new ArrayBufferWriter<byte>();
         writer.WriteByte(History == 0 ? StoreWire.Version : HistoryVersion);
         writer.WriteId(Value);

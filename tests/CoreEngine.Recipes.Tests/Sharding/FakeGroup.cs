@@ -33,7 +33,7 @@ internal sealed class FakeGroup(Placement placement, Func<IStoreMachine> create)
     /// <summary>The error of the leader's clock.</summary>
     internal TimeSpan ClockOffset { get; set; }
 
-    internal ulong Term { get; private set; } = 1;
+    internal ulong Term { get; set; } = 1;
 
     internal ulong Index { get; private set; }
 

@@ -72,6 +72,29 @@ public sealed class SingleKeyTests
         Assert.Equal(result.Certificate!.Decision, (await user.Store.ResolveAsync(result.Id)).Certificate!.Decision);
     });
 
+    [Theory]
+    [InlineData("j", 0, true)]
+    [InlineData("k", 0, false)]
+    [InlineData("j", 2001, false)]
+    public void A_waiter_diverts_only_puts_of_its_keys_until_it_expires(string key, int ms, bool isInPlace) => Run(
+        async bank =>
+        {
+            DataMachine data = bank.GroupOf("k").Data;
+            var take = new StoreRequest(StoreOperation.Advance)
+            {
+                Owner = new(new(default, 1, 1), 0),
+                Checks = WaitQueue.ClaimsOf([], [new("k", null)]),
+            };
+            await (await bank.NewUserAsync()).Store.NewCall(default).AskAsync("k", take);
+            ulong stamp = data.Store.State.Clock + HybridTime.Of(TimeSpan.FromMilliseconds(ms));
+            var put = new ArrayBufferWriter<byte>();
+            PlainWrite.Encode(put, 0, new RequestId(key, stamp, 1), hasValue: true, [1]);
+
+            ulong? timestamp =
+                new PlainWrite(put.WrittenSpan).TryCommit(data.Store.State, data.Store.Queue, default, stamp, data);
+            Assert.Equal(isInPlace, timestamp.HasValue);
+        });
+
     [Fact]
     public void An_idle_group_collects_each_kind_of_garbage_in_time_and_otherwise_writes_nothing() => Run(async bank =>
     {

@@ -56,6 +56,62 @@ public sealed class CleanupScenarioTests
         await bank.AssertSettledAsync(1);
     });
 
+    [Theory]
+    [InlineData(CallFault.None)]
+    [InlineData(CallFault.Hold)]
+    internal void A_refusal_frees_its_keys_although_the_ID_was_saved(CallFault release) => Run(async bank =>
+    {
+        (FakeUser user, FakeUser other) = await NewUsersWithHistoryAsync(bank);
+        Transaction first = await BeginTransferAsync(user);
+        TransactionId saved = first.Id;
+        bank.Fail(user, StoreOperation.Resolve, release);
+        bank.GroupOf("a").IsDown = true;
+        TransactionResult refused = await first.CommitAsync();
+        await bank.Cluster.DelayAsync(20);
+        AssertRefused(StoreRefusalCode.Unavailable, refused);
+        Assert.Equal((saved, release == CallFault.None), (refused.Id, bank.Locks == 0));
+
+        // A release that is still on its way must not tear a second commit, which therefore aborts the ID.
+        bank.GroupOf("a").IsDown = false;
+        bank.Cluster.Served = (call, _) =>
+        {
+            if (call.Storage?.Operation == StoreOperation.Commit)
+            {
+                bank.Cluster.DeliverHeld();
+            }
+        };
+        TransactionResult second = await RepeatTransferAsync(other, saved, 80);
+        Assert.Equal(release == CallFault.None, second.IsCommitted);
+        await bank.AssertSettledAsync(second.IsCommitted ? 1 : 0);
+    });
+
+    [Fact]
+    public void A_commit_repeated_at_any_step_has_one_outcome() => RunEachStep(6, async (bank, step) =>
+    {
+        (FakeUser user, FakeUser other) = await NewUsersWithHistoryAsync(bank);
+        Transaction first = await BeginTransferAsync(user);
+        TransactionId saved = first.Id;
+        Task<TransactionResult>? repeat = null;
+        Func<bool> wasReached = bank.AtStep(user, step, _ => repeat = RepeatTransferAsync(other, saved, 80));
+        TransactionResult result = await first.CommitAsync();
+        await bank.Cluster.DelayAsync(200);
+        TransactionResult repeated = await (repeat ?? RepeatTransferAsync(other, saved, 80));
+
+        Assert.Equal((result.Outcome, result.Timestamp), (repeated.Outcome, repeated.Timestamp));
+        AssertRefused(StoreRefusalCode.IdReused, await RepeatTransferAsync(other, saved, 81));
+        await bank.AssertSettledAsync(result.IsCommitted ? 1 : 0);
+        return wasReached();
+    });
+
+    [Fact]
+    public void An_ID_that_was_saved_before_the_first_write_says_so() => Run(async bank =>
+    {
+        string text = (await bank.NewUserAsync()).Store.Begin().Id.ToString();
+        FormatException error = Assert.Throws<FormatException>(() => TransactionId.Parse(text));
+        Assert.Equal("(none)", text);
+        Assert.Contains("after the first write", error.Message, StringComparison.Ordinal);
+    });
+
     [Fact]
     public void A_commit_cancelled_at_any_step_frees_its_keys_at_once() => RunEachStep(6, async (bank, step) =>
     {
@@ -84,4 +140,19 @@ public sealed class CleanupScenarioTests
         Assert.True(pin.IsCanceled);
         Assert.Equal(0, bank.States.Sum(static state => state.Pins.Count));
     });
+
+    private static async Task<(FakeUser, FakeUser)> NewUsersWithHistoryAsync(FakeBank bank)
+    {
+        bank.Cluster.MapGroup.Term = 1UL << 62;
+        (FakeUser user, FakeUser other) = (await bank.NewUserAsync(), await bank.NewUserAsync());
+        Assert.NotEqual(0UL, user.Process.Router.History);
+        return (user, other);
+    }
+
+    private static async Task<TransactionResult> RepeatTransferAsync(FakeUser user, TransactionId id, int anchor)
+    {
+        Transaction repeat = user.Store.Begin(new() { Id = id });
+        Array.ForEach(Accounts, account => repeat.Put(account, Bytes(account == "a" ? anchor : 110)));
+        return await repeat.CommitAsync();
+    }
 }

@@ -71,6 +71,19 @@ public sealed class SkewAndCounterTests
             bank.Cluster.DataGroups.Select(static it => (it.Data.Status.Conflicts, it.Data.Status.LockWaits)));
     });
 
+    [Fact]
+    public void Single_key_calls_are_counted_once() => Run(async bank =>
+    {
+        StoreClient store = (await bank.NewUserAsync()).Store;
+        RangeStatus before = bank.GroupOf("k").Data.Status;
+        AssertCommitted(await store.PutAsync("k", Bytes(1)));
+        AssertCommitted(await store.DeleteAsync("k"));
+        Assert.Null(await store.GetAsync("k"));
+
+        RangeStatus after = bank.GroupOf("k").Data.Status;
+        Assert.Equal((2, 1), (after.Writes - before.Writes, after.Reads - before.Reads));
+    });
+
     private static (StoreClient Store, List<string> Log) Open(FakeBank bank, FakeProcess process)
     {
         var log = new ListLogger();

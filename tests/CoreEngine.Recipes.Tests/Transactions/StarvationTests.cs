@@ -138,6 +138,25 @@ public sealed class StarvationTests(ITestOutputHelper output)
         static LockOwner Ticket(ulong number) => new(new(default, number, number), 0);
     });
 
+    [Fact]
+    public void A_waiter_holds_its_keys_back_only_once_it_has_its_turn()
+    {
+        var queue = new WaitQueue();
+        Assert.Equal([1UL, 2, 1, 2], [Take(1, "a", "b"), Take(2, "b", "c"), Take(3, "c", "d"), Take(4, "d")]);
+        _ = Take(1);
+        Assert.Equal([1UL, 2, 1], [Take(2, "b", "c"), Take(3, "c", "d"), Take(4, "d")]);
+
+        ulong Take(ulong ticket, params string[] keys)
+        {
+            var take = new StoreRequest(StoreOperation.Advance)
+            {
+                Owner = new(new(default, ticket, ticket), 0),
+                Checks = WaitQueue.ClaimsOf([], [.. keys.Select(static key => new KeyWrite(key, null))], true),
+            };
+            return queue.Observe(take, new(StoreStatus.Ok), 1).Timestamp;
+        }
+    }
+
     private static int Claims(FakeBank bank) =>
         bank.Cluster.DataGroups.Sum(static group => group.Data.Store.Queue.Count);
 

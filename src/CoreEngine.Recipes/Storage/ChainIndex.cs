@@ -9,7 +9,7 @@ internal sealed class ChainIndex
     private const int LeafMax = 256;
 
     /// <summary>A leaf has the keys from its start up to the next leaf's. The first starts at the empty key.</summary>
-    private readonly List<(StoreKey Start, List<VersionChain> Chains)> _leaves = [(default, [])];
+    private readonly List<Node> _leaves = [new(default, [], 0, [])];
 
     /// <summary>Where the last search ended. A change usually follows a lookup of the same key.</summary>
     private (int Leaf, int Slot) _at;
@@ -65,10 +65,13 @@ internal sealed class ChainIndex
 
         Count++;
         Leaf.Insert(_at.Slot, chain);
+        _leaves[_at.Leaf].Heads.Insert(_at.Slot, HeadOf(chain.Key.Span[_leaves[_at.Leaf].Shared..]));
         if (Leaf.Count == LeafMax)
         {
-            _leaves.Insert(_at.Leaf + 1, (Leaf[LeafMax / 2].Key, Leaf[(LeafMax / 2)..]));
+            _leaves.Insert(_at.Leaf + 1, new(Leaf[LeafMax / 2].Key, Leaf[(LeafMax / 2)..], 0, []));
             Leaf.RemoveRange(LeafMax / 2, LeafMax / 2);
+            SetHeads(_at.Leaf);
+            SetHeads(_at.Leaf + 1);
         }
     }
 
@@ -78,9 +81,29 @@ internal sealed class ChainIndex
         {
             Count--;
             Leaf.RemoveAt(_at.Slot);
+            _leaves[_at.Leaf].Heads.RemoveAt(_at.Slot);
             MergeIfSparse(_at.Leaf + 1);
             MergeIfSparse(_at.Leaf);
         }
+    }
+
+    /// <summary>The first four bytes, padded with zeros. Keys whose heads differ are in the order of those.</summary>
+    private static uint HeadOf(ReadOnlySpan<byte> bytes)
+    {
+        uint head = 0;
+        for (int i = 0; i < sizeof(uint); i++)
+        {
+            head = (head << 8) | (i < bytes.Length ? bytes[i] : 0u);
+        }
+
+        return head;
+    }
+
+    private void SetHeads(int leaf)
+    {
+        (StoreKey start, List<VersionChain> chains, _, _) = _leaves[leaf];
+        int shared = leaf + 1 < _leaves.Count ? start.Span.CommonPrefixLength(_leaves[leaf + 1].Start.Span) : 0;
+        _leaves[leaf] = new(start, chains, shared, chains.ConvertAll(chain => HeadOf(chain.Key.Span[shared..])));
     }
 
     /// <summary>Finds the slot that has a key, or where it belongs.</summary>
@@ -98,11 +121,14 @@ internal sealed class ChainIndex
             (leaf, high) = _leaves[middle].Start.Span.SequenceCompareTo(key) <= 0 ? (middle, high) : (leaf, middle - 1);
         }
 
-        List<VersionChain> chains = _leaves[leaf].Chains;
-        for (int high = chains.Count; slot < high;)
+        (_, List<VersionChain> chains, int shared, List<uint> heads) = _leaves[leaf];
+        uint head = HeadOf(key[shared..]);
+        for (int high = heads.Count; slot < high;)
         {
             int middle = (slot + high) >> 1;
-            (slot, high) = chains[middle].Key.Span.SequenceCompareTo(key) < 0 ? (middle + 1, high) : (slot, middle);
+            bool isBefore =
+                heads[middle] == head ? chains[middle].Key.Span.SequenceCompareTo(key) < 0 : heads[middle] < head;
+            (slot, high) = isBefore ? (middle + 1, high) : (slot, middle);
         }
 
         _at = (leaf, slot);
@@ -120,6 +146,11 @@ internal sealed class ChainIndex
         {
             _leaves[leaf - 1].Chains.AddRange(_leaves[leaf].Chains);
             _leaves.RemoveAt(leaf);
+            SetHeads(leaf - 1);
         }
     }
+
+    /// <param name="Shared">The length of the prefix that all keys up to the next leaf's start have in common.</param>
+    /// <param name="Heads">The head of each key after that prefix, so that a search seldom has to load a key.</param>
+    private readonly record struct Node(StoreKey Start, List<VersionChain> Chains, int Shared, List<uint> Heads);
 }

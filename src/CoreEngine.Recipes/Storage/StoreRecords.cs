@@ -13,8 +13,10 @@ internal readonly record struct RequestId(StoreKey Anchor, ulong Timestamp, ulon
         ? order
         : (Timestamp, Nonce).CompareTo((other.Timestamp, other.Nonce));
 
-    /// <summary>The nonce is random, so the anchor need not be read.</summary>
-    public override int GetHashCode() => HashCode.Combine(Timestamp, Nonce);
+    /// <summary>IDs of about the same millisecond get nearby buckets, which stay in the cache while they are added or
+    /// evicted. The nonce is random, so the anchor need not be read.</summary>
+    public override int GetHashCode() =>
+        (int)(((Timestamp >> 16 << 8) + (Timestamp & 0xFFFF) + (Nonce & 0x3FFF)) & int.MaxValue);
 
     internal bool IsOlderThan(RequestId other) =>
         (Timestamp, Nonce, Anchor).CompareTo((other.Timestamp, other.Nonce, other.Anchor)) < 0;

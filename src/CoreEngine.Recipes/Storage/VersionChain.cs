@@ -39,6 +39,8 @@ internal readonly struct VersionList : IReadOnlyList<KeyVersion>
 
     internal VersionQueue? Queue => _timestamp == Queued ? (VersionQueue)_data : null;
 
+    internal (ulong Timestamp, int? Length) Newest => Queue?.Newest ?? (_timestamp, ((byte[])_data).Length);
+
     public KeyVersion this[int index] => Queue is { } queue ? queue[index] : new(_timestamp, (byte[])_data);
 
     public IEnumerator<KeyVersion> GetEnumerator()
@@ -60,12 +62,15 @@ internal sealed class VersionQueue
 
     internal int Count { get; private set; }
 
+    /// <summary>Describes the last version, so that the next write need not load it.</summary>
+    internal (ulong Timestamp, int? Length) Newest { get; private set; }
+
     /// <summary>Reads from this timestamp on do not need the oldest version.</summary>
     internal ulong CollectableAt => this[this[0].Value is null ? 0 : 1].Timestamp;
 
     internal KeyVersion this[int index] => _ring[(_first + index) & (_ring.Length - 1)];
 
-    internal VersionQueue Copy() => new() { _ring = ToRing(Count), Count = Count };
+    internal VersionQueue Copy() => new() { _ring = ToRing(Count), Count = Count, Newest = Newest };
 
     internal void Clear() => (_ring, _first, Count) = ([], 0, 0);
 
@@ -77,6 +82,7 @@ internal sealed class VersionQueue
         }
 
         _ring[(_first + Count++) & (_ring.Length - 1)] = version;
+        Newest = (version.Timestamp, version.Value?.Length);
     }
 
     internal KeyVersion Dequeue()

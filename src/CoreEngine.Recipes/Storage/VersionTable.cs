@@ -10,7 +10,7 @@ internal sealed class VersionTable
 
     /// <summary>The queue of each key that has an old version, once. The order is total, so it is the same after a
     /// restore. Those of removed keys are empty, and stay until they reach the front.</summary>
-    private readonly PriorityQueue<VersionQueue, (ulong At, StoreKey Key)> _collectable = new();
+    private readonly PriorityQueue<bool, Due> _collectable = new();
 
     /// <summary>An empty queue. Under steady writes, one key needs a queue whenever another is done with it.</summary>
     private VersionQueue? _spare;
@@ -27,7 +27,7 @@ internal sealed class VersionTable
     internal ChainIndex Chains { get; } = new();
 
     /// <summary>The lowest timestamp at which <see cref="TryCollect"/> has work, or null.</summary>
-    internal ulong? CollectableAt => _collectable.TryPeek(out _, out (ulong At, StoreKey) due) ? due.At : null;
+    internal ulong? CollectableAt => _collectable.TryPeek(out _, out Due due) ? due.At : null;
 
     /// <summary>Reads below this timestamp may need a version that was collected. It only rises.</summary>
     internal ulong Horizon { get; private set; }
@@ -65,14 +65,14 @@ internal sealed class VersionTable
     internal void Append(StoreKey key, KeyVersion version)
     {
         VersionChain? found = Chains.Find(key);
-        KeyVersion latest = found?.Latest ?? default;
+        (ulong Timestamp, int? Length) latest = found?.Versions.Newest ?? default;
         if (found.HasValue && latest.Timestamp >= version.Timestamp)
         {
             return;
         }
 
         (key, _newest.Now) = (found?.Key ?? key, ulong.Max(_newest.Now, version.Timestamp));
-        LiveBytes += LiveBytesOf(key, version) - LiveBytesOf(key, latest);
+        LiveBytes += LiveBytesOf(key, version.Value?.Length) - LiveBytesOf(key, latest.Length);
         Account(key, version, 1);
         if (found?.Versions.Queue is { } queued)
         {
@@ -87,12 +87,12 @@ internal sealed class VersionTable
             (VersionQueue queue, _spare) = (_spare ?? new(), null);
             if (found.HasValue)
             {
-                queue.Enqueue(latest);
+                queue.Enqueue(found.Value.Latest);
             }
 
             queue.Enqueue(version);
             Chains.Set(new VersionChain(key, new(queue)));
-            _collectable.Enqueue(queue, (queue.CollectableAt, key));
+            _collectable.Enqueue(true, new(queue.CollectableAt, key, queue));
         }
     }
 
@@ -108,7 +108,7 @@ internal sealed class VersionTable
             Account(key, version, -1);
         }
 
-        LiveBytes -= LiveBytesOf(key, chain.Latest);
+        LiveBytes -= LiveBytesOf(key, chain.Versions.Newest.Length);
         chain.Versions.Queue?.Clear();
         Chains.Remove(key);
     }
@@ -117,8 +117,9 @@ internal sealed class VersionTable
     /// <returns>False if there is none.</returns>
     internal bool TryCollect(ulong timestamp)
     {
-        while (_collectable.TryPeek(out VersionQueue? queue, out (ulong At, StoreKey Key) due) && due.At <= timestamp)
+        while (_collectable.TryPeek(out _, out Due due) && due.At <= timestamp)
         {
+            VersionQueue queue = due.Queue;
             _collectable.Dequeue();
             _collectable.ShrinkIfSparse();
             if (queue.Count == 0)
@@ -142,7 +143,7 @@ internal sealed class VersionTable
             }
             else
             {
-                _collectable.Enqueue(queue, (queue.CollectableAt, due.Key));
+                _collectable.Enqueue(true, due with { At = queue.CollectableAt });
             }
 
             return true;
@@ -190,12 +191,17 @@ internal sealed class VersionTable
         return until;
     }
 
-    private static int LiveBytesOf(StoreKey key, KeyVersion latest) =>
-        latest.Value is null ? 0 : SizeOf(key, latest.Value);
+    private static int LiveBytesOf(StoreKey key, int? valueLength) => SizeOf(key, null) + valueLength ?? 0;
 
     private void Account(StoreKey key, KeyVersion version, int sign)
     {
         _bytes += sign * SizeOf(key, version.Value);
         Digest ^= new StableHash(version.Timestamp).Add(key.Span).AddValue(version.Value).Value;
+    }
+
+    /// <summary>A key's queue, ordered by the timestamp from which it has garbage and then by key.</summary>
+    private readonly record struct Due(ulong At, StoreKey Key, VersionQueue Queue) : IComparable<Due>
+    {
+        public int CompareTo(Due other) => At != other.At ? (At < other.At ? -1 : 1) : Key.CompareTo(other.Key);
     }
 }

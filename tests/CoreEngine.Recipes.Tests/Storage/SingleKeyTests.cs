@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -94,6 +95,34 @@ public sealed class SingleKeyTests
                 new PlainWrite(put.WrittenSpan).TryCommit(data.Store.State, data.Store.Queue, default, stamp, data);
             Assert.Equal(isInPlace, timestamp.HasValue);
         });
+
+    [Fact]
+    public void The_index_finds_and_orders_keys_with_shared_prefixes_through_splits_and_merges()
+    {
+        (Random random, ChainIndex index, SortedSet<StoreKey> model) = (new(1), new(), []);
+        StoreKey[] keys =
+        [
+            .. Enumerable.Range(0, 5000)
+                .Select(_ => new StoreKey(random.GetItems<byte>([0, 0, 0, 1, 255], random.Next(20)))),
+        ];
+        for (int step = 0; step < 40_000; step++)
+        {
+            StoreKey key = keys[random.Next(keys.Length)];
+            Assert.Equal(model.Contains(key), index.Find(key).HasValue);
+            if (step % 20_000 < 8000)
+            {
+                _ = model.Add(key);
+                index.Set(new VersionChain(key, new(1, [])));
+            }
+            else
+            {
+                _ = model.Remove(key);
+                index.Remove(key);
+            }
+
+            Assert.True(step % 2000 != 0 || model.SequenceEqual(index.Values.Select(static chain => chain.Key)));
+        }
+    }
 
     [Fact]
     public void An_idle_group_collects_each_kind_of_garbage_in_time_and_otherwise_writes_nothing() => Run(async bank =>

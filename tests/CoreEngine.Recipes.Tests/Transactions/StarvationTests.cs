@@ -142,9 +142,9 @@ public sealed class StarvationTests(ITestOutputHelper output)
     public void A_waiter_holds_its_keys_back_only_once_it_has_its_turn()
     {
         var queue = new WaitQueue();
-        Assert.Equal([1UL, 2, 1, 2], [Take(1, "a", "b"), Take(2, "b", "c"), Take(3, "c", "d"), Take(4, "d")]);
+        Assert.Equal((1UL, 2UL, 1UL, 2UL), (Take(1, "a", "b"), Take(2, "b", "c"), Take(3, "c", "d"), Take(4, "d")));
         _ = Take(1);
-        Assert.Equal([1UL, 2, 1], [Take(2, "b", "c"), Take(3, "c", "d"), Take(4, "d")]);
+        Assert.Equal((1UL, 2UL, 1UL), (Take(2, "b", "c"), Take(3, "c", "d"), Take(4, "d")));
 
         ulong Take(ulong ticket, params string[] keys)
         {

@@ -17,6 +17,10 @@ internal sealed class DecisionTable
     /// <summary>The sorted IDs of the range that a move last asked for. Some may have been removed since.</summary>
     private (KeyRange Range, RequestId[] Ids)? _sorted;
 
+    /// <summary>How many of the first sorted IDs are known to be removed. Each step of a drop starts after them.
+    /// </summary>
+    private int _removed;
+
     /// <summary>An ID up to this timestamp may have lost its decision, so it can never get one. It only rises.
     /// </summary>
     internal ulong Floor { get; private set; }
@@ -51,11 +55,17 @@ internal sealed class DecisionTable
         {
             _sorted = (range, [.. _decisions.Keys.Where(id => range.Contains(id.Anchor))]);
             Array.Sort(_sorted.Value.Ids);
+            _removed = 0;
         }
 
         RequestId[] ids = _sorted!.Value.Ids;
+        while (_removed < ids.Length && !_decisions.ContainsKey(ids[_removed]))
+        {
+            _removed++;
+        }
+
         int start = Array.BinarySearch(ids, first ?? new RequestId(range.Start, 0, 0));
-        return ids.Skip(start < 0 ? ~start : start)
+        return ids.Skip(int.Max(_removed, start < 0 ? ~start : start))
             .TakeWhile(id => range.Contains(id.Anchor)).Select(Find).OfType<Decision>();
     }
 

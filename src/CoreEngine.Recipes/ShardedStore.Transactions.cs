@@ -19,7 +19,7 @@ public sealed partial class ShardedStore
     public ValueTask<byte[]?> GetAsync(StoreKey key, CancellationToken cancellationToken = default) =>
         _client.GetAsync(key, cancellationToken);
 
-    /// <summary>Reads up to 4,096 keys from one snapshot, as a transaction without writes does.</summary>
+    /// <summary>Reads up to 4,096 keys of any length from one snapshot, as a transaction without writes does.</summary>
     /// <returns>The value of each key, or null if it has none, in the order of the keys.</returns>
     /// <inheritdoc cref="GetAsync" path="/exception"/>
     public ValueTask<IReadOnlyList<byte[]?>> GetManyAsync(

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 using CoreEngine.Recipes.Storage;
 
 namespace CoreEngine.Recipes.Sharding;
@@ -217,6 +218,7 @@ internal sealed class MapClient(IReplicaPort port, StoreRouter router, StoreSett
         UInt128 id, ReadOnlyMemory<byte> command, MapState map, long start, CancellationToken cancellationToken)
     {
         bool mayHaveRun = false;
+        Refusal cause = default;
         do
         {
             GroupReply reply = await router.ProposeToMapAsync(command, cancellationToken).ConfigureAwait(false);
@@ -234,10 +236,12 @@ internal sealed class MapClient(IReplicaPort port, StoreRouter router, StoreSett
             }
 
             mayHaveRun |= reply.Outcome == GroupOutcome.Unknown;
+            cause = StoreRefusal.Latest(cause, reply.Refusal);
             await router.DelayAsync(PollMs, cancellationToken).ConfigureAwait(false);
         }
         while (HasTime(start));
-        return mayHaveRun ? new MapResult(MapOutcome.Unknown, new RangeMap(map)) : Unreadable(null);
+        MapResult result = mayHaveRun ? new MapResult(MapOutcome.Unknown, new RangeMap(map)) : Unreadable(null);
+        return result with { Refusal = result.Refusal.Because(cause, "The map's group did not record the change.") };
     }
 
     private async Task<MapResult> WaitAsync(UInt128 id, MapState map, CancellationToken cancellationToken)

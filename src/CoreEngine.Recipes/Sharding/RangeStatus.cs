@@ -38,4 +38,8 @@ public sealed class RangeStatus
 
     /// <summary>The commands and queries that had to wait for another transaction.</summary>
     public long LockWaits { get; }
+
+    /// <summary>Formats the group, its ranges and its figures.</summary>
+    public override string ToString() => $"Group {Group} {string.Join(' ', Ranges)}: {Keys} keys, {Bytes} bytes, "
+        + $"{Reads} reads, {Writes} writes, {Conflicts} conflicts, {LockWaits} lock waits";
 }

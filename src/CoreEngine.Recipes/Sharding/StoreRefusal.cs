@@ -1,3 +1,5 @@
+using CoreEngine.Model;
+
 namespace CoreEngine.Recipes.Sharding;
 
 /// <summary>The reason for a <see cref="StoreRefusal"/>.</summary>
@@ -6,7 +8,8 @@ public enum StoreRefusalCode : byte
     /// <summary>Not refused.</summary>
     None = 0,
 
-    /// <summary>A group or replica that the call needs did not answer in time. The call can be retried.</summary>
+    /// <summary>A group or replica that the call needs did not answer in time, or kept refusing: see
+    /// <see cref="StoreRefusal.Cause"/>. The call can be retried.</summary>
     Unavailable = 1,
 
     /// <summary>The store or its engine was disposed.</summary>
@@ -72,9 +75,25 @@ public enum StoreRefusalCode : byte
 /// <param name="Message">The cause and remedy. The wording may change, so programs should use the code.</param>
 public readonly record struct StoreRefusal(StoreRefusalCode Code, string? Message)
 {
+    /// <summary>For <see cref="StoreRefusalCode.Unavailable"/>, the engine's last refusal of this call on any replica,
+    /// such as <see cref="RefusalCode.LogFull"/>; otherwise None. The message explains it.</summary>
+    public RefusalCode Cause { get; init; }
+
     internal static StoreRefusal Closed =>
         new(StoreRefusalCode.Closed, "The store or its engine was disposed. Open it again.");
 
     /// <summary>Formats the code and the message.</summary>
     public override string ToString() => Message is null ? Code.ToString() : $"{Code}: {Message}";
+
+    /// <summary>A full leader steps down, so the election that follows must not hide the full disk.</summary>
+    internal static Refusal Latest(Refusal earlier, Refusal later) =>
+        later.Code == RefusalCode.None || (earlier.Code, later.Code) is (RefusalCode.LogFull, RefusalCode.NoLeader)
+            ? earlier
+            : later;
+
+    /// <summary>Replaces the guess at why a group was unavailable with the engine's reason, if it gave one.</summary>
+    internal StoreRefusal Because(Refusal cause, string effect) =>
+        Code == StoreRefusalCode.Unavailable && cause.Code != RefusalCode.None
+            ? this with { Message = $"{effect} The engine last refused with {cause}", Cause = cause.Code }
+            : this;
 }

@@ -26,8 +26,12 @@ internal sealed record StoreLimits
     /// <summary>Leaves space for an envelope in a log entry.</summary>
     internal const int RequestBytesMax = 500 * 1024;
 
-    /// <summary>Keys that one read examines, including deleted ones.</summary>
+    /// <summary>Keys that one read returns.</summary>
     internal const int PageKeysMax = 1024;
+
+    /// <summary>Keys that one read examines, including deleted ones. It occupies the group's thread meanwhile.
+    /// </summary>
+    internal const int ExaminedKeysMax = 16_384;
 
     internal const int PageBytesMax = 56 * 1024;
     internal const int QueryReplyBytesMax = 64 * 1024;

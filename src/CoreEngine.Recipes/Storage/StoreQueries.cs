@@ -43,7 +43,7 @@ internal static class StoreQueries
 
         return request.Checks.Count > 0
             ? ReadKeys(state, request.Checks, timestamp)
-            : ReadRange(state, request.Range, timestamp, int.Max(request.Limit, 1));
+            : ReadRange(state, request.Range, timestamp, int.Clamp(request.Limit, 1, StoreLimits.PageKeysMax));
     }
 
     private static StoreReply ReadKeys(StoreState state, IReadOnlyList<RangeCheck> keys, ulong timestamp)
@@ -92,7 +92,7 @@ internal static class StoreQueries
             int visible = chain.CountUpTo(timestamp);
             KeyVersion version = visible == 0 ? default : chain.Versions[visible - 1];
             bytes += version.Value is null ? 0 : ItemOverheadBytes + chain.Key.Length + version.Value.Length;
-            if (items.Count == limit || examined++ == StoreLimits.PageKeysMax || bytes > StoreLimits.PageBytesMax)
+            if (items.Count == limit || examined++ == StoreLimits.ExaminedKeysMax || bytes > StoreLimits.PageBytesMax)
             {
                 next = chain.Key;
                 break;

@@ -205,6 +205,7 @@ internal sealed class Coordinator
         (GroupOutcome Outcome, StoreReply? Reply)[] results = await Task.WhenAll(others.Select(part =>
                 call.SendAsync(part.Group, prepare with { Checks = part.Checks, Writes = part.Writes }).AsTask()))
             .ConfigureAwait(false);
+        _call.Note(call.Cause);
         foreach ((Participant part, (GroupOutcome outcome, StoreReply? reply)) in others.Zip(results))
         {
             if ((outcome == GroupOutcome.Unknown || reply?.Status == StoreStatus.Ok) && !_locked.Contains(part.Cover))

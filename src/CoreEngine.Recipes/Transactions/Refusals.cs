@@ -19,6 +19,11 @@ internal static class Refusals
         "The store was restored, formatted or recovered by force after this transaction ID was made, and the ID can "
         + "no longer commit. Read the keys to learn whether its writes are there.");
 
+    internal static StoreRefusal TooManyPins => new(
+        StoreRefusalCode.Busy,
+        $"A group has reached its limit of {StoreLimits.Default.PinsMax} pinned snapshots, counting those of all "
+        + "replicas. Dispose one, or wait until one expires.");
+
     internal static StoreRefusal Of(StoreStatus status) => status switch
     {
         StoreStatus.Conflict => new(
@@ -43,8 +48,8 @@ internal static class Refusals
             + "Synchronize the clocks of all nodes."),
         StoreStatus.Busy => new(
             StoreRefusalCode.Busy,
-            "A group has reached its limit of locks, pins or unfinished transactions. Dispose pinned snapshots, "
-            + "check that all groups have a quorum, and retry."),
+            "A group has reached its limit of locks or unfinished transactions. Check that all groups have a quorum "
+            + "and free disk space, and retry."),
         StoreStatus.Full => new(
             StoreRefusalCode.StoreFull, "The group has reached its capacity. Split its range or delete keys."),
         StoreStatus.TooLarge => new(

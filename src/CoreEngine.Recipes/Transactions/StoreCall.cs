@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
 
@@ -13,6 +14,9 @@ internal sealed class StoreCall(
     private const int PauseMaxMs = 50;
     private const int SmallReplyBytes = 64;
 
+    /// <summary>Parallel requests share it, so it is boxed to be replaced atomically.</summary>
+    private object? _cause;
+
     private int _backoffs;
     private int _pauses;
 
@@ -24,11 +28,27 @@ internal sealed class StoreCall(
 
     internal bool IsOver => router.IsClosed || router.Time.GetElapsedTime(Start) >= timeout;
 
+    /// <summary>The engine's last refusal of a request, or <c>default</c>.</summary>
+    internal Refusal Cause => _cause is Refusal cause ? cause : default;
+
     internal ValueTask<bool> HasLeftAsync(ulong history) => router.HasLeftAsync(history, cancellationToken);
 
     /// <summary>The reason for giving up after a reply, or after none.</summary>
-    internal StoreRefusal RefusalOf(StoreReply? reply) =>
-        router.IsClosed ? StoreRefusal.Closed : reply is null ? Refusals.Unavailable : Refusals.Of(reply.Status);
+    internal StoreRefusal RefusalOf(StoreReply? reply) => reply?.Status switch
+    {
+        _ when router.IsClosed => StoreRefusal.Closed,
+        null => Refusals.Unavailable.Because(Cause, "A group did not serve the call in time."),
+        StoreStatus.Locked => Refusals.Of(StoreStatus.Locked).Because(Cause, "A key's lock was not released in time."),
+        { } status => Refusals.Of(status),
+    };
+
+    internal void Note(Refusal refusal)
+    {
+        if (refusal.Code != RefusalCode.None)
+        {
+            _cause = StoreRefusal.Latest(Cause, refusal);
+        }
+    }
 
     /// <summary>Makes one attempt. The reply is null unless the outcome is Applied.</summary>
     /// <remarks>A leader that pauses after reading its clock stamps a newer request with that old time, and so does one
@@ -68,6 +88,7 @@ internal sealed class StoreCall(
     {
         StoreReply? decoded = reply.Outcome == GroupOutcome.Applied ? StoreReply.Decode(reply.Payload.Span) : null;
         clock.ObserveGroup(decoded?.Clock ?? 0);
+        Note(reply.Refusal);
         return decoded;
     }
 

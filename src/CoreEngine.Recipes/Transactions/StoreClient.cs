@@ -60,7 +60,11 @@ internal sealed class StoreClient
         StoreKey[] all = MultiKeyReads.Copy(keys);
         IReadOnlyList<byte[]?> values = [];
         TransactionResult result = await RunAsync(
-            async transaction => values = await transaction.GetManyAsync(all, cancellationToken).ConfigureAwait(false),
+            async transaction =>
+            {
+                transaction.IsReadOnly = true;
+                values = await transaction.GetManyAsync(all, cancellationToken).ConfigureAwait(false);
+            },
             null,
             cancellationToken).ConfigureAwait(false);
         return result.IsCommitted ? values : throw new StoreException(result.Refusal);
@@ -195,7 +199,7 @@ internal sealed class StoreClient
                 is { } refusal)
             {
                 await call.BroadcastAsync(unpin).ConfigureAwait(false);
-                throw new StoreException(refusal);
+                throw new StoreException(refusal.Code == StoreRefusalCode.Busy ? Refusals.TooManyPins : refusal);
             }
         }
         catch (OperationCanceledException)

@@ -100,6 +100,13 @@ internal static class StoreReads
                 continue;
             }
 
+            if (reply?.Status == StoreStatus.TooLarge && part.Checks.Count > 1)
+            {
+                parts.AddRange(part.Checks.Chunk((part.Checks.Count + 1) / 2)
+                    .SelectMany(half => Participant.Divide(call.Router, half, [])));
+                continue;
+            }
+
             // An intent may never commit, so its decision must say whether it ends the interval.
             reply = reply?.Locks is [var intent] ? StoreReply.Of(intent) : reply;
             await OvercomeAsync(client, call, part.Group, target, reply).ConfigureAwait(false);

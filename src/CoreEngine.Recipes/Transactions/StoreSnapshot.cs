@@ -69,6 +69,7 @@ public sealed class StoreSnapshot : IAsyncDisposable
     }
 
     /// <summary>Removes the pin. In groups that do not answer in time, it stays until it expires.</summary>
+    /// <remarks>Reads still work afterwards, as on an unpinned snapshot, until its versions are collected.</remarks>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _unpin, null) is { } unpin)

@@ -57,6 +57,9 @@ public sealed class Transaction
     /// <summary>The application has the ID, so another coordinator may commit under it.</summary>
     internal bool IsIdKnown { get; private set; }
 
+    /// <summary>It will not write, so its reads need not fit in a log entry.</summary>
+    internal bool IsReadOnly { get; set; }
+
     /// <summary>Reads a key, taking this transaction's writes into account.</summary>
     /// <returns>The value, which belongs to the caller, or null if there is none.</returns>
     /// <exception cref="StoreException">The read was refused.</exception>
@@ -263,7 +266,7 @@ public sealed class Transaction
     /// <summary>Adds a range to the reads, and counts it against the limits unless it was among them.</summary>
     private void Record(KeyRange range, ulong validTo, int keys)
     {
-        if (_reads.Add(range, validTo))
+        if (_reads.Add(range, validTo) && !IsReadOnly)
         {
             _keysRead += keys;
             Grow(ItemOverheadBytes + range.Start.Length + (range.End?.Length ?? 0));

@@ -42,8 +42,8 @@ internal sealed class FullDisk(ShardContext shard)
             shard.TurnAgain = true;
             shard.Options.Report(_wasFull ? LogEvent.DiskFull : LogEvent.DiskSpaceRecovered, _wasFull
                 ? $"disk: the volume of {shard.Options.Directory} is full, so this replica refuses writes (LogFull). "
-                    + $"It is trying to delete old log segments ({log.Segments.Count} of {log.SegmentBytes >> 20} MiB "
-                    + "are in use). If writes do not resume, free space on the volume or enlarge it"
+                    + $"It is trying to delete old log segments (segments in use: {log.Segments.Count}, each of "
+                    + $"{log.SegmentBytes >> 20} MiB). If writes do not resume, free space on the volume or enlarge it"
                 : $"disk: the log in {shard.Options.Directory} has space again; writes are accepted");
         }
     }

@@ -30,6 +30,9 @@ internal sealed class FakeGroup(Placement placement, Func<IStoreMachine> create)
     /// <summary>It has no quorum, whichever replicas are alive.</summary>
     internal bool IsDown { get; set; }
 
+    /// <summary>The engine's refusal of every command. Queries are still served.</summary>
+    internal RefusalCode Refuses { get; set; }
+
     /// <summary>The error of the leader's clock.</summary>
     internal TimeSpan ClockOffset { get; set; }
 
@@ -76,6 +79,12 @@ internal sealed class FakeGroup(Placement placement, Func<IStoreMachine> create)
             {
                 Coordinate = new LineCoordinate(placement.Group, 1, Term, Index),
             };
+        }
+
+        if (Refuses != RefusalCode.None)
+        {
+            return CallCodec.DecodeReply(
+                CallCodec.Encode(new GroupReply(GroupOutcome.Refused) { Refusal = new Refusal(Refuses) }));
         }
 
         Assert.InRange(call.Request.Length, 1, Limits.EntryBytesMax);

@@ -121,8 +121,8 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
     }
 
     /// <summary>
-    /// Whether any group here has been bootstrapped. Before that no incarnation can be committed, and connected initial
-    /// members would record incarnations that may yet be reformatted.
+    /// Whether a group of this shard, or one that spans the cluster, has been bootstrapped. Before that no incarnation
+    /// can be committed, and connected initial members would record incarnations that may yet be reformatted.
     /// </summary>
     private bool IsBootstrapped()
     {
@@ -134,7 +134,8 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             }
         }
 
-        return false;
+        // A shard without groups must let a replacement connect too: shard 0 carries the calls that add it.
+        return loop.Shard.Roster?.Rows is [_, ..];
     }
 
     public ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> content)

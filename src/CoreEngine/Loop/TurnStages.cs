@@ -195,8 +195,7 @@ internal sealed class TurnStages(EngineLoop loop)
     private bool Stage(List<GroupRuntime> groups)
     {
         bool any = Send(groups);
-        StageShardRecords();
-        _ = Persister.StageAll(loop, groups);
+        _ = TryStageShardRecords() && Persister.StageAll(loop, groups);
         return groups.Exists(static group => !group.Backlog.IsEmpty) ? Submit(groups) | any : any;
     }
 
@@ -217,11 +216,9 @@ internal sealed class TurnStages(EngineLoop loop)
         return any;
     }
 
-    private void StageShardRecords()
-    {
-        _ = loop.StateLosses.TryStage(loop.Shard.Log);
-        loop.Peers.Stage(loop.Shard.Log);
-    }
+    /// <summary>False if the batch is full. The groups must then wait, because their records depend on these.</summary>
+    private bool TryStageShardRecords() =>
+        loop.StateLosses.TryStage(loop.Shard.Log) && loop.Peers.TryStage(loop.Shard.Log);
 
     private bool Submit(List<GroupRuntime> groups)
     {
@@ -231,13 +228,12 @@ internal sealed class TurnStages(EngineLoop loop)
             loop.Shard.Transport.Flush();
         }
 
-        StageShardRecords();
         bool any = false;
         bool more = true;
         loop.Shard.Log.InFlightCredit = loop.Schedule.Awake > 1 ? GroupCredits.WritesShared : int.MaxValue;
         while (more && loop.Shard.Log.Fault is null)
         {
-            more = Persister.StageAll(loop, groups);
+            more = !TryStageShardRecords() || Persister.StageAll(loop, groups);
             if (!loop.Shard.Log.TrySubmit())
             {
                 break;

@@ -18,10 +18,10 @@ namespace CoreEngine.Peers;
 /// it when that configuration reaches their log (<c>MemberIncarnations</c>), and the leader catches it up.
 /// 3. A peer that missed the change asks the others whether it was committed (<c>IncarnationResolver</c>).
 /// HotStuff shards identify members by key, and skip this check.
-/// An incarnation is logged on first contact. The record is staged ahead of the groups' records, or in a later turn if
-/// the batch is full; nothing waits for it. Record, in group 0: <c>u32 replica | u32 zero | u64 incarnation</c>, little
-/// endian. The header's index and term repeat both, so that the batch's run list preserves them. Shard's thread only,
-/// except <see cref="Admits"/>.
+/// An incarnation is logged on first contact. The groups stage nothing until that record is staged, so it is durable no
+/// later than their writes. Record, in group 0: <c>u32 replica | u32 zero | u64 incarnation</c>, little endian. The
+/// header's index and term repeat both, so that the batch's run list preserves them. Shard's thread only, except
+/// <see cref="Admits"/>.
 /// </remarks>
 internal sealed class PeerIncarnations
 {
@@ -194,8 +194,8 @@ internal sealed class PeerIncarnations
     /// <summary>Whether the replica connected with a rejected incarnation, so its frames are dropped.</summary>
     internal bool IsSilenced(uint replica) => _silenced.Count > 0 && _silenced.Contains(replica);
 
-    /// <summary>Stages the pending peer records, as far as the log has space.</summary>
-    internal void Stage(SegmentedLog log)
+    /// <summary>Stages the pending peer records. Returns false if the log has no space for all.</summary>
+    internal bool TryStage(SegmentedLog log)
     {
         Span<byte> record = stackalloc byte[RecordHeader.Bytes + BodyBytes];
         while (_unwritten.TryPeek(out (uint Replica, ulong Incarnation) peer))
@@ -207,11 +207,13 @@ internal sealed class PeerIncarnations
             RecordHeader.Seal(record, BodyBytes, RecordType.Peer, 0, 0, peer.Replica, peer.Incarnation);
             if (!log.TryAppend(record))
             {
-                return;
+                return false;
             }
 
             _unwritten.Dequeue();
         }
+
+        return true;
     }
 
     /// <summary>Stops checking incarnations, for a shard whose members are identified by their keys.</summary>

@@ -79,7 +79,7 @@ internal sealed class SnapshotStore : IDisposable
     /// <summary>The memory pool for buffers; null allocates from the system.</summary>
     internal SlabPool? Slabs { get; }
 
-    /// <summary>The readable parts of the corrupt snapshots found at opening, by group.</summary>
+    /// <summary>The readable parts of corrupt snapshots, by group. The files stay until replaced.</summary>
     private readonly Dictionary<uint, SnapshotFile> _corrupt = [];
 
     /// <summary>Describes the problems found at opening.</summary>
@@ -148,12 +148,23 @@ internal sealed class SnapshotStore : IDisposable
     /// <summary>The readable parts of a group's corrupt snapshot, if any. Even its manifest may be default.</summary>
     internal SnapshotFile? CorruptOf(uint group) => _corrupt.GetValueOrDefault(group);
 
-    /// <summary>Forgets a snapshot. Its file is queued for deletion, which this call does not start.</summary>
+    /// <summary>Stops using a corrupt snapshot. Its file stays until a new one is durable, because it may be readable
+    /// again after a restart, or still supply the group's members.</summary>
     internal void Discard(SnapshotFile file)
     {
-        if (_newest.TryGetValue(file.Manifest.Group, out SnapshotFile? newest) && newest == file)
+        uint group = file.Manifest.Group;
+        if (Newest(group) == file && _newest.Remove(group))
         {
-            _ = _newest.Remove(file.Manifest.Group);
+            // The next opening finds a corrupt file that this one displaces.
+            _corrupt[group] = file;
+        }
+    }
+
+    /// <summary>Forgets the snapshot of a group that was reset. Queues its deletion, but does not start it.</summary>
+    internal void DeleteNewest(uint group)
+    {
+        if (_newest.Remove(group, out SnapshotFile? file))
+        {
             _toDelete.Enqueue(file.Name);
         }
     }

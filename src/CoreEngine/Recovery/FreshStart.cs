@@ -30,11 +30,7 @@ internal static class FreshStart
             return false;
         }
 
-        if (snapshot is not null)
-        {
-            shard.Snapshots.Discard(snapshot);
-        }
-
+        shard.Snapshots.DeleteNewest(group);
         recovered.Reset(term);
         shard.Log.RequestTrim();
         return true;

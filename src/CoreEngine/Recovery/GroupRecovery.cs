@@ -81,7 +81,7 @@ internal sealed class GroupRecovery(
             SnapshotFile newest = snapshots.Newest(id)!;
             if (newest.Manifest.Term <= group.VoidTerm)
             {
-                snapshots.Discard(newest);
+                snapshots.DeleteNewest(id);
             }
             else
             {

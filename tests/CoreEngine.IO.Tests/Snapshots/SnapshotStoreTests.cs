@@ -24,7 +24,7 @@ public sealed class SnapshotStoreTests
         using var ring = new HeldRing();
         using var store = new SnapshotStore(ring);
         SnapshotFile old = Write(store, ring, group: 1, index: 5);
-        store.Discard(old);
+        store.DeleteNewest(old.Manifest.Group);
         ring.IsHeld = op => op.Kind == IoKind.Delete && isRemovalLate;
 
         // Another group's snapshot has the store remove what is outdated.
@@ -45,7 +45,7 @@ public sealed class SnapshotStoreTests
     {
         using var ring = new HeldRing();
         using var store = new SnapshotStore(ring);
-        store.Discard(Write(store, ring, group: 1, index: 5));
+        store.DeleteNewest(Write(store, ring, group: 1, index: 5).Manifest.Group);
         ring.IsHeld = static op => op.Kind == IoKind.SyncDirectory;
         var sink = Begin(store, ring, group: 1, index: 5);
         store.Publish(new SnapshotFile(Manifest(2, 1), "snap-00000002-0000000000000001"));
@@ -55,6 +55,24 @@ public sealed class SnapshotStoreTests
         Settle(store, ring);
         Assert.Equal(SinkState.Published, sink.State);
         Assert.Contains(Five, ring.ListFiles());
+    }
+
+    /// <summary>It may be the only copy: a read can fail once, and its configuration may be intact.</summary>
+    [Theory]
+    [InlineData(5)]
+    [InlineData(6)]
+    public void ACorruptFile_StaysUntilItsReplacementIsDurable(ulong index)
+    {
+        using var ring = new HeldRing();
+        using var store = new SnapshotStore(ring);
+        store.Discard(Write(store, ring, group: 1, index: 5));
+        SnapshotFile other = Write(store, ring, group: 2, index: 1);
+        Assert.Null(store.Newest(1));
+        Assert.Contains(Five, ring.ListFiles());
+
+        SnapshotFile replacement = Write(store, ring, group: 1, index);
+        Assert.Equal([replacement.Name, other.Name], ring.ListFiles().Order(StringComparer.Ordinal));
+        Assert.Null(store.CorruptOf(1));
     }
 
     /// <summary>The store reports a failed write or sync whether or not anybody still wants the snapshot.</summary>

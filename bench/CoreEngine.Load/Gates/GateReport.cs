@@ -81,8 +81,8 @@ internal static class GateReport
                 Ring = NameOf(cell.Ring),
                 Gate = cell.Figure.GateOf(cell.Ring),
                 Stretch = cell.Figure.StretchOf(cell.Ring),
-                Median = cell.Samples.Count == 0 ? (double?)null : cell.Median,
-                cell.Samples,
+                Median = cell.Samples.Count == 0 ? null : Finite(cell.Median),
+                Samples = cell.Samples.Select(Finite),
                 cell.Verdict,
                 cell.Remarks,
             }),
@@ -90,6 +90,9 @@ internal static class GateReport
         };
         File.WriteAllText(path, JsonSerializer.Serialize(page, JsonOptions) + "\n");
     }
+
+    /// <summary>JSON has no infinity, which is a ratio's value if its denominator was measured as 0.</summary>
+    private static double? Finite(double value) => double.IsFinite(value) ? value : null;
 
     private static string NameOf(DiskRing ring) => ring == DiskRing.IoUring ? "io_uring" : "portable";
 

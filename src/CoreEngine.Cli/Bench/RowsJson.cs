@@ -28,25 +28,25 @@ internal static class RowsJson
         json.WriteString("layer", row.Key.Layer);
         json.WriteNumber("payload", row.Key.Payload);
         json.WriteNumber("outstanding", row.Key.Outstanding);
-        json.WriteNumber("rate", double.Round(row.Rate, 1));
-        json.WriteNumber("p50_us", double.Round(row.P50Us, 2));
-        json.WriteNumber("p99_us", double.Round(row.P99Us, 2));
-        WriteKnown(json, "bytes_per_op", double.Max(row.BytesPerOp, row.FollowerBytesPerOp));
-        WriteKnown(json, "cpu_us_per_op", row.CpuUsPerOp);
+        WriteKnown(json, "rate", row.Rate, 1);
+        WriteKnown(json, "p50_us", row.P50Us, 2);
+        WriteKnown(json, "p99_us", row.P99Us, 2);
+        WriteKnown(json, "bytes_per_op", double.Max(row.BytesPerOp, row.FollowerBytesPerOp), 4);
+        WriteKnown(json, "cpu_us_per_op", row.CpuUsPerOp, 4);
         json.WriteString("durability", row.Durability);
         json.WriteEndObject();
     }
 
-    /// <summary>A number, or null where it cannot be known.</summary>
-    private static void WriteKnown(Utf8JsonWriter json, string name, double value)
+    /// <summary>A number, or null where it is unknown or not finite.</summary>
+    private static void WriteKnown(Utf8JsonWriter json, string name, double value, int digits)
     {
-        if (value < 0)
+        if (value < 0 || !double.IsFinite(value))
         {
             json.WriteNull(name);
         }
         else
         {
-            json.WriteNumber(name, double.Round(value, 4));
+            json.WriteNumber(name, double.Round(value, digits));
         }
     }
 }

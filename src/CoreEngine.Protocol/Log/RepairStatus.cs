@@ -32,16 +32,17 @@ internal readonly record struct RepairStatus(
             return "the log is intact";
         }
 
-        string lost = First == 0 ? "no entry is known to be lost" : string.Create(
-            CultureInfo.InvariantCulture, $"entries {First}..{Last} of term {Term} are corrupt here");
         string peers = !IsStuck ? "requesting them from peers" : string.Create(
             CultureInfo.InvariantCulture,
             $"no other replica can supply them ({Corrupt} lost them too, {NeverHad} never had them, {Trimmed} keep "
             + $"them in a snapshot only)");
-        string stateLoss =
-            (PossibleLoss & StateLoss.Vote) != 0 ? "; follows no leader until every voter has reported its term"
-            : PossibleLoss != StateLoss.None ? "; does not vote until a leader has confirmed the end of the log"
-            : string.Empty;
-        return $"{lost}; {peers}{stateLoss}; this replica votes as if its log were intact and cannot lead";
+        string lost = First == 0 ? "acknowledged state may be lost" : string.Create(
+            CultureInfo.InvariantCulture, $"entries {First}..{Last} of term {Term} are corrupt here; {peers}");
+        string limits =
+            (PossibleLoss & StateLoss.Vote) != 0
+            ? "does not vote, lead or follow until every member has reported its term"
+            : PossibleLoss != StateLoss.None ? "does not vote or lead until a leader has confirmed the end of the log"
+            : "votes as if its log were intact and cannot lead";
+        return $"{lost}; this replica {limits}";
     }
 }

@@ -33,6 +33,9 @@ internal enum PersistKind : byte
 
     /// <summary>A record that the group's driver encodes. The driver defines the item's other fields.</summary>
     Record,
+
+    /// <summary>Marks the start of possible state loss. <c>Last</c> is the <see cref="Log.StateLoss"/>.</summary>
+    StateLoss,
 }
 
 /// <summary>

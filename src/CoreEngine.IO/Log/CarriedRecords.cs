@@ -51,6 +51,11 @@ internal sealed class CarriedRecords
         {
             ClearVoteLoss(header.Group);
         }
+        else if (header.Type == RecordType.Doubt && (header.Index & ~EntriesLostBit) != 0)
+        {
+            // The vote may be lost. Carried forward past this record, an older hard state would seem to settle it.
+            Remove(header.Group, RecordType.HardState, 0);
+        }
     }
 
     private void RemoveGroup(uint group)
@@ -60,22 +65,22 @@ internal sealed class CarriedRecords
         {
             foreach ((_, RecordType type, ulong key) in _records.Keys)
             {
-                Remove(type, key);
+                Remove(group, type, key);
             }
         }
 
         foreach (RecordType type in Enum.GetValues<RecordType>())
         {
-            Remove(type, 0);
+            Remove(group, type, 0);
         }
+    }
 
-        void Remove(RecordType type, ulong key)
+    private void Remove(uint group, RecordType type, ulong key)
+    {
+        if (_records.Remove((group, type, key), out Carried? removed))
         {
-            if (_records.Remove((group, type, key), out Carried? removed))
-            {
-                // A trim or repair may have queued it already.
-                removed.Lsn = ulong.MaxValue;
-            }
+            // A trim or repair may have queued it already.
+            removed.Lsn = ulong.MaxValue;
         }
     }
 

@@ -69,6 +69,12 @@ internal static class ForcedRecovery
 
         ConfigurationRule.Follow(state);
         Durability.WriteEntries(state, first, outputs);
+        if (!CorruptionRules.MayVote(state) && first > 1)
+        {
+            // No leader is left to confirm this log, and the caller accepts the loss. An empty log has nothing to save.
+            RepairClient.EndStateLoss(state, outputs);
+        }
+
         state.ElectionDeadlineNs = state.NowNs;
         Invariant.Holds(state.LastIndex == epoch);
         Invariant.Holds(state.IsAlone);

@@ -188,7 +188,7 @@ internal sealed class RaftCore : IRaftCore
             MessageType.ReadIndexRequest => LeaderReads.OnRequest(_state, message, outputs),
             MessageType.ReadIndexReply => FollowerReads.OnReply(_state, message, outputs),
             MessageType.Removed => Removal.OnNotice(_state, message),
-            MessageType.Forgotten => RollbackDetection.OnNotice(_state, message),
+            MessageType.Forgotten => RollbackDetection.OnNotice(_state, message, outputs),
             MessageType.FoundRequest => Bootstrap.OnRequest(_state, message, outputs),
             MessageType.FoundReply => Bootstrap.OnReply(_state, message, outputs),
             MessageType.TimeoutNow => LeaderTransfer.OnTimeoutNow(_state, message, outputs),

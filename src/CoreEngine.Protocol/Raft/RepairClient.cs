@@ -125,9 +125,14 @@ internal static class RepairClient
             && ulong.Min(state.Frontiers.Durable, state.Matched) >= repair.CatchUpIndex;
         if (isCaughtUp)
         {
-            repair.PossibleLoss = StateLoss.None;
-            outputs.Write(new PersistItem(PersistKind.Settled, state.NextTicket++, state.Term, 0, 0, 0, 0));
+            EndStateLoss(state, outputs);
         }
+    }
+
+    internal static void EndStateLoss(RaftState state, Outputs outputs)
+    {
+        state.Repair.PossibleLoss = StateLoss.None;
+        outputs.Write(new PersistItem(PersistKind.Settled, state.NextTicket++, state.Term, 0, 0, 0, 0));
     }
 
     internal static MessageHeader HeaderTo(RaftState state, MessageType type, int member, ulong round)

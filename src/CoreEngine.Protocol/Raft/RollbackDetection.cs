@@ -10,9 +10,9 @@ namespace CoreEngine.Protocol.Raft;
 /// </summary>
 /// <remarks>
 /// The replica then assumes state loss (see <see cref="CorruptionRules"/>): it does not vote until it has learned the
-/// other members' terms and caught up with a leader. Detection is best effort: the mark is not persisted, so a restart
-/// clears it, and if the leader has changed since the rollback, the replica merely appears to lag. So never restore one
-/// replica's directory from a copy; add a new replica instead.
+/// other members' terms and caught up with a leader. The mark is persisted, but detection is best effort: if the leader
+/// has changed since the rollback, the replica merely appears to lag. So never restore one replica's directory from a
+/// copy; add a new replica instead.
 /// </remarks>
 internal static class RollbackDetection
 {
@@ -39,7 +39,7 @@ internal static class RollbackDetection
     /// Assumes state loss if the log ends before the index acknowledged to this leader. A leader never truncates such
     /// entries in its own term.
     /// </summary>
-    internal static ReceiveResult OnNotice(RaftState state, in Message message)
+    internal static ReceiveResult OnNotice(RaftState state, in Message message, Outputs outputs)
     {
         if (message.Body.Length != NoticeBytes)
         {
@@ -58,6 +58,7 @@ internal static class RollbackDetection
             state.Repair.TermMax = 0;
             state.Repair.CatchUpTerm = 0;
             state.Repair.DeadlineNs = state.NowNs;
+            outputs.Write(new PersistItem(PersistKind.StateLoss, state.NextTicket++, 0, 0, 0, 0, (ulong)StateLoss.All));
         }
 
         return isNew ? ReceiveResult.Accepted : ReceiveResult.Stale;

@@ -79,6 +79,9 @@ internal sealed class DiskState
             case PersistKind.Trim:
                 TrimTo(item.Last, item.Term);
                 break;
+            case PersistKind.StateLoss:
+                // Only a faulty core loses acknowledged entries here, and the properties report that.
+                break;
             default:
                 Invariant.Holds(item.Kind == PersistKind.Entries);
                 Invariant.Holds(write.Records.Count == 0 || LastIndex == item.First - 1);

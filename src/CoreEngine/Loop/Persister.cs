@@ -66,6 +66,7 @@ internal static class Persister
                 PersistKind.Entries => StageEntries(loop, group, ref item),
                 PersistKind.Truncate => StageMark(loop, group, item, RecordType.Truncate),
                 PersistKind.Snapshot => StageMark(loop, group, item, RecordType.Snapshot),
+                PersistKind.StateLoss => StageMark(loop, group, item, RecordType.Doubt),
                 PersistKind.Trim => StageTrim(loop, group, item),
                 _ => group.Driver.TryStage(item),
             };

@@ -44,6 +44,20 @@ public class CarriedRecordsTests
         Assert.Equal((1U, 6UL), BodyOf(Carried()[RecordType.HardState]));
     }
 
+    /// <summary>A hard state after the record would clear it, and that includes one that is carried forward.</summary>
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(3, false)]
+    public void Io_AHardStateFromBeforeALostVote_IsNotWrittenForward(ulong loss, bool isCarried)
+    {
+        Show(RecordType.HardState, index: 3, term: 1, detail: 0, lsn: 4096);
+        var queued = new Queue<CarriedRecords.Carried>();
+        _records.AddBefore(8192, queued);
+        Show(RecordType.Doubt, index: loss, term: 0, detail: 0, lsn: 8192);
+        Assert.Equal(isCarried, Carried().ContainsKey(RecordType.HardState));
+        Assert.Equal(isCarried, queued.Single().Lsn < 8192);
+    }
+
     private void Show(RecordType type, ulong index, ulong term, uint detail, ulong lsn)
     {
         byte[] record = new byte[RecordHeader.SizeOf(16)];

@@ -18,7 +18,7 @@ namespace CoreEngine.Feed;
 /// </remarks>
 internal sealed class GroupFeed
 {
-    internal const int WaitersMax = 4096;
+    internal const int ConsumersMax = 4096;
 
     private const long WakeIntervalNs = 10_000_000;
     private const int WakeBytes = 2 * 1024 * 1024;
@@ -33,7 +33,9 @@ internal sealed class GroupFeed
     private readonly Lock _lock = new();
     private readonly RecentBatches _recent = new();
     private readonly List<Waiter> _waiters = [];
-    private int _consumers;
+
+    /// <summary>Weak, so that an enumerator that was never disposed loses its place when it is collected.</summary>
+    private readonly HashSet<WeakReference<FeedEnumerator>> _consumers = [];
     private bool _wasRead;
     private Refusal _stopped;
     private bool _isCopying;
@@ -73,8 +75,50 @@ internal sealed class GroupFeed
 
     private bool HasUnannounced => _isCopying && _group.Frontiers.Applied > _announced;
 
-    /// <summary>Any thread: counts consumers, so that a batch is dropped as soon as all have taken it.</summary>
-    internal void AddConsumers(int count) => Interlocked.Add(ref _consumers, count);
+    /// <summary>Any thread: the number of consumers, and the applied entries that the slowest has yet to read.
+    /// </summary>
+    internal (int Consumers, long Lag) Measure()
+    {
+        (ulong applied, int count, long lag) = (_group.View.Read().Frontiers.Applied, 0, 0);
+        lock (_lock)
+        {
+            foreach (WeakReference<FeedEnumerator> place in _consumers)
+            {
+                if (place.TryGetTarget(out FeedEnumerator? consumer))
+                {
+                    (count, lag) = (count + 1, long.Max(lag, consumer.LagBehind(applied)));
+                }
+            }
+        }
+
+        return (count, lag);
+    }
+
+    /// <summary>Any thread: gives a consumer a place, which it keeps until it leaves.</summary>
+    /// <exception cref="FeedException">All places are taken.</exception>
+    internal WeakReference<FeedEnumerator> Join(FeedEnumerator consumer)
+    {
+        lock (_lock)
+        {
+            if (_consumers.Count == ConsumersMax && _consumers.RemoveWhere(static it => !it.TryGetTarget(out _)) == 0)
+            {
+                throw new FeedException(new Refusal(RefusalCode.TooManyFeedConsumers, ConsumersMax));
+            }
+
+            var place = new WeakReference<FeedEnumerator>(consumer);
+            _ = _consumers.Add(place);
+            return place;
+        }
+    }
+
+    /// <summary>Any thread.</summary>
+    internal void Leave(WeakReference<FeedEnumerator>? place)
+    {
+        lock (_lock)
+        {
+            _ = place is not null && _consumers.Remove(place);
+        }
+    }
 
     /// <summary>Any thread: runs an action in the next turn, in which the group takes part.</summary>
     /// <param name="action">Runs on the shard's thread.</param>
@@ -115,10 +159,9 @@ internal sealed class GroupFeed
                 return batch;
             }
 
-            if (_stopped.Code != RefusalCode.None || _waiters.Count == WaitersMax)
+            if (_stopped.Code != RefusalCode.None)
             {
-                throw new FeedException(
-                    _stopped.Code != RefusalCode.None ? _stopped : new(RefusalCode.TooManyFeedConsumers, WaitersMax));
+                throw new FeedException(_stopped);
             }
 
             needsShard = !_isCopying || after < _copied;
@@ -183,7 +226,8 @@ internal sealed class GroupFeed
             Serve(isWakeDue, loaded);
         }
 
-        if (now >= _idleAt || (_isCopying && Volatile.Read(ref _consumers) == 0))
+        // The count is read without the lock; a stale value only delays the release.
+        if (now >= _idleAt || (_isCopying && _consumers.Count == 0))
         {
             ReleaseIfIdle(now);
         }
@@ -255,7 +299,7 @@ internal sealed class GroupFeed
                 _copied = batch?.Last ?? applied;
                 if (batch is not null)
                 {
-                    _recent.Add(batch, Volatile.Read(ref _consumers));
+                    _recent.Add(batch, _consumers.Count);
                 }
             }
         }
@@ -326,7 +370,7 @@ internal sealed class GroupFeed
     {
         lock (_lock)
         {
-            _wasRead &= _consumers > 0;
+            _wasRead &= _consumers.Count > 0;
             _idleAt = _wasRead ? now + IdleNs : long.MaxValue;
             if (!_wasRead)
             {

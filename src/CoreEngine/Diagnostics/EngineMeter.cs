@@ -50,7 +50,6 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         loop.Latencies = new LatencyTaps(
             ns => _monitor.Record(Operation.Flush, ns), ns => _monitor.Record(Operation.Commit, ns));
         AddCalls();
-        AddFeeds();
         AddGroups();
         AddShard();
         _ = _meter.CreateObservableGauge(
@@ -110,14 +109,6 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
             "coreengine.refusals", Refusals, unit: null, "Refused proposals and reads, by operation and code.");
         Count("coreengine.proposals.unknown", "Proposals whose outcome was Unknown.", () => _monitor.UnknownOutcomes);
         Count("coreengine.samples.dropped", "Spans and latencies lost to slow listeners.", () => _samples.Dropped);
-    }
-
-    private void AddFeeds()
-    {
-        Gauge("coreengine.feed.consumers", "{consumer}", "Consumers of the change feeds.",
-            () => _groups.Sum(static group => group.Feed?.Measure().Consumers ?? 0));
-        Gauge("coreengine.feed.lag", "{entry}", "Applied entries that the slowest feed consumer has not read.",
-            () => MaxOf(static group => group.Feed?.Measure().Lag ?? 0));
     }
 
     private void AddGroups()
@@ -199,6 +190,10 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
             "coreengine.digest.ties",
             "Such indexes at which no majority held one state: nobody stopped.",
             () => counters.DigestTies);
+        Gauge("coreengine.feed.consumers", "{consumer}", "Consumers of the change feeds.",
+            () => _groups.Sum(static group => group.Feed?.Measure().Consumers ?? 0));
+        Gauge("coreengine.feed.lag", "{entry}", "Applied entries that the slowest feed consumer has not read.",
+            () => MaxOf(static group => group.Feed?.Measure().Lag ?? 0));
         Gauge("coreengine.retries", "{proposal}", "Proposals of sessions that are tried again.",
             () => _loop.Proposals.Retrying.Count);
         Gauge("coreengine.undecided", "{proposal}", "Proposals that await an outcome.",

@@ -68,7 +68,7 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
     }
 
     /// <summary>Any thread. Approximate while the consumer moves, because that takes no lock.</summary>
-    internal long LagBehind(ulong applied) =>
+    internal long Lag(ulong applied) =>
         (long)(applied - ulong.Min(applied, _after)) + int.Max(0, _slots.Length - 1 - _slot);
 
     private void End()
@@ -144,7 +144,8 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
         }
 
         (bool isVerified, ulong committed) = await CatchUpAsync(position).ConfigureAwait(false);
-        (_end, _place) = (_source.Follows ? ulong.MaxValue : committed, _feed.Join(this));
+        (_end, _place) = (_source.Follows ? ulong.MaxValue : committed, new(this));
+        _feed.Join(_place);
         if (isVerified && position.Index > 0 && FeedOrigin.NamesEntry(position)
             && await _feed.ReadAsync(position.Index - 1, Token).ConfigureAwait(false) is { } batch)
         {

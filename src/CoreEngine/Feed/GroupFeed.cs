@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
@@ -75,39 +76,30 @@ internal sealed class GroupFeed
 
     private bool HasUnannounced => _isCopying && _group.Frontiers.Applied > _announced;
 
-    /// <summary>Any thread: the number of consumers, and the applied entries that the slowest has yet to read.
-    /// </summary>
+    /// <summary>Any thread: the consumers, and the applied entries that the slowest has yet to read.</summary>
     internal (int Consumers, long Lag) Measure()
     {
-        (ulong applied, int count, long lag) = (_group.View.Read().Frontiers.Applied, 0, 0);
+        ulong applied = _group.View.Read().Frontiers.Applied;
         lock (_lock)
         {
-            foreach (WeakReference<FeedEnumerator> place in _consumers)
-            {
-                if (place.TryGetTarget(out FeedEnumerator? consumer))
-                {
-                    (count, lag) = (count + 1, long.Max(lag, consumer.LagBehind(applied)));
-                }
-            }
+            _ = _consumers.RemoveWhere(IsCollected);
+            long? lag = _consumers.Max(it => it.TryGetTarget(out FeedEnumerator? one) ? one.Lag(applied) : (long?)null);
+            return (_consumers.Count, lag ?? 0);
         }
-
-        return (count, lag);
     }
 
     /// <summary>Any thread: gives a consumer a place, which it keeps until it leaves.</summary>
     /// <exception cref="FeedException">All places are taken.</exception>
-    internal WeakReference<FeedEnumerator> Join(FeedEnumerator consumer)
+    internal void Join(WeakReference<FeedEnumerator> place)
     {
         lock (_lock)
         {
-            if (_consumers.Count == ConsumersMax && _consumers.RemoveWhere(static it => !it.TryGetTarget(out _)) == 0)
+            if (_consumers.Count == ConsumersMax && _consumers.RemoveWhere(IsCollected) == 0)
             {
                 throw new FeedException(new Refusal(RefusalCode.TooManyFeedConsumers, ConsumersMax));
             }
 
-            var place = new WeakReference<FeedEnumerator>(consumer);
             _ = _consumers.Add(place);
-            return place;
         }
     }
 
@@ -164,7 +156,7 @@ internal sealed class GroupFeed
                 throw new FeedException(_stopped);
             }
 
-            needsShard = !_isCopying || after < _copied;
+            needsShard = !_isCopying || after < _copied || _group.HasLeft;
             _waiters.Add(waiter = new Waiter(after, new FeedCompletion<FeedBatch>(Workers)) { IsAtEnd = !needsShard });
         }
 
@@ -200,7 +192,8 @@ internal sealed class GroupFeed
 
         if (position.Index > committed)
         {
-            return (new Refusal(RefusalCode.NotReached, _group.Frontiers.Applied, position.Index), committed);
+            var notReached = new Refusal(RefusalCode.NotReached, _group.Frontiers.Applied, position.Index);
+            return (_group.HasLeft ? _group.Removal : notReached, committed);
         }
 
         // Terms never fall, which is all that is known about trimmed entries.
@@ -224,6 +217,10 @@ internal sealed class GroupFeed
             (_hasRequest, _idleAt) = (false, long.Min(_idleAt, now + IdleNs));
             _load = loaded is null ? _load : null;
             Serve(isWakeDue, loaded);
+        }
+        else if (_group.HasLeft)
+        {
+            Serve(false, null);
         }
 
         // The count is read without the lock; a stale value only delays the release.
@@ -268,6 +265,8 @@ internal sealed class GroupFeed
         Snapshots.Stop(refusal);
         Refuse(refusal);
     }
+
+    private static bool IsCollected(WeakReference<FeedEnumerator> place) => !place.TryGetTarget(out _);
 
     private void Refuse(Refusal refusal)
     {
@@ -329,7 +328,11 @@ internal sealed class GroupFeed
             {
                 Waiter waiter = _waiters[i];
                 waiter.IsAtEnd = waiter.After >= _copied || (waiter.IsAtEnd && !isWakeDue);
-                if (!waiter.IsAtEnd && TryRead(waiter.After, loaded, out FeedBatch? batch))
+                if (_group.HasLeft && waiter.After >= _group.Frontiers.Applied)
+                {
+                    waiter.Done.Refuse(_group.Removal);
+                }
+                else if (!waiter.IsAtEnd && TryRead(waiter.After, loaded, out FeedBatch? batch))
                 {
                     served.Add((waiter, batch));
                 }

@@ -13,9 +13,10 @@ namespace CoreEngine.Recipes.Outbox;
 /// backup of that one may be restored later.</remarks>
 internal static class Deduplication
 {
-    /// <summary>Bounds one compaction's inserts and deletes, so that it cannot make its transaction time out.</summary>
-    private const int InsertsMax = 1024;
-    private const int DeletesMax = 16 * 1024;
+    /// <summary>A compaction takes time per waiting key, so one delivery pays for at most this many. Its inserts and
+    /// deletes are limited to a multiple of the deliveries since the last one: they keep up, but do not time out.
+    /// </summary>
+    internal const int KeysPerDelivery = 8;
 
     /// <summary>Marks the batch as applied, and compacts the table if the batch brings a horizon.</summary>
     /// <returns>The indexes of the effects that were not applied before, and the group's new row.</returns>
@@ -30,7 +31,9 @@ internal static class Deduplication
             SinkTables tables = indexes.Key == 0 ? group : group.Of(indexes.Key);
             SourceRow source = tables == group ? row : await tables.ReadSourceAsync().ConfigureAwait(false);
             await ClaimAsync(tables, source, batch, [.. indexes], fresh).ConfigureAwait(false);
-            if (batch.Horizon is { } view && view.AsOf.History == indexes.Key)
+
+            // An older view does not know all the keys whose rows must stay.
+            if (batch.Horizon is { } view && view.AsOf.History == indexes.Key && view.AsOf > source.CompactedAt)
             {
                 source = await CompactAsync(tables, source, view).ConfigureAwait(false);
                 await tables.UpdateSourceAsync(source).ConfigureAwait(false);
@@ -66,26 +69,23 @@ internal static class Deduplication
     /// so a parked effect does not hold the horizon back.</summary>
     private static async Task<SourceRow> CompactAsync(SinkTables tables, SourceRow source, Horizon view)
     {
-        // An older view does not know all the keys whose rows must stay.
-        if (view.AsOf <= source.CompactedAt)
-        {
-            return source;
-        }
-
+        int deliveries = view.Heads.Length / KeysPerDelivery;
+        (int insertsMax, int deletesMax) = (1024 + (2 * deliveries), (16 * 1024) + (4 * deliveries));
         Dictionary<string, EffectPosition> rows = await tables.ReadAllKeysAsync().ConfigureAwait(false);
         Dictionary<string, EffectPosition> added = [];
-        EffectPosition horizon = view.AsOf;
-        EffectPosition oldest = view.AsOf;
-        foreach (StoredEffect head in view.Heads.OrderBy(static head => head.Position))
+
+        // No further than the rows to delete: the keys that wait beyond the horizon need no row.
+        EffectPosition horizon = rows.Values.Where(next => next <= view.AsOf).Append(source.Horizon).Max();
+        EffectPosition oldest = view.Heads.Select(static head => head.Position).Append(view.AsOf).Min();
+        foreach (var head in view.Heads.Where(head => head.Position < horizon).OrderBy(static head => head.Position))
         {
-            oldest = head.Position < oldest ? head.Position : oldest;
             string hash = Hash(head.Key);
 
             // A head is below the old horizon if the cluster was restored from a backup. It was applied since.
             var next = EffectPosition.Max(head.Position, source.Horizon);
             if (!rows.Remove(hash) && next < horizon)
             {
-                if (added.Count < InsertsMax)
+                if (added.Count < insertsMax)
                 {
                     added.Add(hash, next);
                 }
@@ -97,7 +97,7 @@ internal static class Deduplication
         }
 
         await tables.InsertKeysAsync(added).ConfigureAwait(false);
-        await tables.DeleteKeysAsync(rows.Where(row => row.Value <= horizon).Take(DeletesMax).Select(row => row.Key))
+        await tables.DeleteKeysAsync(rows.Where(row => row.Value <= horizon).Take(deletesMax).Select(row => row.Key))
             .ConfigureAwait(false);
         return source with { Horizon = horizon, CompactedAt = view.AsOf, Oldest = oldest };
     }

@@ -27,6 +27,8 @@ internal sealed class DeliveryHistory
 
     internal int Count => _retained.Count;
 
+    internal IEnumerable<StoredEffect> Retained => _retained;
+
     /// <summary>The highest count that the sink has reported since the last rewind.</summary>
     internal long SinkCount { get; private set; }
 

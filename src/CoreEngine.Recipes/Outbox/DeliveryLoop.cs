@@ -16,7 +16,7 @@ internal sealed class DeliveryLoop(
     EffectBacklog backlog, IOutboxLog log, SinkCaller sink, OutboxOptions options, OutboxEvents events, ulong term)
 {
     private readonly DispatcherEpoch _epoch = new(term, backlog.Read(static (_, history) => history.Rewinds));
-    private readonly ulong _deliveredHistory = backlog.Read(static (_, history) => history.Newest.History);
+    private readonly SinkDatabases _databases = new(backlog, options, term);
     private readonly DeliverySchedule _schedule = new(backlog, options, sink.BatchSize);
     private readonly SemaphoreSlim _wake = new(0);
     private readonly List<Call> _calls = [];
@@ -25,8 +25,6 @@ internal sealed class DeliveryLoop(
     /// <summary>The reports that are being replicated.</summary>
     private (List<(string Key, DeliveryReport Report)> Reports, Task<bool> IsApplied)? _recording;
     private ControlCommand.Rewind? _rewind;
-    private long _sinkCount;
-    private long _sinceHorizon = int.MaxValue;
     private TimeSpan _nextProbe;
 
     private TimeSpan Now => Stopwatch.GetElapsedTime(_started);
@@ -126,17 +124,13 @@ internal sealed class DeliveryLoop(
             return;
         }
 
-        if (result.Status == DeliveryStatus.Applied)
+        if (result.Status != DeliveryStatus.Applied)
         {
-            _sinkCount = long.Max(_sinkCount, result.SinkCount);
-            _sinceHorizon = call.HasHorizon ? 0 : _sinceHorizon + call.Effects.Count;
-        }
-        else if (call.Token.IsCancellationRequested)
-        {
-            return;
-        }
-        else
-        {
+            if (call.Token.IsCancellationRequested)
+            {
+                return;
+            }
+
             events.Failed(result.ShortReason);
         }
 
@@ -159,20 +153,12 @@ internal sealed class DeliveryLoop(
 
     private void Start(List<StoredEffect> effects, CancellationToken cancellationToken)
     {
-        // A horizon costs time per key, so it comes at most once per that many deliveries.
-        bool hasHorizon = effects.Count > 0 && backlog.SinkCount > 0
-            && _sinceHorizon >= int.Max(options.HorizonEvery, _schedule.KeyCount);
-        Horizon? horizon = hasHorizon ? backlog.CaptureHorizon() : null;
-
-        // Read after the horizon, to cover every acknowledgement that the horizon relies on.
-        long expected = long.Max(_sinkCount, backlog.SinkCount);
         _nextProbe = Now + options.MaxRetryDelay;
-        Task<(DeliveryResult, Task?)> outcome = CallAsync(effects, horizon, expected, cancellationToken);
-        _calls.Add(new(effects, hasHorizon, WakeAfter(outcome), cancellationToken));
+        _calls.Add(new(effects, WakeAfter(CallAsync(effects, cancellationToken)), cancellationToken));
     }
 
     private async Task<(DeliveryResult, Task?)> CallAsync(
-        List<StoredEffect> effects, Horizon? horizon, long expected, CancellationToken cancellationToken)
+        List<StoredEffect> effects, CancellationToken cancellationToken)
     {
         (CommitProof? proof, string? error) = (null, null);
         try
@@ -193,13 +179,9 @@ internal sealed class DeliveryLoop(
             return (new(DeliveryStatus.Unavailable, $"The group made no commit proof. {error}"), null);
         }
 
-        var batch = new EffectBatch(effects.Select(effect => Certify(effect, proof)))
-        {
-            ExpectedSinkCount = expected,
-            Histories = (_deliveredHistory, EffectPosition.HistoryOf(term)),
-            Horizon = horizon,
-        };
-        return await sink.CallAsync(batch, cancellationToken).ConfigureAwait(false);
+        return await _databases
+            .DeliverAsync(effects, effect => Certify(effect, proof), batch => sink.CallAsync(batch, cancellationToken))
+            .ConfigureAwait(false);
     }
 
     private CertifiedEffect Certify(StoredEffect effect, CommitProof? proof)
@@ -283,5 +265,5 @@ internal sealed class DeliveryLoop(
     }
 
     private sealed record Call(
-        List<StoredEffect> Effects, bool HasHorizon, Task<(DeliveryResult, Task?)> Outcome, CancellationToken Token);
+        List<StoredEffect> Effects, Task<(DeliveryResult, Task?)> Outcome, CancellationToken Token);
 }

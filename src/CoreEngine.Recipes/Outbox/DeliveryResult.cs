@@ -45,6 +45,9 @@ public readonly record struct DeliveryResult(DeliveryStatus Status, string? Reas
     /// <summary>The number of effects that the sink has ever applied, or 0 if it does not count.</summary>
     internal long SinkCount { get; init; }
 
+    /// <summary>The connection string of the database that <see cref="SinkCount"/> is from.</summary>
+    internal string? Database { get; init; }
+
     /// <summary>Set if <see cref="SinkCount"/> is lower than expected: the oldest effect that may be missing.</summary>
     internal EffectPosition? RestoredTo { get; init; }
 

@@ -38,8 +38,6 @@ internal sealed class DeliverySchedule(EffectBacklog backlog, OutboxOptions opti
     /// <summary>What the group has yet to record. It holds at most two reports per pending effect.</summary>
     internal Queue<(string Key, DeliveryReport Report)> Reports { get; } = new();
 
-    internal int KeyCount => _lanes.Count;
-
     /// <summary>When <see cref="TakeBatch"/> could next return something, if nothing else happens.</summary>
     internal TimeSpan NextDue => _ready.Count > 0 ? _pausedUntil
         : _timers.TryPeek(out _, out TimeSpan due) ? due

@@ -174,7 +174,8 @@ public sealed class EffectBacklog
         }
     }
 
-    internal Horizon CaptureHorizon() => Read((pending, _) => new Horizon(_next, [.. pending.Heads]));
+    internal Horizon CaptureHorizon() =>
+        Read((pending, _) => new Horizon(_next, [.. pending.Heads.Select(static head => (head.Key, head.Position))]));
 
     /// <summary>Starts to collect changed keys, beginning with all keys; or stops, if the argument is null.</summary>
     internal void Watch(Action? wake)

@@ -25,23 +25,22 @@ public interface IEffectSink
 }
 
 /// <summary>The effects of one call to a sink, in order per key.</summary>
-/// <remarks>Once a group has delivered to a <see cref="SqlEffectSink"/>, it also sends empty batches to detect a
-/// restored database.</remarks>
+/// <remarks>Once a group has delivered to a <see cref="SqlEffectSink"/>, it also sends empty batches and delivered
+/// effects to detect a restored database.</remarks>
 public sealed class EffectBatch(IEnumerable<CertifiedEffect> effects)
     : ReadOnlyCollection<CertifiedEffect>([.. effects])
 {
     internal const int EffectsMax = 1024;
 
-    /// <summary>The number of effects that the sink is known to have applied.</summary>
-    internal long ExpectedSinkCount { get; init; }
+    internal SinkDatabases? Databases { get; init; }
 
-    /// <summary>The history of the newest effect that earlier leaders have delivered, and this leader's.</summary>
-    internal (ulong Delivered, ulong Current) Histories { get; init; }
+    /// <summary>Set if the effect was delivered at this count, and now only routes a check to its database.</summary>
+    internal long? ProbedCount { get; init; }
 
-    /// <summary>Set from time to time, to let the sink forget acknowledged effects.</summary>
+    /// <summary>Lets the sink forget acknowledged effects.</summary>
     internal Horizon? Horizon { get; init; }
 }
 
 /// <summary>The backlog at one moment. An effect before <paramref name="AsOf"/> was acknowledged or discarded, unless
 /// its key has a head and the effect is not before that head.</summary>
-internal sealed record Horizon(EffectPosition AsOf, StoredEffect[] Heads);
+internal sealed record Horizon(EffectPosition AsOf, (string Key, EffectPosition Position)[] Heads);

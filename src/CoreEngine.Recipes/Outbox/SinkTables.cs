@@ -32,10 +32,16 @@ internal sealed class SinkTables(DbTransaction transaction, string source, Cance
     /// primary key fails one of them.</summary>
     internal async Task<SourceRow> LockSourceAsync()
     {
-        // Only the update's own result says that the lock is held: a row may appear between two statements.
         const string Lock = "UPDATE coreengine_outbox_sources SET fence = fence WHERE source_id = @p0";
-        return await (await ExecuteAsync(Lock).ConfigureAwait(false) < 1 ? CreateSourceAsync() : ReadSourceAsync())
-            .ConfigureAwait(false);
+        if (await ExecuteAsync(Lock).ConfigureAwait(false) < 1)
+        {
+            // The row is missing, or the driver does not count it. It may also appear between two statements, so only
+            // an update after it is known to exist is sure to lock it.
+            _ = await ReadSourceAsync().ConfigureAwait(false);
+            _ = await ExecuteAsync(Lock).ConfigureAwait(false);
+        }
+
+        return await ReadSourceAsync().ConfigureAwait(false);
     }
 
     /// <summary>The rows of one history. The group's lock covers them.</summary>

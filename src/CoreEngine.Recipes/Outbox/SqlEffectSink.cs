@@ -16,7 +16,7 @@ namespace CoreEngine.Recipes.Outbox;
 /// time. The ADO.NET provider must accept parameters of the form <c>@name</c>.</remarks>
 public sealed class SqlEffectSink : IEffectSink
 {
-    /// <summary>Creates the sink's two tables on PostgreSQL and SQLite.</summary>
+    /// <summary>Creates the sink's two tables on PostgreSQL, MariaDB and SQLite.</summary>
     public const string Schema = """
         CREATE TABLE IF NOT EXISTS coreengine_outbox_sources (
             source_id VARCHAR(64) NOT NULL PRIMARY KEY, fence BIGINT NOT NULL, applied BIGINT NOT NULL,
@@ -33,6 +33,7 @@ public sealed class SqlEffectSink : IEffectSink
     private readonly Func<DbConnection> _connect;
     private readonly Func<CertifiedEffect, DbTransaction, CancellationToken, Task> _apply;
     private volatile bool _hasTables;
+    private volatile string _database = "";
     private long _fenced;
 
     /// <summary>Creates the sink. It does not connect yet.</summary>
@@ -55,7 +56,7 @@ public sealed class SqlEffectSink : IEffectSink
     /// <summary>The group's public keys. If they are set, an effect without a valid proof is refused.</summary>
     public TrustedKeys? Keys { get; init; }
 
-    /// <summary>Whether the sink runs <see cref="Schema"/> itself. The default is true.</summary>
+    /// <summary>Whether the sink runs <see cref="Schema"/> if the tables are missing. The default is true.</summary>
     public bool CreatesTables { get; init; } = true;
 
     /// <summary>The most effects per transaction, up to 1,024. The default is 256.</summary>
@@ -71,7 +72,13 @@ public sealed class SqlEffectSink : IEffectSink
     public async ValueTask<DeliveryResult> DeliverAsync(EffectBatch batch, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(batch);
-        if (FindInvalidCertificate(batch) is { } reason)
+        // The database has passed a probe with a higher count.
+        if (batch.ProbedCount is { } count && batch.Databases!.CountOf(_database) > count)
+        {
+            return DeliveryResult.Applied;
+        }
+
+        if (batch.ProbedCount is null && FindInvalidCertificate(batch) is { } reason)
         {
             return new(DeliveryStatus.Untrusted, reason);
         }
@@ -81,12 +88,15 @@ public sealed class SqlEffectSink : IEffectSink
             DbConnection connection = _connect();
             await using (connection.ConfigureAwait(false))
             {
+                string database = _database = connection.ConnectionString;
                 await OpenAsync(connection, cancellationToken).ConfigureAwait(false);
                 DbTransaction transaction = await connection
                     .BeginTransactionAsync(IsolationLevel.ReadCommitted, cancellationToken).ConfigureAwait(false);
                 await using (transaction.ConfigureAwait(false))
                 {
-                    return await TransactAsync(batch, transaction, cancellationToken).ConfigureAwait(false);
+                    DeliveryResult result =
+                        await TransactAsync(batch, database, transaction, cancellationToken).ConfigureAwait(false);
+                    return result with { Database = database };
                 }
             }
         }
@@ -126,18 +136,29 @@ public sealed class SqlEffectSink : IEffectSink
         if (CreatesTables && !_hasTables)
         {
             using DbCommand command = connection.CreateCommand();
-            command.CommandText = Schema;
-            _ = await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
+            try
+            {
+                // Even CREATE TABLE IF NOT EXISTS needs the right to create tables.
+                command.CommandText = "SELECT 1 FROM coreengine_outbox_sources, coreengine_outbox_keys WHERE 1 = 0";
+                _ = await command.ExecuteScalarAsync(cancellationToken).ConfigureAwait(false);
+            }
+            catch (DbException)
+            {
+                command.CommandText = Schema;
+                _ = await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
+            }
+
             _hasTables = true;
         }
     }
 
     private async Task<DeliveryResult> TransactAsync(
-        EffectBatch batch, DbTransaction transaction, CancellationToken cancellationToken)
+        EffectBatch batch, string database, DbTransaction transaction, CancellationToken cancellationToken)
     {
         var tables = new SinkTables(transaction, _source.ToString(), cancellationToken);
         SourceRow row = await tables.LockSourceAsync().ConfigureAwait(false);
-        ulong fence = batch.Count == 0 ? row.Fence : batch[0].Certificate.FencingToken;
+        bool isCheck = batch.Count == 0 || batch.ProbedCount is not null;
+        ulong fence = isCheck ? row.Fence : batch[0].Certificate.FencingToken;
         (ulong writer, ulong next) = (EffectPosition.HistoryOf(row.Fence), EffectPosition.HistoryOf(fence));
         if (fence < row.Fence)
         {
@@ -147,20 +168,22 @@ public sealed class SqlEffectSink : IEffectSink
         }
 
         // The effects of a history that the group does not continue must not hide those that are missing.
-        SourceRow own = writer > batch.Histories.Delivered && writer < batch.Histories.Current
-            ? await tables.Of(batch.Histories.Delivered).ReadSourceAsync().ConfigureAwait(false)
+        (ulong delivered, ulong current) = batch.Databases?.Histories ?? default;
+        SourceRow own = writer > delivered && writer < current
+            ? await tables.Of(delivered).ReadSourceAsync().ConfigureAwait(false)
             : row;
 
         // Applying anything now would move keys past the effects that are missing.
-        if (own.Applied < batch.ExpectedSinkCount)
+        long expected = batch.Databases?.Expected(batch, database) ?? 0;
+        if (own.Applied < expected)
         {
-            string reason = $"The database has {own.Applied} effects, but had {batch.ExpectedSinkCount}.";
+            string reason = $"The database has {own.Applied} effects, but had {expected}.";
             return new(DeliveryStatus.Unavailable, reason) { SinkCount = own.Applied, RestoredTo = own.Oldest };
         }
 
-        if (batch.Count == 0)
+        if (isCheck)
         {
-            return DeliveryResult.Applied;
+            return DeliveryResult.Applied with { SinkCount = own.Applied };
         }
 
         if (next != writer && row.Applied > 0)

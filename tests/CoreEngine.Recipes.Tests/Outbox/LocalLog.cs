@@ -36,6 +36,14 @@ internal sealed class LocalLog : IOutboxLog
         }
     }
 
+    internal void Emit(Effect effect)
+    {
+        lock (_gate)
+        {
+            _ = Backlog.Emit(Next(), new(), effect);
+        }
+    }
+
     internal bool Apply(ControlCommand command)
     {
         lock (_gate)

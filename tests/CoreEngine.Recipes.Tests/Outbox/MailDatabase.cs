@@ -40,8 +40,10 @@ internal sealed class MailDatabase : IDisposable
         _ = await command.ExecuteNonQueryAsync(token);
     }
 
+    internal DbConnection Connect() => Open("mail");
+
     internal SqlEffectSink CreateSink(ClusterId cluster, int batchSize = 256, TrustedKeys? keys = null) =>
-        new(cluster, 1, () => Open("mail"), async (effect, transaction, token) =>
+        new(cluster, 1, Connect, async (effect, transaction, token) =>
         {
             await InsertAsync(effect, transaction, token);
             OnApply?.Invoke(effect);

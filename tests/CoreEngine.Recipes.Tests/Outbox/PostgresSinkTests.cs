@@ -1,3 +1,4 @@
+using System;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Postgres;
@@ -67,6 +68,52 @@ public class PostgresSinkTests
 
         _ = await cluster.UntilStatusAsync(status => status is { PendingEffects: 2, ParkedEffects: 2 });
         Assert.Equal("d1 a1 a2", await server.ExecuteAsync(Texts));
+    }
+
+    [PostgresFact]
+    public async Task A_role_that_may_only_change_rows_delivers_once_the_tables_exist()
+    {
+        await using PostgresServer server = await PostgresServer.StartAsync();
+        _ = await server.ExecuteAsync($"{Table}; CREATE ROLE shop; REVOKE CREATE ON SCHEMA public FROM PUBLIC");
+        await using OutboxCluster cluster = await StartAsync();
+        await cluster.SendAsync("a1", "a2");
+        string asShop = $"{server.ConnectionString};Options=-c role=shop";
+        cluster.Dispatch(
+            new SqlEffectSink(cluster.Id, 1, () => new NpgsqlConnection(asShop), MailDatabase.InsertAsync));
+        await UntilAsync(() => cluster.Dispatchers[1].LastFailure is not null);
+        Assert.Contains("permission denied", cluster.Dispatchers[1].LastFailure, StringComparison.Ordinal);
+
+        _ = await server.ExecuteAsync($"""
+            {SqlEffectSink.Schema};
+            GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO shop;
+            GRANT USAGE ON ALL SEQUENCES IN SCHEMA public TO shop
+            """);
+        _ = await cluster.DrainAsync();
+        Assert.Equal("a1 a2", await server.ExecuteAsync(Texts));
+    }
+
+    [PostgresFact]
+    public async Task Two_schemas_of_one_server_count_as_two_databases()
+    {
+        await using PostgresServer server = await PostgresServer.StartAsync();
+        _ = await server.ExecuteAsync($"{Table}; CREATE SCHEMA b; SET search_path = b; {Table}");
+        var log = new LocalLog();
+        SqlEffectSink Sink(string schema) => new(
+            log.Source.Cluster,
+            1,
+            () => new NpgsqlConnection($"{server.ConnectionString};Search Path={schema}"),
+            MailDatabase.InsertAsync);
+
+        foreach (string text in (string[])["a1", "a2", "b1", "a3", "b2"])
+        {
+            log.TakeOver();
+            log.Emit(text);
+            await log.LeadUntilAsync(SeveralDatabasesTests.Route(Sink("public"), Sink("b")), Fast);
+        }
+
+        Assert.Equal("a1 a2 a3", await server.ExecuteAsync(Texts));
+        Assert.Equal("b1 b2", await server.ExecuteAsync($"SET search_path = b; {Texts}"));
+        Assert.Equal(0UL, log.Backlog.Read((_, history) => history.Rewinds));
     }
 
     private static NpgsqlConnection Connect(PostgresServer server) => new(server.ConnectionString);

@@ -178,6 +178,48 @@ public class SqlSinkTests
         database.AssertApplied(["a1", .. texts]);
     }
 
+    /// <summary>The oldest keys are never delivered, so each needs a row before the horizon can pass it.</summary>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(20_000)]
+    public async Task The_key_table_stays_bounded_beside_a_large_backlog(int stuck)
+    {
+        const int Backlog = 20_000;
+        using var database = new MailDatabase();
+        var log = new LocalLog();
+        var sink = new SqlEffectSink(log.Source.Cluster, 1, database.Connect, (_, _, _) => Task.CompletedTask);
+        var databases = new SinkDatabases(log.Backlog, new(), log.Term);
+        Queue<StoredEffect> queue = [];
+        int emitted = 0;
+        Emit(Backlog);
+        queue = new(queue.Skip(stuck));
+        for (int round = 0; round < 80; round++)
+        {
+            Emit(1000);
+            List<StoredEffect> effects = [.. Enumerable.Range(0, 1000).Select(_ => queue.Dequeue())];
+            (DeliveryResult result, _) = await databases.DeliverAsync(
+                effects, Certify, async batch => (await sink.DeliverAsync(batch, default), null));
+            Assert.Equal((DeliveryStatus.Applied, (round + 1) * 1000L), (result.Status, result.SinkCount));
+            Assert.All(effects.Chunk(500), chunk => Assert.True(log.Apply(new ControlCommand.Report(
+                new(log.Term, 0), 0, 0, [.. chunk.Select(e => new DeliveryReport(e.Position, result.SinkCount))]))));
+            Assert.InRange(database.KeyRows, 1, (2 * stuck) + 5000);
+        }
+
+        void Emit(int count)
+        {
+            foreach (string key in Enumerable.Range(emitted, count).Select(i => $"order-{i}"))
+            {
+                log.Emit(new Effect(key, default));
+                queue.Enqueue(log.Backlog.Read((pending, _) => pending.HeadOf(key)!));
+            }
+
+            emitted += count;
+        }
+
+        CertifiedEffect Certify(StoredEffect effect) => new(effect.Key, default, new(
+            log.Source.Cluster, new(1, 0, log.Term, effect.Position.Index), effect.Position.Ordinal, log.Term, null));
+    }
+
     private static StoredEffect? Parked(LocalLog log) =>
         log.Backlog.Read((pending, _) => pending.ParkedAfter(default).FirstOrDefault());
 

@@ -1,0 +1,185 @@
+using System;
+using System.Collections.Generic;
+using System.Data.Common;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Recipes.Outbox;
+using Microsoft.Data.Sqlite;
+using Xunit;
+using static CoreEngine.Recipes.Tests.Outbox.OutboxCluster;
+
+namespace CoreEngine.Recipes.Tests.Outbox;
+
+/// <summary>One sink routes the keys "b" and "d" to a second database, and everything else to the first.</summary>
+public sealed class SeveralDatabasesTests : IDisposable
+{
+    private static readonly OutboxOptions Compacting = Fast with { HorizonEvery = 1 };
+
+    private readonly MailDatabase _first = new();
+    private readonly MailDatabase _second = new();
+    private readonly LocalLog _log = new();
+
+    private ulong Restores => _log.Backlog.Read((_, history) => history.Rewinds);
+
+    [Theory]
+    [InlineData(1, 10_000)]
+    [InlineData(16, 10_000)]
+    [InlineData(1, 1)]
+    public async Task No_restore_is_reported_while_the_databases_overtake_each_other(int concurrency, int retained)
+    {
+        var random = new Random(39);
+        List<string> texts = [];
+        for (int term = 0; term < 8; term++)
+        {
+            string keys = term % 4 is 1 or 2 ? "abbdd" : "aaccb";
+            string[] emitted = [.. Enumerable.Range(texts.Count, 10).Select(i => $"{keys[random.Next(5)]}{i}")];
+            texts.AddRange(emitted);
+            _log.TakeOver();
+            _log.Emit(emitted);
+            await _log.LeadUntilAsync(CreateRouter(concurrency), Compacting with { RetainedEffects = retained });
+        }
+
+        AssertApplied(texts);
+        Assert.Equal(0UL, Restores);
+    }
+
+    /// <summary>The first database has the higher count, and receives the empty batches.</summary>
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public async Task A_new_leader_repairs_a_restored_database_before_its_next_effect(bool isFirst, bool isEmpty)
+    {
+        MailDatabase restored = isFirst ? _first : _second;
+        restored.Copy("mail", "empty");
+        string[] texts = ["a1", "c1", "a2", "b1", "a3", "b2", "d1", "c2", "a4", "b3"];
+        _log.Emit(texts[..4]);
+        await _log.LeadUntilAsync(CreateRouter(), Compacting);
+        restored.Copy("mail", "early");
+        _log.Emit(texts[4..8]);
+        await _log.LeadUntilAsync(CreateRouter(), Compacting);
+
+        restored.Copy(isEmpty ? "empty" : "early", "mail");
+        _log.TakeOver();
+        _log.Emit(texts[8..]);
+        await _log.LeadUntilAsync(CreateRouter(), Compacting, () => Restores == 1);
+        await _log.LeadUntilAsync(CreateRouter(), Compacting);
+
+        AssertApplied(texts);
+        Assert.Equal(1UL, Restores);
+    }
+
+    [Theory]
+    [InlineData("a5", "b5")]
+    [InlineData("b5", "a5")]
+    public async Task Both_databases_are_repaired_whichever_is_reached_first(string next, string last)
+    {
+        _log.Emit("a1", "a2", "a3", "b1");
+        await _log.LeadUntilAsync(CreateRouter(), Compacting);
+        Array.ForEach([_first, _second], database => database.Copy("mail", "backup"));
+        _log.Emit("b2", "a4", "b3", "b4");
+        await _log.LeadUntilAsync(CreateRouter(), Compacting);
+
+        Array.ForEach([_first, _second], database => database.Copy("backup", "mail"));
+        _log.Emit(next, last);
+        for (int epoch = 0; epoch < 3 && _log.Pending > 0; epoch++)
+        {
+            ulong before = Restores;
+            await _log.LeadUntilAsync(CreateRouter(), Compacting, () => Restores > before || _log.Pending == 0);
+        }
+
+        AssertApplied(["a1", "a2", "a3", "a4", "a5", "b1", "b2", "b3", "b4", "b5"]);
+    }
+
+    [Fact]
+    public async Task An_idle_leader_repairs_a_database_that_gets_no_empty_batches()
+    {
+        await using OutboxCluster cluster = await StartAsync();
+        cluster.Dispatch(Route(_first.CreateSink(cluster.Id), _second.CreateSink(cluster.Id)), Compacting);
+        await cluster.SendAsync("a1", "a2", "a3", "b1");
+        _ = await cluster.DrainAsync();
+        _second.Copy("mail", "backup");
+        await cluster.SendAsync("b2", "a4");
+        _ = await cluster.DrainAsync();
+
+        _second.Copy("backup", "mail");
+
+        OutboxStatus status = await cluster.UntilStatusAsync(now => now is { SinkRestores: 1, PendingEffects: 0 });
+        AssertApplied(["a1", "a2", "a3", "a4", "b1", "b2"]);
+        Assert.Null(status.Lost);
+    }
+
+    /// <summary>The databases take turns, so a horizon that came with every second batch would miss one.</summary>
+    [Fact]
+    public async Task Every_database_is_compacted()
+    {
+        SqlEffectSink[] sinks = [_first.CreateSink(_log.Source.Cluster), _second.CreateSink(_log.Source.Cluster)];
+        var router = new DelegateSink((batch, token) =>
+            sinks[batch is [var only] ? only.Key[0] % 2 : 0].DeliverAsync(batch, token));
+        using var lost = new CancellationTokenSource();
+        Task leading = _log.LeadAsync(router, Fast with { HorizonEvery = 2 }, lost.Token);
+        for (char key = 'A'; key < 'Y'; key++)
+        {
+            _log.Emit($"{key}1");
+            await UntilAsync(() => _log.Pending == 0);
+        }
+
+        await lost.CancelAsync();
+        await leading;
+        Assert.All([_first, _second], database => Assert.Equal(12, database.Texts.Count));
+        Assert.All([_first, _second], database => Assert.InRange(database.KeyRows, 1, 4));
+    }
+
+    /// <summary>Every call has a new sink object and a new connection string, or probes are refused.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task One_database_behind_an_unusual_wrapper_is_still_repaired(bool refusesProbes)
+    {
+        int calls = 0;
+        DbConnection Connect()
+        {
+            using DbConnection model = _first.Connect();
+            return new SqliteConnection(
+                $"{model.ConnectionString};Default Timeout={100 + Interlocked.Increment(ref calls)}");
+        }
+
+        var wrapper = new DelegateSink((batch, token) => refusesProbes && batch.ProbedCount is not null
+            ? new(new DeliveryResult(DeliveryStatus.Untrusted))
+            : new SqlEffectSink(_log.Source.Cluster, 1, Connect, MailDatabase.InsertAsync).DeliverAsync(batch, token));
+        _first.Copy("mail", "empty");
+        _log.Emit("a1", "a2");
+        await _log.LeadUntilAsync(wrapper, Compacting);
+        Assert.Equal(0UL, Restores);
+
+        _first.Copy("empty", "mail");
+        _log.TakeOver();
+        _log.Emit("a3");
+        await _log.LeadUntilAsync(wrapper, Compacting, () => Restores == 1);
+        await _log.LeadUntilAsync(wrapper, Compacting);
+        _first.AssertApplied("a1", "a2", "a3");
+    }
+
+    public void Dispose()
+    {
+        _first.Dispose();
+        _second.Dispose();
+    }
+
+    internal static DelegateSink Route(SqlEffectSink first, SqlEffectSink second, int concurrency = 1) =>
+        new((batch, token) => (batch is [{ Key: "b" or "d" }] ? second : first).DeliverAsync(batch, token))
+        {
+            MaxConcurrency = concurrency,
+        };
+
+    private DelegateSink CreateRouter(int concurrency = 1) =>
+        Route(_first.CreateSink(_log.Source.Cluster), _second.CreateSink(_log.Source.Cluster), concurrency);
+
+    private void AssertApplied(IReadOnlyList<string> texts)
+    {
+        _first.AssertApplied(texts.Where(text => text[0] is not ('b' or 'd')));
+        _second.AssertApplied(texts.Where(text => text[0] is 'b' or 'd'));
+    }
+}

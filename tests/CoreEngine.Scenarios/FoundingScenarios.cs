@@ -1,5 +1,4 @@
 using CoreEngine.Simulation;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Scenarios;
 

@@ -7,7 +7,6 @@ using CoreEngine.Protocol;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Simulation;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Scenarios;
 

@@ -3,7 +3,6 @@ using System.Threading.Tasks;
 using CoreEngine.IO.Transport;
 using CoreEngine.Protocol;
 using CoreEngine.Simulation;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Scenarios;
 

@@ -8,7 +8,6 @@ using CoreEngine.Model.Modes;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Simulation;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Scenarios;
 

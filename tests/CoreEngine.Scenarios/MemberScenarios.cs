@@ -5,7 +5,6 @@ using CoreEngine.Model;
 using CoreEngine.Model.Modes;
 using CoreEngine.Protocol;
 using CoreEngine.Simulation;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Scenarios;
 

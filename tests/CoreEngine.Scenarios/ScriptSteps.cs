@@ -1,5 +1,3 @@
-using CoreEngine.Simulation.Scripting;
-
 namespace CoreEngine.Scenarios;
 
 internal static class ScriptSteps

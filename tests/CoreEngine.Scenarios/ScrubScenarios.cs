@@ -3,7 +3,6 @@ using CoreEngine.Maintenance;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Simulation;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Scenarios;
 

@@ -2,7 +2,6 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Simulation;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Scenarios;
 

@@ -1,6 +1,5 @@
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Simulation;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Scenarios;
 

@@ -1,6 +1,5 @@
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Scenarios;
 

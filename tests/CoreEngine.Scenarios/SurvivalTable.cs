@@ -4,7 +4,6 @@ using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Simulation;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Scenarios;
 

@@ -5,7 +5,6 @@ using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Simulation;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Scenarios;
 

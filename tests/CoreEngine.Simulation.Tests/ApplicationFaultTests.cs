@@ -2,8 +2,8 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Faults;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;

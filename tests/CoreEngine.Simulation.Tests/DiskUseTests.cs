@@ -3,8 +3,8 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.IO.Log;
 using CoreEngine.Model;
+using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Monitoring;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;

@@ -8,8 +8,8 @@ using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Control;
 using CoreEngine.Protocol.Time;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Documents;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;

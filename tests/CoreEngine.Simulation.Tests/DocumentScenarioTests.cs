@@ -7,9 +7,9 @@ using CoreEngine.Protocol;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Sync;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Documents;
 using CoreEngine.Simulation.Faults;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 using Operation = CoreEngine.Protocol.Crdt.Operation;
 

@@ -1,7 +1,7 @@
 using System;
 using CoreEngine.Model;
+using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Documents;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;

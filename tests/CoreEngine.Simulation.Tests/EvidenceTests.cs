@@ -3,7 +3,7 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Simulation.Scripting;
+using CoreEngine.Scenarios;
 using Xunit;
 using Monitor = CoreEngine.Simulation.Monitoring.Monitor;
 

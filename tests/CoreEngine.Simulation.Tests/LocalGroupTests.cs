@@ -5,8 +5,8 @@ using System.Threading.Tasks;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Monitoring;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;

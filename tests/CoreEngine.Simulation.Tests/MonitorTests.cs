@@ -3,8 +3,8 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Monitoring;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;

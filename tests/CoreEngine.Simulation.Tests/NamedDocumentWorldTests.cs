@@ -7,8 +7,8 @@ using System.Threading.Tasks;
 using CoreEngine.Documents;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
+using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Documents;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;

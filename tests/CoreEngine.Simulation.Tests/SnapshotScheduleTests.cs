@@ -2,7 +2,7 @@ using System;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
-using CoreEngine.Simulation.Scripting;
+using CoreEngine.Scenarios;
 using CoreEngine.Snapshots;
 using Xunit;
 

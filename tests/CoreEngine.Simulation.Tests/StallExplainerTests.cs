@@ -3,7 +3,7 @@ using CoreEngine.Diagnostics;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model.Modes;
 using CoreEngine.Protocol;
-using CoreEngine.Simulation.Scripting;
+using CoreEngine.Scenarios;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;

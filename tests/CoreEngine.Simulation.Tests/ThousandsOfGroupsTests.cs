@@ -3,8 +3,8 @@ using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Recovery;
+using CoreEngine.Scenarios;
 using CoreEngine.Shards;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;

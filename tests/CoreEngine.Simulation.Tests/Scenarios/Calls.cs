@@ -2,7 +2,7 @@ using System;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
-using CoreEngine.Simulation.Scripting;
+using CoreEngine.Scenarios;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Scenarios;

@@ -3,7 +3,7 @@
 using System;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
-using CoreEngine.Simulation.Scripting;
+using CoreEngine.Scenarios;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Scenarios;

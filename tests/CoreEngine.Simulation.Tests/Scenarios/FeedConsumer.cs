@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Simulation.Scripting;
+using CoreEngine.Scenarios;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Scenarios;

@@ -5,7 +5,6 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Scenarios;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Scenarios;

@@ -9,7 +9,7 @@ using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Raft;
-using CoreEngine.Simulation.Scripting;
+using CoreEngine.Scenarios;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Scenarios;

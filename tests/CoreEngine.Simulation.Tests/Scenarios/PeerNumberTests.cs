@@ -8,7 +8,6 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Scenarios;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Scenarios;

@@ -5,7 +5,6 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Scenarios;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 using Xunit.Abstractions;
 

@@ -3,7 +3,7 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
 
-namespace CoreEngine.Simulation.Scripting;
+namespace CoreEngine.Scenarios;
 
 /// <summary>Reads frames for scripts.</summary>
 internal static class Frames

@@ -3,8 +3,10 @@ using System.Buffers.Binary;
 using System.Collections.Generic;
 using CoreEngine.IO.Log;
 using CoreEngine.Model;
+using CoreEngine.Simulation;
+using CoreEngine.Simulation.Scripting;
 
-namespace CoreEngine.Simulation.Scripting;
+namespace CoreEngine.Scenarios;
 
 /// <summary>Reads and damages the bytes of a replica's disk while the replica is down.</summary>
 internal static class OfflineDisk

@@ -6,9 +6,11 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
+using CoreEngine.Simulation;
 using CoreEngine.Simulation.Monitoring;
+using CoreEngine.Simulation.Scripting;
 
-namespace CoreEngine.Simulation.Scripting;
+namespace CoreEngine.Scenarios;
 
 /// <summary>
 /// A world under a script: who may campaign, who may receive entries, which frames are dropped or held. What must hold

@@ -4,6 +4,7 @@ using System.Runtime;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Load;
 
 namespace CoreEngine.CrdtBench;
 
@@ -26,14 +27,14 @@ internal readonly record struct Cost(double PerSecond, double CpuNs, double Byte
         CancellationToken token = stop.Token;
         Task callers = Task.WhenAll(Enumerable.Range(0, inFlight).Select(_ => Task.Run(CallAsync)));
         await WarmUpAsync();
-        (Counters before, long count) = (Counters.AtStart(), Volatile.Read(ref completed));
+        (Counters before, long count) = (ProcessCounters.AtStart(), Volatile.Read(ref completed));
         do
         {
             await Task.Delay(Duration);
         }
         while (Volatile.Read(ref completed) == count && !callers.IsCompleted);
         double operations = Volatile.Read(ref completed) - count;
-        Usage usage = Counters.AtEnd().Since(before);
+        Usage usage = ProcessCounters.AtEnd().Since(before);
         await stop.CancelAsync();
         await callers;
         return new Cost(operations / usage.Seconds, usage.CpuUs * 1000 / operations, usage.AllocatedBytes / operations);

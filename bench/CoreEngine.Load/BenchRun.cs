@@ -49,7 +49,7 @@ internal record BenchRun(ParseResult Arguments, string Home, IAnsiConsole Output
         var run = new BenchRun(parsed, home, Report.Console(), stop);
         run.Print($"machine: {Machine.Describe()}");
         run.Print($"disk:    {home}: {medium}");
-        run.Print($"commit:  {Machine.Commit()}");
+        run.Print($"commit:  {BuildInfo.Commit()}");
         try
         {
             Directory.CreateDirectory(home);

@@ -39,7 +39,7 @@ internal sealed class ProcessGroup(string directory) : IDisposable
         {
             server.Process.Refresh();
             cpuUs += server.Process.TotalProcessorTime.TotalMicroseconds;
-            writes += Counters.WritesOf($"{server.Id}");
+            writes += ProcessCounters.WritesOf($"{server.Id}");
         }
 
         return new Counters(Stopwatch.GetTimestamp(), AllocatedBytes: 0, Collections: 0, cpuUs, writes);

@@ -66,9 +66,9 @@ internal readonly record struct Throughput(double Rate, double CpuUs, double Byt
     /// <param name="work">Returns the number of operations that it did.</param>
     internal static async Task<Throughput> OfAsync(Func<Task<long>> work)
     {
-        Counters before = Counters.AtStart();
+        Counters before = ProcessCounters.AtStart();
         double count = await work();
-        Usage usage = Counters.AtEnd().Since(before);
+        Usage usage = ProcessCounters.AtEnd().Since(before);
         return new Throughput(count / usage.Seconds, usage.CpuUs / count, usage.AllocatedBytes / count);
     }
 }

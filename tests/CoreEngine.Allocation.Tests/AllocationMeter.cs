@@ -1,6 +1,7 @@
 using System;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Load;
 using CoreEngine.Load.Cluster;
 
 namespace CoreEngine.Allocation.Tests;
@@ -86,9 +87,9 @@ internal static class AllocationMeter
             // Resets the allocation budget. If the set-up has nearly used it, the runner's own few bytes trigger a GC.
             GC.Collect(0);
             Tally first = count();
-            Counters before = Counters.AtStart();
+            Counters before = ProcessCounters.AtStart();
             waitFor(Operations, Patience);
-            Usage usage = Counters.AtEnd().Since(before);
+            Usage usage = ProcessCounters.AtEnd().Since(before);
             Tally last = count();
             stretches[i] = new AllocationCost(
                 last.Committed - first.Committed, usage.AllocatedBytes, usage.Collections, last, null);

@@ -39,15 +39,15 @@ internal sealed class ReadLoad(Group group, ReadLevel level, int outstanding)
     internal async Task<ReplicaRun> RunAsync(double warmSeconds, double seconds)
     {
         await StartAsync();
-        Stretch.Warm(warmSeconds);
+        Warmup.Run(warmSeconds);
         var latencies = new Latencies();
-        Counters before = Counters.AtStart();
+        Counters before = ProcessCounters.AtStart();
         Tally first = Count();
         Volatile.Write(ref _latencies, latencies);
         Stretch.Pass(seconds, CancellationToken.None);
         Volatile.Write(ref _latencies, null);
         Tally last = Count();
-        Usage usage = Counters.AtEnd().Since(before);
+        Usage usage = ProcessCounters.AtEnd().Since(before);
         await StopAsync();
         long refused = last.Refused - first.Refused;
         return ReplicaRun.Of(last.Committed - first.Committed, latencies, usage) with

@@ -62,7 +62,7 @@ internal sealed class ReplicaHost
                 .Select(i => new LedgerMachine(i == 0 ? settings.Shape.StateBytes : 0, settings.Shape.IsStateText))];
             long started = Stopwatch.GetTimestamp();
             await using Engine engine = await Engine.OpenAsync(settings.ToOptions(Console.Error.WriteLine));
-            Counters.DurableWrites = () => DurableWritesOf(engine);
+            ProcessCounters.DurableWrites = () => DurableWritesOf(engine);
             double engineMs = Stopwatch.GetElapsedTime(started).TotalMilliseconds;
             await LinkAsync(engine, settings);
             long before = GC.GetTotalMemory(forceFullCollection: true);
@@ -158,10 +158,10 @@ internal sealed class ReplicaHost
                 break;
             case ReplicaVerb.Mark:
                 Write(_output, new ReplicaReply());
-                _mark = Counters.AtStart();
+                _mark = ProcessCounters.AtStart();
                 break;
             case ReplicaVerb.Sample:
-                Usage costs = Counters.AtEnd().Since(_mark);
+                Usage costs = ProcessCounters.AtEnd().Since(_mark);
                 Write(_output, new ReplicaReply { Costs = costs });
                 break;
             case ReplicaVerb.Ledger:
@@ -250,9 +250,9 @@ internal sealed class ReplicaHost
         LoopCounters counters = _engine.Host.Loop.Shard.Counters;
         long frames = Volatile.Read(ref counters.FramesSent);
         long beats = Volatile.Read(ref counters.BeatsSent);
-        Counters before = Counters.AtStart();
+        Counters before = ProcessCounters.AtStart();
         Stretch.Pass(seconds, CancellationToken.None);
-        Usage usage = Counters.AtEnd().Since(before);
+        Usage usage = ProcessCounters.AtEnd().Since(before);
         double framesPerSecond = (Volatile.Read(ref counters.FramesSent) - frames) / usage.Seconds;
         double beatsPerSecond = (Volatile.Read(ref counters.BeatsSent) - beats) / usage.Seconds;
 
@@ -333,12 +333,12 @@ internal sealed class ReplicaHost
         workload.Start();
         if (command.WarmSeconds > 0)
         {
-            Stretch.Warm(command.WarmSeconds);
+            Warmup.Run(command.WarmSeconds);
         }
 
         Write(_output, new ReplicaReply { At = Monotonic.Now() });
 
-        Counters before = Counters.AtStart();
+        Counters before = ProcessCounters.AtStart();
         Tally first = workload.Read();
         ulong height = _group.HotStuffStatus?.Height ?? 0;
         workload.Measure(latencies);
@@ -355,7 +355,7 @@ internal sealed class ReplicaHost
         workload.Measure(null);
         Tally last = workload.Read();
         ulong blocks = (_group.HotStuffStatus?.Height ?? 0) - height;
-        Usage usage = Counters.AtEnd().Since(before);
+        Usage usage = ProcessCounters.AtEnd().Since(before);
         await workload.StopAsync();
 
         Tally all = workload.Read();

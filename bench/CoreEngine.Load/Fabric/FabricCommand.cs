@@ -59,7 +59,7 @@ internal static class FabricCommand
 
         IAnsiConsole console = Report.Console();
         console.WriteLine($"machine: {Machine.Describe()}");
-        console.WriteLine($"commit:  {Machine.Commit()}");
+        console.WriteLine($"commit:  {BuildInfo.Commit()}");
         Report.WriteTable(console, rows.All);
         foreach (Row row in rows.All.Where(static row => row.Key is { Layer: "fabric-shm", Payload: 64 }))
         {

@@ -6,6 +6,7 @@ using System.Threading;
 using CoreEngine.Cli.Bench;
 using CoreEngine.IO.Fabric;
 using CoreEngine.IO.Transport;
+using CoreEngine.Load.Raw;
 using CoreEngine.Model;
 
 namespace CoreEngine.Load.Fabric;
@@ -47,8 +48,8 @@ internal sealed class FabricRoundTrip : IDisposable
         Link();
         byte[] body = new byte[_bodyBytes];
         var key = new RowKey($"fabric-{_provider}", _bodyBytes, 1);
-        _ = Measurement.OfRoundTrips(key, seconds / 2, RoundTrip, cancellationToken);
-        Measurement row = Measurement.OfRoundTrips(key, seconds, RoundTrip, cancellationToken);
+        _ = RoundTrips.Measure(key, seconds / 2, RoundTrip, cancellationToken);
+        Measurement row = RoundTrips.Measure(key, seconds, RoundTrip, cancellationToken);
         return row with { Remark = "round trips, one thread drives both ends" };
 
         void RoundTrip()

@@ -45,9 +45,9 @@ internal sealed class DocumentRows(FeatureRun run)
         _ = await LoadAsync(trio[0], outstanding, run.Seconds / 3);
         _ = await trio.SettleAsync();
         long sent = (await trio.StatusAsync()).Sum(static status => status.BytesSent);
-        Counters before = Counters.AtStart();
+        Counters before = ProcessCounters.AtStart();
         (Latencies latencies, MediumClass medium) = await LoadAsync(trio[0], outstanding, run.Seconds);
-        Usage usage = Counters.AtEnd().Since(before);
+        Usage usage = ProcessCounters.AtEnd().Since(before);
         _ = await trio.SettleAsync();
         double wire = (await trio.StatusAsync()).Sum(static status => status.BytesSent) - sent;
         var key = new RowKey("document-increment", 8, outstanding);

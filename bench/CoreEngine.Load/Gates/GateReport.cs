@@ -67,7 +67,7 @@ internal static class GateReport
         var page = new
         {
             Machine = Machine.Describe(),
-            Commit = Machine.Commit(),
+            Commit = BuildInfo.Commit(),
             run.Backends,
             run.Others,
             settings.Repetitions,

@@ -22,7 +22,7 @@ internal static class HostsAgent
     {
         console.WriteLine($"host {own.Replica}: waiting for the coordinator at {own.AddressOf(1)}");
         using HostConnection coordinator = await ConnectAsync(own, wait, cancellationToken);
-        string machine = $"{Machine.Describe()}; {Medium.Of(own.Directory)}; commit {Machine.Commit()}";
+        string machine = $"{Machine.Describe()}; {Medium.Of(own.Directory)}; commit {BuildInfo.Commit()}";
         await coordinator.SendAsync(new HostHello(own.Replica, plan.Text, machine));
         HostWelcome welcome = await coordinator.ReceiveAsync<HostWelcome>(cancellationToken);
         if (!ClusterId.TryParse(welcome.Cluster, out ClusterId cluster))

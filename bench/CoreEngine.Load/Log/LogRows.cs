@@ -88,9 +88,9 @@ internal sealed class LogRows : IDisposable
 
         var latencies = new Latencies();
         ulong written = _log.BatchesDurable;
-        Counters before = Counters.AtStart();
+        Counters before = ProcessCounters.AtStart();
         (long count, double elapsed) = loop.Run(seconds, latencies, cancellationToken);
-        Usage usage = Counters.AtEnd().Since(before);
+        Usage usage = ProcessCounters.AtEnd().Since(before);
         loop.Finish(cancellationToken);
         var key = new RowKey(_isInMemory ? "log-memory" : "log", payload, outstanding);
         return Measurement.Of(key, count / elapsed, latencies, usage) with

@@ -56,7 +56,7 @@ internal static class ReportPage
                 ("medium", medium.ToString()),
                 ("durability", run.Rows.FirstOrDefault(static row => row.Key.Layer == "cluster")?.Durability ?? "-"),
                 ("engine", run.Backends),
-                ("commit", Machine.Commit()),
+                ("commit", BuildInfo.Commit()),
                 ("measured", DateTime.UtcNow.ToString("yyyy-MM-dd HH:mm", CultureInfo.InvariantCulture) + " UTC; "
                     + $"medians of {settings.Repetitions} repetitions of {settings.Seconds:0.##} s"),
                 ("other load", run.Others),

@@ -106,13 +106,13 @@ internal sealed class DotNextNode(RaftCluster cluster)
         await Task.Delay(TimeSpan.FromSeconds(load.WarmSeconds), cancellationToken);
         Console.WriteLine(Measuring);
         var latencies = new Latencies();
-        var before = Counters.AtStart();
+        var before = ProcessCounters.AtStart();
         long doneBefore = Interlocked.Read(ref _done);
         Volatile.Write(ref _latencies, latencies);
         await Task.Delay(TimeSpan.FromSeconds(load.Seconds), cancellationToken);
         Volatile.Write(ref _latencies, null);
         long done = Interlocked.Read(ref _done) - doneBefore;
-        Usage usage = Counters.AtEnd().Since(before);
+        Usage usage = ProcessCounters.AtEnd().Since(before);
         Volatile.Write(ref _isStopping, true);
         await Task.WhenAll(callers);
         return ReplicaRun.Of(done, latencies, usage) with

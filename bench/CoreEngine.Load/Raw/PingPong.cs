@@ -40,7 +40,7 @@ internal sealed class PingPong : IDisposable
         int socket = (int)_near.Handle;
         byte[] message = NewMessage();
         var key = new RowKey("tcp", MessageBytes, 1);
-        Measurement row = Measurement.OfRoundTrips(key, seconds, RoundTrip, cancellationToken);
+        Measurement row = RoundTrips.Measure(key, seconds, RoundTrip, cancellationToken);
         return row with { Remark = "round trips, blocking send(2) and recv(2)" };
 
         void RoundTrip()

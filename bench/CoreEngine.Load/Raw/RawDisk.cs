@@ -90,7 +90,7 @@ internal sealed class RawDisk : IDisposable
             writers[i] = new Writer(files[i], cancellationToken);
         }
 
-        Counters before = Counters.AtStart();
+        Counters before = ProcessCounters.AtStart();
         foreach (Writer writer in writers)
         {
             writer.Start(seconds);
@@ -104,7 +104,7 @@ internal sealed class RawDisk : IDisposable
             latencies.Add(writer.Latencies);
         }
 
-        Usage usage = Counters.AtEnd().Since(before);
+        Usage usage = ProcessCounters.AtEnd().Since(before);
         return Measurement.Of(key, rate, latencies, usage) with
         {
             WritesPerSecond = rate,

@@ -113,8 +113,8 @@ internal static class TransportPing
 
         ulong sequence = 0;
         var key = new RowKey(LayerOf(kind), PingPong.MessageBytes, 1);
-        _ = Measurement.OfRoundTrips(key, WarmSeconds, RoundTrip, cancellationToken);
-        Measurement row = Measurement.OfRoundTrips(key, seconds, RoundTrip, cancellationToken);
+        _ = RoundTrips.Measure(key, WarmSeconds, RoundTrip, cancellationToken);
+        Measurement row = RoundTrips.Measure(key, seconds, RoundTrip, cancellationToken);
         return row with { Remark = "round trips, the engine's transport" };
 
         void RoundTrip()

@@ -117,24 +117,4 @@ internal sealed record Measurement
         WritesPerSecond = 0,
         Durability = "none",
     };
-
-    /// <summary>Times one round trip after another on this thread.</summary>
-    internal static Measurement OfRoundTrips(
-        RowKey key, double seconds, Action roundTrip, CancellationToken cancellationToken)
-    {
-        var latencies = new Latencies();
-        Counters before = Counters.AtStart();
-        long started = Stopwatch.GetTimestamp();
-        double elapsed = 0;
-        while (elapsed < seconds)
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            long at = Stopwatch.GetTimestamp();
-            roundTrip();
-            latencies.RecordSince(at);
-            elapsed = Stopwatch.GetElapsedTime(started).TotalSeconds;
-        }
-
-        return Of(key, latencies.Count / elapsed, latencies, Counters.AtEnd().Since(before));
-    }
 }

@@ -2,8 +2,9 @@ using System;
 using System.Diagnostics;
 using System.Globalization;
 using System.IO;
+using CoreEngine.Cli.Bench;
 
-namespace CoreEngine.Cli.Bench;
+namespace CoreEngine.Load;
 
 /// <summary>
 /// What the whole machine and a device have done so far, as the kernel counts it: two of them give what lies between.
@@ -66,15 +67,4 @@ internal readonly record struct MachineCosts(
 
     private static long Number(string[] fields, int field) =>
         field < fields.Length ? long.Parse(fields[field], CultureInfo.InvariantCulture) : -1;
-}
-
-/// <summary>The costs of the whole machine per second of a stretch; negative where they are not known.</summary>
-/// <param name="BusyNs">CPU nanoseconds of all cores.</param>
-/// <param name="StoppedShare">Of the time, how much the machine's host did not let it run.</param>
-/// <param name="DeviceWrites">Writes that the device has ended.</param>
-/// <param name="DeviceFlushes">Flushes of its cache.</param>
-internal readonly record struct MachineRates(
-    double BusyNs, double StoppedShare, double DeviceWrites, double DeviceFlushes)
-{
-    internal static readonly MachineRates Unknown = new(-1, -1, -1, -1);
 }

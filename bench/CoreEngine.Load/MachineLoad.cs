@@ -3,7 +3,7 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 
-namespace CoreEngine.Cli.Bench;
+namespace CoreEngine.Load;
 
 /// <summary>How busy the machine was with the work of others while the load ran.</summary>
 /// <param name="Total">Ticks of all cores, idle or not.</param>

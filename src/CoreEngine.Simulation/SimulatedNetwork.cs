@@ -70,10 +70,6 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
 
     internal long Delivered { get; private set; }
 
-    internal long Lost { get; private set; }
-
-    internal long Duplicated { get; private set; }
-
     /// <summary>Links that an end refused.</summary>
     internal long Refused { get; private set; }
 
@@ -205,7 +201,6 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
             return false;
         }
 
-        Duplicated++;
         link.ToEnd!.Arrive(Rent(old.Header, old.Body, default), Now + Delay(link));
         link.Oldest = null;
         Release(old);
@@ -249,7 +244,6 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
             || !end.IsLinked(header.From)
             || link.Chance.Chance(Faults.LossPercent, 100))
         {
-            Lost++;
             trace.Add(Now, TraceKind.Lost, to, header.From, header.Type);
             Release(frame);
             return;
@@ -260,7 +254,6 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
         end.Arrive(frame, Now + Delay(link));
         if (link.Chance.Chance(Faults.DuplicatePercent, 100))
         {
-            Duplicated++;
             end.Arrive(Rent(header, body, records), Now + Delay(link));
         }
     }

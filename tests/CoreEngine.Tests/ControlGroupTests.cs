@@ -65,11 +65,9 @@ public sealed class ControlGroupTests
         }
 
         _ = await controls[0].RegisterAsync(Carts, "carts", patience.Token);
-        using var heard = new SemaphoreSlim(0);
-        controls[2].Watch(() => heard.Release());
         Assert.Equal(new ControlReply(ControlVerdict.Done, 1), await OrderAsync(controls[1]));
         Assert.Equal(new ControlReply(ControlVerdict.Stale, 1), await OrderAsync(controls[2]));
-        await heard.WaitAsync(patience.Token);
+        _ = await NewsAsync(controls[2], 1);
         await ReportAsync(0, 1);
         await ReportAsync(1, 1);
         Assert.DoesNotContain(await NewsAsync(controls[2], 1), static item => item.Sequence == 2);

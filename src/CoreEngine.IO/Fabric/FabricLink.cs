@@ -95,8 +95,6 @@ internal sealed class FabricLink : IDisposable
 
     internal FabricInLane In(Lane lane) => _in[(int)lane];
 
-    internal FabricOutLane Out(Lane lane) => _out[(int)lane];
-
     /// <summary>Begins a session, with a new inbox, key and epoch, after the control link has come up.</summary>
     internal void Begin(ulong incarnation)
     {

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
@@ -10,7 +9,6 @@ namespace CoreEngine.IO.Log;
 /// <summary>Prints a directory's superblock, segments, batches and records. Read-only; needs no lock.</summary>
 internal static class LogInspector
 {
-    /// <summary><exception cref="IOException">The directory is missing.</exception></summary>
     /// <returns>What a verification says of it.</returns>
     /// <exception cref="IOException">The directory is missing.</exception>
     internal static LogVerdict Dump(string directory, TextWriter writer)
@@ -23,18 +21,18 @@ internal static class LogInspector
     {
         LogVerdict verdict = LogWalk.Run(
             ring, new DumpObserver(writer), superblock => WriteSuperblock(superblock, writer));
-        Write(writer, $"{verdict.Report}");
+        writer.WriteLine($"{verdict.Report}");
         foreach (string note in verdict.Report.Notes)
         {
-            Write(writer, $"note: {note}");
+            writer.WriteLine($"note: {note}");
         }
 
         foreach (ulong spare in verdict.Spares)
         {
-            Write(writer, $"{LogFormat.SegmentName(spare)}: preallocated, empty");
+            writer.WriteLine($"{LogFormat.SegmentName(spare)}: preallocated, empty");
         }
 
-        Write(writer, $"{verdict.Message}");
+        writer.WriteLine($"{verdict.Message}");
         return verdict;
     }
 
@@ -44,7 +42,7 @@ internal static class LogInspector
         {
             (PageFinding finding, Superblock superblock) = reading.Copies[copy];
             string state = finding == PageFinding.Sound ? "Intact" : finding.ToString();
-            Write(writer, $"superblock copy {copy}: {state}, version {superblock.Version}");
+            writer.WriteLine($"superblock copy {copy}: {state}, version {superblock.Version}");
         }
 
         if (reading.Copies.Count == 0 || reading.Agreeing == 0)
@@ -53,64 +51,41 @@ internal static class LogInspector
         }
 
         Superblock chosen = reading.Chosen;
-        Write(writer, $"cluster {chosen.Identity.Cluster}, replica {chosen.Identity.Replica}, "
+        writer.WriteLine($"cluster {chosen.Identity.Cluster}, replica {chosen.Identity.Replica}, "
             + $"incarnation {chosen.Identity.Incarnation}, shard {chosen.Shard} of {chosen.Shards}");
-        Write(writer, $"segments of {chosen.SegmentBytes} bytes, oldest {chosen.OldestSegment}, newest at least "
+        writer.WriteLine($"segments of {chosen.SegmentBytes} bytes, oldest {chosen.OldestSegment}, newest at least "
             + $"{chosen.NewestSegment}, durable below {chosen.DurableLsn}");
     }
 
-    private static void Write(TextWriter writer, FormattableString text) =>
-        writer.WriteLine(text.ToString(CultureInfo.InvariantCulture));
-
-    private static void Write(TextWriter writer, string text) => writer.WriteLine(text);
-
     private sealed class DumpObserver(TextWriter writer) : ILogScanObserver
     {
-        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation) => Write(
-            writer,
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"{LogFormat.SegmentName(header.Sequence)}: from lsn {header.BaseLsn}, salt {generation.Salt:x8}, ")
-            + string.Create(CultureInfo.InvariantCulture, $"previous batch {header.PreviousBatch}")
-            + (generation.Distance == 0
-                ? string.Empty
-                : string.Create(
-                    CultureInfo.InvariantCulture, $", file used before with salt {generation.PreviousSalt:x8}"))
+        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation) => writer.WriteLine(
+            $"{LogFormat.SegmentName(header.Sequence)}: from lsn {header.BaseLsn}, salt {generation.Salt:x8}, "
+            + $"previous batch {header.PreviousBatch}"
+            + (generation.Distance == 0 ? string.Empty : $", file used before with salt {generation.PreviousSalt:x8}")
             + (header.IsCompressed ? ", compressed" : string.Empty));
 
         public void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs)
         {
-            Write(
-                writer,
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"  batch at byte {offset}, lsn {header.Lsn}: {header.Pages} pages, ")
-                + string.Create(CultureInfo.InvariantCulture, $"{header.Length} bytes, {header.Records} records, ")
-                + string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"durable below {header.DurableLsn}, previous {header.PreviousLsn} ")
-                + string.Create(CultureInfo.InvariantCulture, $"crc {header.PreviousChecksum:x8}, ")
-                + string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{(header.Flags == BatchFlags.None ? "no flags" : header.Flags)}, time {header.Time}"));
+            writer.WriteLine(
+                $"  batch at byte {offset}, lsn {header.Lsn}: {header.Pages} pages, "
+                + $"{header.Length} bytes, {header.Records} records, "
+                + $"durable below {header.DurableLsn}, previous {header.PreviousLsn} "
+                + $"crc {header.PreviousChecksum:x8}, "
+                + $"{(header.Flags == BatchFlags.None ? "no flags" : header.Flags)}, time {header.Time}");
             foreach (Run run in runs.Runs)
             {
-                Write(
-                    writer,
-                    string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"    run: group {run.Group} {run.Type} x {run.Count} from index {run.First} term {run.Term}"));
+                writer.WriteLine(
+                    $"    run: group {run.Group} {run.Type} x {run.Count} from index {run.First} term {run.Term}");
             }
         }
 
-        public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record, ulong batchLsn, ulong lsn) => Write(
-            writer,
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"    {header.Type} group {header.Group} index {header.Index} term {header.Term}: ")
-            + string.Create(CultureInfo.InvariantCulture, $"{header.BodyLength} bytes at lsn {lsn}"));
+        public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record, ulong batchLsn, ulong lsn) =>
+            writer.WriteLine(
+                $"    {header.Type} group {header.Group} index {header.Index} term {header.Term}: "
+                + $"{header.BodyLength} bytes at lsn {lsn}");
 
-        public void OnCorruption(LogCorruption corruption) => Write(writer, $"  CORRUPT {corruption}");
+        public void OnCorruption(LogCorruption corruption) => writer.WriteLine($"  CORRUPT {corruption}");
     }
 }
 
@@ -129,41 +104,6 @@ internal sealed record LogVerdict(
 
     /// <summary>1 if the log ends in a torn write, else 0. Batches after the tear are not counted.</summary>
     internal int Torn => Report.IsTailTorn ? 1 : 0;
-
-    internal int ExitCode => IsIntact ? 0 : 1;
-}
-
-/// <summary>Checks every checksum of a directory. Changes nothing and needs no lock.</summary>
-internal static class LogVerifier
-{
-    /// <summary><exception cref="IOException">The directory is missing.</exception></summary>
-    /// <exception cref="IOException">The directory is missing.</exception>
-    internal static LogVerdict Verify(string directory)
-    {
-        using PortableIoRing ring = PortableIoRing.OpenReadOnly(directory);
-        return Verify(ring);
-    }
-
-    internal static LogVerdict Verify(IIoRing ring) => LogWalk.Run(ring, new SilentObserver(), static _ => { });
-
-    private sealed class SilentObserver : ILogScanObserver
-    {
-        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
-        {
-        }
-
-        public void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs)
-        {
-        }
-
-        public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record, ulong batchLsn, ulong lsn)
-        {
-        }
-
-        public void OnCorruption(LogCorruption corruption)
-        {
-        }
-    }
 }
 
 /// <summary>Recovery's scan without its writes, shared by the inspector and the verifier.</summary>

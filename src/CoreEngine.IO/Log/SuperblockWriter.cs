@@ -26,8 +26,6 @@ internal sealed class SuperblockWriter(IIoRing ring, int file, Superblock curren
     /// <summary>A version has been started, and its second half is not durable yet.</summary>
     private bool _isUpdating;
 
-    internal bool IsRunning => _isRunning;
-
     /// <summary>The oldest segment according to all four durable copies.</summary>
     internal ulong DurableOldest { get; private set; } = current.OldestSegment;
 

@@ -59,9 +59,6 @@ internal sealed class HotStuffCore
     /// <summary>The height of the last delivered block.</summary>
     internal ulong Height => _state.Root.Height;
 
-    /// <summary>The highest height known to be committed.</summary>
-    internal ulong KnownHeight => ulong.Max(Height, _state.Store.CommittedHeight);
-
     internal bool IsVoting => _state.Safety.IsVoting;
 
     /// <summary>Why the core has stopped: conflicting valid certificates or an invalid stored state.</summary>

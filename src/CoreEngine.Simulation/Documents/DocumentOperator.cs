@@ -37,9 +37,6 @@ internal sealed class DocumentOperator(World world)
         }
     }
 
-    /// <summary>Changes that were agreed.</summary>
-    internal long Changes { get; private set; }
-
     /// <summary>Whoever is to have the documents has them, and nobody else.</summary>
     internal bool IsDone =>
         Newest is not { } have || (!have.IsJoint && Next(have, world.Monitors.Configurations.Newest) is null);
@@ -62,7 +59,6 @@ internal sealed class DocumentOperator(World world)
         }
 
         _nextNs = world.Now + PeriodNs;
-        Changes += _asked is { IsCompleted: true, Result.Outcome: Outcome.Committed } ? 1 : 0;
         _asked = null;
         SimulatedReplica? leader = Leader();
         if (leader?.Document!.ControlLog.Configuration is { IsJoint: false } have

@@ -19,9 +19,6 @@ internal sealed class DurableQuorum(World world)
     private readonly List<(ulong Index, ulong Term)> _acknowledged = [];
     private readonly Standing[] _standing = new Standing[world.Options.Replicas + 1];
 
-    /// <summary>Audits so far.</summary>
-    internal int Audits { get; private set; }
-
     /// <summary>
     /// A replica has turned. After its disk has failed D stands still; after a truncation D is compared with the
     /// medium, where a late completion would vouch for entries that are no longer there (Raft S16).
@@ -93,7 +90,6 @@ internal sealed class DurableQuorum(World world)
     /// <summary>Reads every medium as a power cut at this instant would leave it.</summary>
     internal void Audit(ElectionSafety elections)
     {
-        Audits++;
         Configuration newest = world.Monitors.Configurations.Newest;
         ulong[] lacking = new ulong[_acknowledged.Count];
         foreach (SimulatedReplica replica in world.Replicas)

@@ -11,9 +11,6 @@ internal sealed class ElectionSafety(World world)
     private readonly Dictionary<(uint Replica, ulong Incarnation, ulong Term), uint> _votes = [];
     private readonly (ulong Term, uint Candidate)[] _newest = new (ulong, uint)[world.Options.Replicas + 1];
 
-    /// <summary>Elections won so far.</summary>
-    internal int Won => _leaders.Count;
-
     /// <returns>True when a term has just got its leader.</returns>
     internal bool Observe(SimulatedReplica replica)
     {

@@ -16,9 +16,6 @@ internal sealed class HistoryChecker(World world)
     /// <summary>Values whose proposers were told Committed, with their index.</summary>
     internal Dictionary<ulong, ulong> Acknowledged { get; } = [];
 
-    /// <summary>Commands that anybody has applied.</summary>
-    internal int Applied => _history.Count;
-
     /// <summary>Compares a replica with what is known.</summary>
     internal void Observe(SimulatedReplica replica)
     {

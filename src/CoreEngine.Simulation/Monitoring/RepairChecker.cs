@@ -17,9 +17,6 @@ internal sealed class RepairChecker(World world)
     /// <summary>Entries that were fetched from peers, by all replicas in all lives.</summary>
     internal long Repaired { get; private set; }
 
-    /// <summary>Replicas that were damaged and became whole.</summary>
-    internal long MadeWhole { get; private set; }
-
     private readonly ulong[] _applied = new ulong[world.Options.Replicas + 1];
     private readonly long[] _repaired = new long[world.Options.Replicas + 1];
     private readonly long[] _scrubbed = new long[world.Options.Replicas + 1];
@@ -55,7 +52,6 @@ internal sealed class RepairChecker(World world)
             $"replica {replica.Id} applied {core.Frontiers.Applied}, it can read {core.Log.Holes.ReadableLast}");
         if (was && !isCorrupt)
         {
-            MadeWhole++;
             world.Monitors.Rare.Sometimes(RareState.MadeWhole);
             ForgiveRot(replica);
         }

@@ -15,9 +15,6 @@ internal sealed class SessionChecker(World world)
     private readonly Dictionary<ulong, (ulong Digest, uint Replica)> _tables = [];
     private readonly (int BootId, ulong Applied)[] _seen = new (int, ulong)[world.Options.Replicas + 1];
 
-    /// <summary>Answers that came from the table.</summary>
-    internal long Repeats { get; private set; }
-
     /// <summary>A replica has turned: its table is compared with what others held at its index.</summary>
     internal void Observe(SimulatedReplica replica)
     {
@@ -80,7 +77,6 @@ internal sealed class SessionChecker(World world)
             return;
         }
 
-        Repeats += receipt.IsRepeat ? 1 : 0;
         world.Check(Monitor.SessionResult, !known.IsVoid, $"{name} was without effect, and then committed");
         if (known.Index == 0)
         {

@@ -6,7 +6,6 @@ namespace CoreEngine.Context;
 internal sealed class LoopCounters
 {
     internal long Turns;
-    internal long Parks;
     internal long Proposals;
     internal long Applied;
     internal long FramesSent;

@@ -113,9 +113,9 @@ internal sealed class DocumentOpenings
 
     private async Task<ControlGroup> OpenControlAsync()
     {
-        ControlGroup control = await ControlGroup.OpenAsync(
-            machine => _host.OpenGroupAsync(ControlGroup.Name, machine, ControlGroup.Options, default))
-            .ConfigureAwait(false);
+        var control = new ControlGroup(await _host
+            .OpenGroupAsync(ControlGroup.Name, new ControlMachine(), ControlGroup.Options, default)
+            .ConfigureAwait(false));
         _host.Loop.Post(() =>
         {
             DocumentTurns turns = _host.Loop.Service<DocumentTurns>();

@@ -28,7 +28,6 @@ internal sealed class ShardParking(EngineLoop loop)
         }
 
         timeout = isCalled ? 0 : timeout;
-        loop.Shard.Counters.Parks++;
         int count = loop.Shard.Ring.SubmitAndReap(events, timeout);
         Volatile.Write(ref _parked, 0);
         return count;

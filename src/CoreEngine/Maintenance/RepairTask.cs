@@ -19,8 +19,6 @@ internal sealed class RepairTask(GroupRuntime group, LogCorruption? corruption, 
     private ulong _next;
     private bool _wantsSnapshot;
 
-    internal GroupRuntime Group => group;
-
     /// <summary>No peer can supply the entries, and no snapshot covers them yet.</summary>
     internal bool IsStuck { get; private set; }
 

@@ -62,8 +62,6 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
     /// <summary>The tracking state and receipt of a proposal that is not on the fast path.</summary>
     internal ProposalDetails Details => _details ??= new ProposalDetails();
 
-    internal uint Generation => Cell.Generation;
-
     /// <inheritdoc cref="ProposalCell.Stage"/>
     internal ProposalStage Stage
     {

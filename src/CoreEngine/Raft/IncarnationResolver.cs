@@ -39,9 +39,6 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
     private int _rounds;
     private int _cursor;
 
-    /// <summary>The number of incarnations accepted because a peer vouched for them.</summary>
-    internal int Learned { get; private set; }
-
     /// <summary>Counts the times that an incarnation was accepted or rejected peers were let in.</summary>
     internal int Openings { get; private set; }
 
@@ -205,7 +202,6 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         }
 
         known.ReportedEpoch = header.Sequence;
-        Learned++;
         loop.Shard.Options.Report(
             LogEvent.IncarnationAccepted,
             $"replica {body.Replica} is accepted with incarnation {body.Incarnation:x16}: replica {header.From} says "

@@ -69,9 +69,6 @@ internal sealed class SnapshotSender
     /// <summary>The member is making progress, so the log after this snapshot is kept for it.</summary>
     internal bool IsMoving => _shard.Now - _mostSinceNs < _timeoutNs;
 
-    /// <summary>Includes retransmissions.</summary>
-    internal long BytesSent { get; private set; }
-
     /// <summary>When the next retry or rate-limited send is due. Monotonic nanoseconds.</summary>
     internal long Deadline => long.Min(_movedNs + _retryNs, MaySend && !IsReading ? _paidUntilNs : long.MaxValue);
 
@@ -190,7 +187,6 @@ internal sealed class SnapshotSender
 
         _shard.FlushNeeded = true;
         _shard.Counters.FramesSent++;
-        BytesSent += payload.Length;
         _paidUntilNs = long.Max(_paidUntilNs, _shard.Now) + (payload.Length * _nsPerMiB / (1024 * 1024));
         return true;
     }

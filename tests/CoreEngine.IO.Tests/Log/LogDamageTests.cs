@@ -35,7 +35,7 @@ public class LogDamageTests
             Assert.Equal((1UL, (long)page), (damage.Segment, damage.Offset));
             Assert.Equal([Range(Middle)], damage.Ranges);
             Assert.Contains("index 7..8", opened.Message, StringComparison.Ordinal);
-            Assert.Equal(1, LogVerifier.Verify(ring).ExitCode);
+            Assert.False(LogVerifier.Verify(ring).IsIntact);
         }
     }
 

@@ -57,8 +57,6 @@ internal sealed class MoveLog(HashSet<long> moved)
 
     internal bool HasVoidMoves => _voids.Count > 0;
 
-    internal int Count => _byDot.Count;
-
     internal int ChangedCount => _changed.Count;
 
     /// <summary>The move that places an item; null if there is none.</summary>

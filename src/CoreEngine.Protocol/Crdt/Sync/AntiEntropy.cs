@@ -32,9 +32,6 @@ internal sealed class AntiEntropy
     /// <summary>The other members.</summary>
     internal IReadOnlyList<SyncPeer> Peers => _sync.Peers;
 
-    /// <summary>The other members.</summary>
-    internal IReadOnlyList<SyncPeer> Members => _sync.Peers;
-
     /// <summary>The number of replicas, including this one, known to have an event on disk.</summary>
     internal int HoldersOf(ulong dot)
     {

@@ -110,7 +110,6 @@ internal static class Digests
         }
         else
         {
-            sync.Counters.Unequal++;
             sync.Port.Differs(peer.Id);
             StateFetching.Repair(sync, peer);
         }

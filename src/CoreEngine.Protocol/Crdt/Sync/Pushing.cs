@@ -70,7 +70,6 @@ internal static class Pushing
         {
             peer.BeginPush(peer.PushActor);
             peer.ResendNs = long.Min(2 * peer.ResendNs, sync.Options.ResendNsMax);
-            sync.Counters.Resent++;
         }
     }
 }

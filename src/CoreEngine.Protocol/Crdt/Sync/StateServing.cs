@@ -73,7 +73,6 @@ internal static class StateServing
             EndsAtNs = sync.NowNs + sync.Options.ViewNs,
         };
         sync.Served.Add(state);
-        sync.Counters.StatesServed++;
         _ = sync.TrySend(peer, SyncMessage.Opened);
         if (mode == WithSymbols)
         {

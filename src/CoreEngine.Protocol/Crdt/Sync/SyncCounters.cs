@@ -25,15 +25,6 @@ internal sealed class SyncCounters
     /// <summary>Intervals and offered states that were rejected: see <see cref="RejectReason"/>.</summary>
     internal long Refused { get; set; }
 
-    /// <summary>Retransmissions of local events after a timeout.</summary>
-    internal long Resent { get; set; }
-
-    /// <summary>Digests that differed although the peer had the same events.</summary>
-    internal long Unequal { get; set; }
-
-    /// <summary>States that were served to peers, whole or in part.</summary>
-    internal long StatesServed { get; set; }
-
     /// <summary>States of peers that were joined.</summary>
     internal long StatesFetched { get; set; }
 

@@ -30,7 +30,4 @@ internal static class SetRule
                 return OperationRefusal.NotSupported;
         }
     }
-
-    internal static bool Contains(DotStore store, int row, ReadOnlySpan<byte> element) =>
-        row >= 0 && store.First(row, element) >= 0;
 }

@@ -21,9 +21,6 @@ internal sealed class ControlMachine : IStateMachine
 
     internal ControlState State { get; private set; } = new();
 
-    /// <summary>Called with the last index of each applied batch. Must be quick.</summary>
-    internal Action<ulong>? Applied { get; init; }
-
     /// <summary>The index of the last command in the restored snapshot; 0 if none was restored.</summary>
     internal ulong RestoredIndex { get; private set; }
 
@@ -52,13 +49,7 @@ internal sealed class ControlMachine : IStateMachine
                 replies.Reply(entry, bytes);
             }
         }
-
-        Applied?.Invoke(batch.First + (ulong)batch.Count - 1);
     }
-
-    /// <summary>Encodes a document's control updates; null if it has none or is not registered.</summary>
-    internal byte[]? ReadSince(uint document, ulong since, ulong wanted, int bytesMax) =>
-        State.Find(document) is { } found ? ControlUpdates.Since(found, since, State.Index, bytesMax, wanted) : null;
 
     /// <inheritdoc/>
     /// <remarks>The state is small: a few numbers for each document and member.</remarks>

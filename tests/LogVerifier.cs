@@ -1,0 +1,37 @@
+using System;
+using CoreEngine.IO.Ring;
+using CoreEngine.Model;
+
+namespace CoreEngine.IO.Log;
+
+/// <summary>Checks every checksum of a directory. Changes nothing and needs no lock.</summary>
+internal static class LogVerifier
+{
+    /// <exception cref="IOException">The directory is missing.</exception>
+    internal static LogVerdict Verify(string directory)
+    {
+        using PortableIoRing ring = PortableIoRing.OpenReadOnly(directory);
+        return Verify(ring);
+    }
+
+    internal static LogVerdict Verify(IIoRing ring) => LogWalk.Run(ring, new SilentObserver(), static _ => { });
+
+    private sealed class SilentObserver : ILogScanObserver
+    {
+        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
+        {
+        }
+
+        public void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs)
+        {
+        }
+
+        public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record, ulong batchLsn, ulong lsn)
+        {
+        }
+
+        public void OnCorruption(LogCorruption corruption)
+        {
+        }
+    }
+}

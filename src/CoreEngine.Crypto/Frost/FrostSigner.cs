@@ -7,30 +7,22 @@ using CoreEngine.Model.Signing;
 namespace CoreEngine.Crypto.Frost;
 
 /// <summary>Routes signing messages to the coordinator and participants of the newest approved heights.</summary>
-internal sealed class FrostSigner : IThresholdSigner
+internal sealed class FrostSigner(FrostShare share, IThresholdHost host) : IThresholdSigner
 {
     internal const int HeaderBytes = 1 + sizeof(ulong);
 
     private const int HeightsMax = 4;
 
-    private readonly FrostShare _share;
-    private readonly IThresholdHost _host;
-    private readonly Ed25519Verifier _verifier;
+    private readonly FrostShare _share = share;
+    private readonly IThresholdHost _host = host;
+    private readonly Ed25519Verifier _verifier = new Ed25519Verifier(share.GroupPoint.ToArray());
     private readonly SortedList<ulong, Approval> _approvals = [];
 
     /// <summary>Messages to this replica itself. Empty between calls.</summary>
     private readonly Queue<byte[]> _loopback = [];
 
     /// <summary>Each member's last invitation or signature for a height that was not approved yet.</summary>
-    private readonly byte[]?[] _early;
-
-    internal FrostSigner(FrostShare share, IThresholdHost host)
-    {
-        _share = share;
-        _host = host;
-        _verifier = new Ed25519Verifier(share.GroupPoint.ToArray());
-        _early = new byte[share.Replicas.Count][];
-    }
+    private readonly byte[]?[] _early = new byte[share.Replicas.Count][];
 
     public bool Approve(ulong height, ReadOnlySpan<byte> message)
     {

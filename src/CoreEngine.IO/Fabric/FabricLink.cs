@@ -8,7 +8,7 @@ namespace CoreEngine.IO.Fabric;
 
 /// <summary>The fabric state of the link to one peer: its session, lanes and remote inbox.</summary>
 /// <remarks>Shard's thread only. A session lasts as long as the control link's session.</remarks>
-internal sealed class FabricLink : IDisposable
+internal sealed class FabricLink(FabricShared shared, uint peer, int index) : IDisposable
 {
     /// <summary>
     /// The interval at which the hello write repeats, since it may be lost with a provider connection.
@@ -18,10 +18,10 @@ internal sealed class FabricLink : IDisposable
     /// <summary>The minimum interval between reports of this side's write positions.</summary>
     private const long ClaimMs = 1000;
 
-    private readonly FabricShared _shared;
-    private readonly FabricInboxes _inboxes;
-    private readonly FabricRoute _route;
-    private readonly FabricWriter _writer;
+    private readonly FabricShared _shared = shared;
+    private readonly FabricInboxes _inboxes = new FabricInboxes(shared.Endpoint, shared.Options.ClosesAtOnce);
+    private readonly FabricRoute _route = new FabricRoute(shared.Endpoint, shared.Options.IsSharedMemory);
+    private readonly FabricWriter _writer = new FabricWriter(shared.Endpoint, shared.Options.NotifiesSeparately);
     private readonly FabricOutLane[] _out = [new(Lane.Control), new(Lane.Bulk)];
     private readonly FabricInLane[] _in = [new(Lane.Control), new(Lane.Bulk)];
 
@@ -61,21 +61,11 @@ internal sealed class FabricLink : IDisposable
     /// <summary>The peer has confirmed this side's hello write.</summary>
     private bool _isReady;
 
-    internal FabricLink(FabricShared shared, uint peer, int index)
-    {
-        _shared = shared;
-        Peer = peer;
-        Index = index;
-        _inboxes = new FabricInboxes(shared.Endpoint, shared.Options.ClosesAtOnce);
-        _route = new FabricRoute(shared.Endpoint, shared.Options.IsSharedMemory);
-        _writer = new FabricWriter(shared.Endpoint, shared.Options.NotifiesSeparately);
-    }
-
     /// <summary>The peer's ID. A link that is down may be reassigned once its peer has been forgotten.</summary>
-    internal uint Peer { get; set; }
+    internal uint Peer { get; set; } = peer;
 
     /// <summary>This link's index in the transport, which the peer puts in its immediate data.</summary>
-    internal int Index { get; }
+    internal int Index { get; } = index;
 
     internal FabricState State { get; private set; }
 

@@ -41,23 +41,16 @@ internal sealed class SegmentMap
 /// unwritten sector was never acknowledged, so the log ends there. If all its sectors were written it may have been
 /// acknowledged, and counts as corruption. The scan then resumes at the next intact batch.
 /// </remarks>
-internal sealed class LogScanner : IDisposable
+internal sealed class LogScanner(BlockingIo io, ILogScanObserver observer, LogOptions options) : IDisposable
 {
-    private readonly BlockingIo _io;
-    private readonly SegmentReader _reader;
-    private readonly ILogScanObserver _observer;
+    private readonly BlockingIo _io = io;
+    private readonly SegmentReader _reader = new SegmentReader(io, options.ScanBytes, options.Slabs);
+    private readonly ILogScanObserver _observer = observer;
     private readonly BatchAssembler _batch = new();
     private readonly RunList _previousRuns = new();
     private readonly LostRecordTracker _tracker = new();
     private LiveSegment _segment;
     private ulong _oldest;
-
-    internal LogScanner(BlockingIo io, ILogScanObserver observer, LogOptions options)
-    {
-        _io = io;
-        _reader = new SegmentReader(io, options.ScanBytes, options.Slabs);
-        _observer = observer;
-    }
 
     internal RecoveryReport Report { get; } = new();
 

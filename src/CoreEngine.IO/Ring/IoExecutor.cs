@@ -9,15 +9,15 @@ namespace CoreEngine.IO.Ring;
 /// Thread-safe: its state is fixed before the threads start. Failed writes are never retried, and an interrupted call
 /// is repeated only if it cannot have had an effect (open, read).
 /// </remarks>
-internal sealed class IoExecutor : IDisposable
+internal sealed class IoExecutor(int directory, bool isReadOnly) : IDisposable
 {
     private const int ZeroChunkBytes = 256 * 1024;
     internal const uint FileMode = 0x1A4;
     private const string ProbeFile = "probe.tmp";
 
-    private readonly int _directory;
+    private readonly int _directory = directory;
     private readonly AlignedSlab _zeroes = new(ZeroChunkBytes);
-    private readonly bool _isReadOnly;
+    private readonly bool _isReadOnly = isReadOnly;
 
     /// <summary>False if RWF_DSYNC is unsupported; a durable write is then a write and an fdatasync.</summary>
     private bool _hasWriteSync = true;
@@ -26,12 +26,6 @@ internal sealed class IoExecutor : IDisposable
     /// False if the file system rejects O_DIRECT. Durable writes are then buffered, and still fsynced.
     /// </summary>
     private bool _hasDirect = true;
-
-    internal IoExecutor(int directory, bool isReadOnly)
-    {
-        _directory = directory;
-        _isReadOnly = isReadOnly;
-    }
 
     /// <summary>Describes how writes are made durable; set by <see cref="Probe"/>.</summary>
     internal string Method { get; private set; } = "read only";

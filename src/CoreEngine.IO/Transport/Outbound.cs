@@ -14,7 +14,7 @@ namespace CoreEngine.IO.Transport;
 /// thread. When the connection ends, the send thread keeps ownership permanently. <see cref="TryWrite"/> and
 /// <see cref="Flush"/> belong to the shard's thread.
 /// </remarks>
-internal sealed class Outbound
+internal sealed class Outbound(TransportState state, SocketPort port, int bytesMax, Pipe pipe)
 {
     private const int Free = 0;
     private const int WithShard = 1;
@@ -24,10 +24,10 @@ internal sealed class Outbound
     /// <summary>A flush stops sending on the shard's thread after this much; the send thread takes the rest.</summary>
     private const int InlineBytesMax = 1024 * 1024;
 
-    private readonly Pipe _pipe;
-    private readonly TransportState _state;
+    private readonly Pipe _pipe = pipe;
+    private readonly TransportState _state = state;
     private readonly Signal _signal = new();
-    private readonly int _bytesMax;
+    private readonly int _bytesMax = bytesMax;
 
     /// <summary>Written by the shard, not yet flushed. Shard's thread only.</summary>
     private long _staged;
@@ -39,21 +39,13 @@ internal sealed class Outbound
     private volatile bool _closed;
 
     /// <summary>The port being written. Only the owner changes it.</summary>
-    private volatile SocketPort _port;
+    private volatile SocketPort _port = port;
 
     /// <summary>The port that the owner must move to next, or null.</summary>
     private volatile SocketPort? _next;
 
     /// <summary>Bytes sent on all ports, for the <see cref="MovePoint"/>. Owner only.</summary>
     private ulong _sent;
-
-    internal Outbound(TransportState state, SocketPort port, int bytesMax, Pipe pipe)
-    {
-        _state = state;
-        _port = port;
-        _bytesMax = bytesMax;
-        _pipe = pipe;
-    }
 
     /// <summary>Unsent bytes, for tests and metrics. Any thread.</summary>
     internal long QueuedBytes => Volatile.Read(ref _staged) + Volatile.Read(ref _unsent);

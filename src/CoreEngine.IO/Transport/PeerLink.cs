@@ -30,9 +30,9 @@ internal sealed class LinkLanes(IConnection control, IConnection bulk)
 /// new connections never mix. The shard sees a session only between its up and down events from
 /// <see cref="TryTakeEvent"/>.
 /// </remarks>
-internal sealed class PeerLink
+internal sealed class PeerLink(TransportState state, TransportPeer peer, ulong firstSession, bool isDialer)
 {
-    private readonly TransportState _state;
+    private readonly TransportState _state = state;
     private readonly Lock _gate = new();
 
     /// <summary>The installed connections by lane; all have one session ID and incarnation. Under the gate.</summary>
@@ -42,13 +42,13 @@ internal sealed class PeerLink
     /// On the dialer, the session ID to dial, incremented whenever the lanes are taken down. On the accepting side, the
     /// ID last installed, or 0. Under the gate.
     /// </summary>
-    private ulong _session;
+    private ulong _session = isDialer ? firstSession : 0;
 
     /// <summary>The session ID at which this side starts whenever it becomes the dialer.</summary>
-    private readonly ulong _firstSession;
+    private readonly ulong _firstSession = firstSession;
 
-    private TransportPeer _peer;
-    private bool _isDialer;
+    private TransportPeer _peer = peer;
+    private bool _isDialer = isDialer;
     private bool _mustRequestMove;
     private int _isMoveRequested;
     private bool _isNonMember;
@@ -64,17 +64,7 @@ internal sealed class PeerLink
     /// <summary>Both lanes, or null when the link is down. Written under the gate.</summary>
     private LinkLanes? _current;
 
-    internal PeerLink(TransportState state, TransportPeer peer, ulong firstSession, bool isDialer)
-    {
-        _state = state;
-        _peer = peer;
-        _firstSession = firstSession;
-        _isDialer = isDialer;
-        _session = isDialer ? firstSession : 0;
-        Accepted = new ConnectionSlots(state.Options.ConnectionsPerPeerMax);
-    }
-
-    internal ConnectionSlots Accepted { get; }
+    internal ConnectionSlots Accepted { get; } = new ConnectionSlots(state.Options.ConnectionsPerPeerMax);
 
     /// <summary>Whether both lanes have ever been connected at once.</summary>
     internal bool HasBeenUp { get; private set; }

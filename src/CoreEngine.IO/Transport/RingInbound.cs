@@ -9,16 +9,16 @@ namespace CoreEngine.IO.Transport;
 /// Shard's thread only. A frame that spans buffers is copied to a reassembly buffer, which grows with the bytes
 /// received, never with the announced length. <see cref="FrameCodec"/> validates the header before the body is read.
 /// </remarks>
-internal sealed class RingInbound
+internal sealed class RingInbound(UringNetwork network, int group, ulong clusterHash)
 {
     private const int PartialBytesMin = 16 * 1024;
 
-    private readonly UringNetwork _network;
-    private readonly int _group;
-    private readonly FrameRules _rules;
+    private readonly UringNetwork _network = network;
+    private readonly int _group = group;
+    private readonly FrameRules _rules = FrameRules.ForMessages(clusterHash);
 
     /// <summary>A circular queue of buffers with unparsed bytes. It can hold every buffer of the group.</summary>
-    private readonly Chunk[] _chunks;
+    private readonly Chunk[] _chunks = new Chunk[network.BuffersOf(group)];
     private int _first;
     private int _count;
 
@@ -29,14 +29,6 @@ internal sealed class RingInbound
     /// <summary>The first buffer is fully parsed, but the last body returned may still point into it.</summary>
     private bool _isFirstSpent;
     private bool _isPoisoned;
-
-    internal RingInbound(UringNetwork network, int group, ulong clusterHash)
-    {
-        _network = network;
-        _group = group;
-        _rules = FrameRules.ForMessages(clusterHash);
-        _chunks = new Chunk[network.BuffersOf(group)];
-    }
 
     /// <summary>Bytes received but not yet parsed.</summary>
     internal int PendingBytes { get; private set; }

@@ -4,7 +4,7 @@ namespace CoreEngine.Protocol.Raft;
 
 /// <summary>This replica's lease and its wait for an earlier leader's lease.</summary>
 /// <remarks>All times are monotonic nanoseconds of this replica's own clock.</remarks>
-internal sealed class LeaseState
+internal sealed class LeaseState(int readsMax)
 {
     internal const long Unknown = -1;
 
@@ -16,8 +16,6 @@ internal sealed class LeaseState
 
     /// <summary>Shared by all groups without leases or closed timestamps. Never modified.</summary>
     internal static LeaseState None { get; } = new(0);
-
-    internal LeaseState(int readsMax) => Waiting = new ReadQueue(readsMax);
 
     /// <summary>The log's last index and term at the last tick, and the time of the first tick that saw them.</summary>
     internal ulong SeenIndex = ulong.MaxValue;
@@ -45,7 +43,7 @@ internal sealed class LeaseState
     internal long WantedUntilNs = Unknown;
 
     /// <summary>Leader: reads that wait for the lease to be renewed.</summary>
-    internal readonly ReadQueue Waiting;
+    internal readonly ReadQueue Waiting = new ReadQueue(readsMax);
 
     internal void Reset()
     {

@@ -6,18 +6,18 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>The state of log repair. Arrays and bit masks use member indexes.</summary>
-internal sealed class RepairState
+internal sealed class RepairState(StateLoss stateLoss, ulong firstRound)
 {
     /// <summary>The state that may have been lost. Set by recovery or <see cref="RollbackDetection"/>.</summary>
-    internal StateLoss PossibleLoss { get; set; }
+    internal StateLoss PossibleLoss { get; set; } = stateLoss;
 
     /// <summary>
     /// The latest request round. Starts at random, so that replies from before a restart do not match.
     /// </summary>
-    internal ulong Round { get; set; }
+    internal ulong Round { get; set; } = firstRound;
 
     /// <summary>The initial value of <see cref="Round"/>. Valid replies have a higher round.</summary>
-    internal ulong FirstRound { get; }
+    internal ulong FirstRound { get; } = firstRound;
 
     /// <summary>When the next request is due.</summary>
     internal long DeadlineNs { get; set; }
@@ -87,12 +87,5 @@ internal sealed class RepairState
         _verdicts[member] = verdict;
         Requested &= ~(1UL << member);
         Silent &= ~(1UL << member);
-    }
-
-    internal RepairState(StateLoss stateLoss, ulong firstRound)
-    {
-        PossibleLoss = stateLoss;
-        FirstRound = firstRound;
-        Round = firstRound;
     }
 }

@@ -75,25 +75,17 @@ internal sealed record LocalStep(
 /// The core is deterministic: what it does in a state with an input is computed once, by the real code, and looked up
 /// ever after. It cannot be copied; a state is rebuilt by repeating what led to it since its last start.
 /// </remarks>
-internal sealed class LocalTable
+internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, LogTable logs)
 {
-    private readonly ExplorerBounds _bounds;
-    private readonly MessageTable _messages;
-    private readonly LogTable _logs;
+    private readonly ExplorerBounds _bounds = bounds;
+    private readonly MessageTable _messages = messages;
+    private readonly LogTable _logs = logs;
     private readonly List<LocalState> _states = [];
     private readonly Dictionary<string, int> _numbers = [];
     private readonly Dictionary<ulong, LocalStep> _steps = [];
     private readonly List<(int Parent, uint Code, int Next)> _reunions = [];
-    private readonly CanonicalWriter _writer;
+    private readonly CanonicalWriter _writer = new CanonicalWriter(messages.Permutations);
     private readonly Stack<Input> _path = new();
-
-    internal LocalTable(ExplorerBounds bounds, MessageTable messages, LogTable logs)
-    {
-        _bounds = bounds;
-        _messages = messages;
-        _logs = logs;
-        _writer = new CanonicalWriter(messages.Permutations);
-    }
 
     internal int Count => _states.Count;
 

@@ -10,7 +10,8 @@ namespace CoreEngine.Loop;
 /// turns are short and few groups are at full rate, and slowly otherwise. A group without a token waits for another
 /// election timeout. Shard's thread only.
 /// </remarks>
-internal sealed class CampaignPace
+/// <param name="heartbeatNs">A turn longer than this marks the shard as overloaded for four heartbeats.</param>
+internal sealed class CampaignPace(long heartbeatNs)
 {
     /// <summary>Elections that may start at once.</summary>
     internal const int BurstMax = 256;
@@ -27,20 +28,13 @@ internal sealed class CampaignPace
     /// <summary>With this many groups sending heartbeats at full rate, the slow limits apply.</summary>
     internal const int FullRateMax = 256;
 
-    private readonly long _turnNsMax;
-    private readonly long _overloadedNs;
+    private readonly long _turnNsMax = heartbeatNs;
+    private readonly long _overloadedNs = 4 * heartbeatNs;
     private long _overloadedUntilNs;
     private long _turnBeganNs;
     private bool _continued;
     private long _filledNs;
     private long _tokens = BurstMax;
-
-    /// <param name="heartbeatNs">A turn longer than this marks the shard as overloaded for four heartbeats.</param>
-    internal CampaignPace(long heartbeatNs)
-    {
-        _turnNsMax = heartbeatNs;
-        _overloadedNs = 4 * heartbeatNs;
-    }
 
     /// <summary>A recent turn was long, and the next one followed without a pause.</summary>
     internal bool IsOverloaded => _turnBeganNs < _overloadedUntilNs;

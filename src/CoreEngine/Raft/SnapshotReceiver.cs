@@ -14,7 +14,8 @@ namespace CoreEngine.Raft;
 /// matches the manifest (Raft S39). A new leader with the identical snapshot resumes the transfer; any other snapshot
 /// restarts it (S41).
 /// </remarks>
-internal sealed class SnapshotReceiver
+internal sealed class SnapshotReceiver(
+    ShardContext shard, GroupContext group, in SnapshotIdentity identity, in SnapshotManifest manifest)
 {
     /// <summary>Bytes that the leader may have in flight beyond those written here.</summary>
     internal const long WindowBytes = 8 * SnapshotFormat.ChunkBytesMax;
@@ -22,10 +23,10 @@ internal sealed class SnapshotReceiver
     /// <summary>Bounds the queue if chunks are small.</summary>
     private const int QueueMax = 64;
 
-    private readonly ShardContext _shard;
-    private readonly GroupContext _group;
-    private readonly SnapshotManifest _manifest;
-    private readonly SnapshotSink _sink;
+    private readonly ShardContext _shard = shard;
+    private readonly GroupContext _group = group;
+    private readonly SnapshotManifest _manifest = manifest;
+    private readonly SnapshotSink _sink = new SnapshotSink(shard.Snapshots, SnapshotFormat.IncomingOf(group.Id));
     private readonly Queue<byte[]> _queue = new();
     private long _expected = SnapshotFormat.FirstChunk;
     private uint _ordinal;
@@ -34,17 +35,7 @@ internal sealed class SnapshotReceiver
     private ulong _term;
     private bool _isReplyOwed;
 
-    internal SnapshotReceiver(
-        ShardContext shard, GroupContext group, in SnapshotIdentity identity, in SnapshotManifest manifest)
-    {
-        _shard = shard;
-        _group = group;
-        Identity = identity;
-        _manifest = manifest;
-        _sink = new SnapshotSink(shard.Snapshots, SnapshotFormat.IncomingOf(group.Id));
-    }
-
-    internal SnapshotIdentity Identity { get; }
+    internal SnapshotIdentity Identity { get; } = identity;
 
     /// <summary>The complete snapshot, once it is durable under its final name.</summary>
     internal SnapshotFile? File => _sink.File;

@@ -4,24 +4,8 @@ using System.IO;
 namespace CoreEngine.IO.Transport.Tls;
 
 /// <summary>A TLS handshake failed. Caught and logged within the transport.</summary>
-internal sealed class TlsRefusedException : IOException
+internal sealed class TlsRefusedException(HelloRefusal refusal, string message, Exception? cause = null)
+    : IOException(message, cause)
 {
-    public TlsRefusedException()
-    {
-    }
-
-    public TlsRefusedException(string message)
-        : base(message)
-    {
-    }
-
-    public TlsRefusedException(string message, Exception innerException)
-        : base(message, innerException)
-    {
-    }
-
-    internal TlsRefusedException(HelloRefusal refusal, string message, Exception? innerException = null)
-        : base(message, innerException) => Refusal = refusal;
-
-    internal HelloRefusal Refusal { get; } = HelloRefusal.TlsFailed;
+    internal HelloRefusal Refusal => refusal;
 }

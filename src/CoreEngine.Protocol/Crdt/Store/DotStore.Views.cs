@@ -130,28 +130,19 @@ internal sealed partial class DotStore
 /// It may be read on another thread. A slot that was free at the opening may be filled meanwhile, but
 /// <see cref="Vector"/> does not cover that dot. Call <see cref="DotStore.Close"/> on the store's thread.
 /// </remarks>
-internal sealed class StateView
+internal sealed class StateView(DotStore store, uint epoch, VersionVector vector, DotEntry[] entries, int slotCount)
 {
-    private readonly DotStore _store;
-    private readonly DotEntry[] _entries;
-
-    internal StateView(DotStore store, uint epoch, VersionVector vector, DotEntry[] entries, int slotCount)
-    {
-        _store = store;
-        _entries = entries;
-        Epoch = epoch;
-        Vector = vector;
-        SlotCount = slotCount;
-    }
+    private readonly DotStore _store = store;
+    private readonly DotEntry[] _entries = entries;
 
     /// <summary>Rises with every view of the store.</summary>
-    internal uint Epoch { get; }
+    internal uint Epoch { get; } = epoch;
 
     /// <summary>The events that the view reflects.</summary>
-    internal VersionVector Vector { get; }
+    internal VersionVector Vector { get; } = vector;
 
     /// <summary>The number of slots to scan.</summary>
-    internal int SlotCount { get; }
+    internal int SlotCount { get; } = slotCount;
 
     /// <summary>Reads a slot, and returns whether its entry belongs to this view.</summary>
     internal bool TryRead(int slot, out DotEntry entry)

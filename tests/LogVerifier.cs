@@ -1,4 +1,5 @@
 using System;
+using System.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 
@@ -18,19 +19,7 @@ internal static class LogVerifier
 
     private sealed class SilentObserver : ILogScanObserver
     {
-        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
-        {
-        }
-
-        public void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs)
-        {
-        }
-
         public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record, ulong batchLsn, ulong lsn)
-        {
-        }
-
-        public void OnCorruption(LogCorruption corruption)
         {
         }
     }

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 
@@ -160,17 +161,8 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
         Abandon();
     }
 
-    private List<Operation> InOrder()
-    {
-        var operations = new List<Operation>();
-        foreach ((Operation operation, _) in _operations.UnorderedItems)
-        {
-            operations.Add(operation);
-        }
-
-        operations.Sort(static (left, right) => left.Sequence.CompareTo(right.Sequence));
-        return operations;
-    }
+    private List<Operation> InOrder() =>
+        [.. _operations.UnorderedItems.Select(static item => item.Element).OrderBy(static item => item.Sequence)];
 
     /// <summary>While the disk is held, one write ends all the same: in the turn that follows, before any
     /// other.</summary>

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using System.Runtime.CompilerServices;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -221,6 +222,9 @@ internal sealed class World : IDisposable
             replica.Start();
         }
     }
+
+    /// <summary>A new object for each replica, indexed by its ID.</summary>
+    internal T[] PerReplica<T>(Func<T> create) => [.. Enumerable.Range(0, Options.Replicas + 1).Select(_ => create())];
 
     /// <summary>The power of every replica fails at this instant.</summary>
     internal void PowerCutAll()

@@ -7,7 +7,6 @@ using System.Numerics;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;

@@ -1,7 +1,4 @@
-using System;
-using System.Diagnostics;
 using System.Globalization;
-using System.Threading;
 using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Bench;

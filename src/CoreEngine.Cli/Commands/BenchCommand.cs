@@ -214,7 +214,7 @@ internal static class BenchCommand
             "--outstanding: use 1 to 65536");
         return new RemoteBenchSettings
         {
-            Peers = ReadPeers(parsed.GetRequiredValue(Peers)),
+            Peers = EndpointText.ResolveAll("--peers", parsed.GetRequiredValue(Peers)),
             Seconds = seconds,
             Repetitions = repetitions,
             Payloads = payloads,
@@ -231,16 +231,5 @@ internal static class BenchCommand
         {
             throw new BadInputException(complaint);
         }
-    }
-
-    private static List<IPEndPoint> ReadPeers(string text)
-    {
-        var peers = new List<IPEndPoint>();
-        foreach (string part in text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
-        {
-            peers.Add(EndpointText.Resolve("--peers", part));
-        }
-
-        return peers.Count > 0 ? peers : throw new BadInputException($"--peers: is empty; {EndpointText.RemoteRemedy}");
     }
 }

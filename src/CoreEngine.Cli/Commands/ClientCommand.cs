@@ -1,7 +1,5 @@
 using System;
-using System.Collections.Generic;
 using System.CommandLine;
-using System.Net;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Config;
 using CoreEngine.Cli.Workload;
@@ -85,7 +83,7 @@ internal static class ClientCommand
 
         return new WorkloadOptions
         {
-            Endpoints = ReadEndpoints(parsed.GetRequiredValue(Connect)),
+            Endpoints = EndpointText.ResolveAll("--connect", parsed.GetRequiredValue(Connect)),
             Duration = TimeSpan.FromSeconds(Value(Seconds, 0, 86_400)),
             Clients = Value(Clients, 0, CountMax),
             Keys = Value(Keys, 1, CountMax),
@@ -99,17 +97,5 @@ internal static class ClientCommand
             History = parsed.GetValue(History),
             Prefix = parsed.GetRequiredValue(Prefix),
         };
-    }
-
-    private static List<IPEndPoint> ReadEndpoints(string text)
-    {
-        var endpoints = new List<IPEndPoint>();
-        foreach (string part in text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
-        {
-            endpoints.Add(EndpointText.Resolve("--connect", part));
-        }
-
-        return endpoints.Count > 0 ? endpoints
-            : throw new BadInputException($"--connect: is empty; {EndpointText.RemoteRemedy}");
     }
 }

@@ -14,14 +14,6 @@ internal sealed class LogAudit : ILogScanObserver
     private readonly Dictionary<uint, BlockAudit> _groups = [];
     private ClusterId _cluster;
 
-    public void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
-    {
-    }
-
-    public void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs)
-    {
-    }
-
     public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record, ulong batchLsn, ulong lsn)
     {
         if (!_groups.TryGetValue(header.Group, out BlockAudit? group))
@@ -30,10 +22,6 @@ internal sealed class LogAudit : ILogScanObserver
         }
 
         group.OnRecord(header, record);
-    }
-
-    public void OnCorruption(LogCorruption corruption)
-    {
     }
 
     internal LogVerdict Scan(string directory)

@@ -1,5 +1,6 @@
 using System;
 using System.CommandLine;
+using System.Linq;
 using CoreEngine.Cli.Show;
 
 namespace CoreEngine.Cli.Commands;
@@ -43,12 +44,7 @@ internal static class ShowCommand
 
     private static void List()
     {
-        int width = 0;
-        foreach (Demonstrator demonstrator in Demonstrator.All)
-        {
-            width = int.Max(width, demonstrator.Word.Length);
-        }
-
+        int width = Demonstrator.All.Max(static demonstrator => demonstrator.Word.Length);
         foreach (Demonstrator demonstrator in Demonstrator.All)
         {
             Console.WriteLine($"{demonstrator.Word.PadRight(width)}  {demonstrator.Title}");

@@ -1,3 +1,5 @@
+using System;
+using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Net;
@@ -52,7 +54,7 @@ internal static class EndpointText
     internal static bool TryParse(string text, [NotNullWhen(true)] out IPEndPoint? endpoint)
     {
         const string Local = "localhost:";
-        if (text.StartsWith(Local, System.StringComparison.OrdinalIgnoreCase))
+        if (text.StartsWith(Local, StringComparison.OrdinalIgnoreCase))
         {
             text = string.Concat("127.0.0.1:", text[Local.Length..]);
         }
@@ -61,7 +63,16 @@ internal static class EndpointText
         endpoint = null;
         int colon = text.LastIndexOf(':');
         bool hasPort = colon > 0
-            && (text[colon - 1] == ']' || text.IndexOf(':', System.StringComparison.Ordinal) == colon);
+            && (text[colon - 1] == ']' || text.IndexOf(':', StringComparison.Ordinal) == colon);
         return hasPort && IPEndPoint.TryParse(text, out endpoint) && endpoint.Port > 0;
+    }
+
+    /// <summary>Resolves a comma-separated list of at least one address.</summary>
+    internal static List<IPEndPoint> ResolveAll(string option, string text)
+    {
+        string[] parts = text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        return parts.Length > 0
+            ? [.. parts.Select(part => Resolve(option, part))]
+            : throw new BadInputException($"{option}: is empty; {RemoteRemedy}");
     }
 }

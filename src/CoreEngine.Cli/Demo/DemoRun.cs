@@ -168,7 +168,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         ulong held = (await Cluster.WaitAsync(static _ => true, string.Empty, Patience, stop))
             .Max(static view => view?.Committed ?? 0);
         long killed = FailoverWindow.Now();
-        await Task.WhenAll(Cluster.Replicas.Select(static replica => replica.KillAsync()));
+        await Cluster.KillAsync();
         screen.Note("SIGKILL to all three replicas");
         await Cluster.StartAsync();
         string name = string.Create(

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Show;
@@ -162,16 +163,7 @@ internal sealed class BenOrDemonstration : IDemonstration
     private static byte CommonCoin(ulong seed, int round) =>
         (byte)(new Prng(unchecked(seed + (ulong)round)).Next() >> 63);
 
-    private static int Count(int[] rounds, int round)
-    {
-        int count = 0;
-        foreach (int one in rounds)
-        {
-            count += int.Min(one, Bars) == round ? 1 : 0;
-        }
-
-        return count;
-    }
+    private static int Count(int[] rounds, int round) => rounds.Count(one => int.Min(one, Bars) == round);
 
     private static string Bar(int count) => new('#', (count + 39) / 40);
 

@@ -57,15 +57,10 @@ internal sealed class BoundsDemonstration : IDemonstration
             + $"use? A stable leader, batches of one, {Commits} writes one after another; heartbeats are left out. "
             + "Every link takes the same time, disks take none.");
         page.Section("Messages for each write (bound, measured mean)");
-        var rows = new List<string[]>();
-        foreach (BoundsRow row in Rows)
-        {
-            rows.Add(
-            [
-                Text(row.Replicas), Text(row.ToCommitBound), Text(row.ToCommit), Text(row.ToAllBound), Text(row.ToAll),
-            ]);
-        }
-
+        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
+        [
+            Text(row.Replicas), Text(row.ToCommitBound), Text(row.ToCommit), Text(row.ToAllBound), Text(row.ToAll),
+        ]);
         page.Table(["n", "until committed: at least", "engine", "until all know: at least", "engine"], rows);
         page.Say(
             "Until committed: a majority without the leader, floor(n/2), must be told and must answer. Until all know: "

@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using CoreEngine.Simulation;
 using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
@@ -149,10 +150,7 @@ internal sealed class CapDemonstration : IDemonstration
         }
 
         clients.AwaitAll();
-        foreach (ClientOperation call in clients.Operations)
-        {
-            EvenSplitSuccesses += call.Type == HistoryEventType.Ok ? 1 : 0;
-        }
+        EvenSplitSuccesses = clients.Operations.Count(static call => call.Type == HistoryEventType.Ok);
     }
 
     /// <summary>Two copies that forward writes to each other when they can, and answer from what they have.</summary>

@@ -61,16 +61,11 @@ internal sealed class CommitWaitDemonstration : IDemonstration
             + $"e, and know e. A client commits at one server and, {GapUs} us after the answer, at another: "
             + $"{Transactions} in a row. Is the later one's timestamp always the higher one (external consistency)?");
         page.Section("What happened");
-        var rows = new List<string[]>();
-        foreach (CommitWaitRow row in Rows)
-        {
-            rows.Add(
-            [
-                Text(row.UncertaintyUs), Text(row.MeanWaitUs), Text(row.LongestWaitUs),
-                Text(row.InversionsWithWait), Text(row.InversionsWithout),
-            ]);
-        }
-
+        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
+        [
+            Text(row.UncertaintyUs), Text(row.MeanWaitUs), Text(row.LongestWaitUs),
+            Text(row.InversionsWithWait), Text(row.InversionsWithout),
+        ]);
         page.Table(
             ["e (us)", "mean wait (us)", "longest (us)", "out of order with wait", "out of order without"], rows);
         page.Paragraph(

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Text;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -180,19 +181,7 @@ internal sealed class ScriptedCore
     internal RaftState State => _core.State;
 
     /// <summary>Terms of the entries on the medium, from index 1.</summary>
-    internal ulong[] Terms
-    {
-        get
-        {
-            ulong[] terms = new ulong[_records.Count];
-            for (int i = 0; i < terms.Length; i++)
-            {
-                terms[i] = RecordHeader.Read(_records[i]).Term;
-            }
-
-            return terms;
-        }
-    }
+    internal ulong[] Terms => [.. _records.Select(static record => RecordHeader.Read(record).Term)];
 
     /// <summary>The command at an index of the medium; null for an anchor or beyond the end.</summary>
     internal string? CommandAt(ulong index)

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 
 namespace CoreEngine.Cli.Show;
 
@@ -79,18 +80,7 @@ internal sealed record Demonstrator(string Word, string Title, Func<ulong, IDemo
     ];
 
     /// <summary>The demonstrator of a word; null when there is none.</summary>
-    internal static Demonstrator? Find(string word)
-    {
-        foreach (Demonstrator one in All)
-        {
-            if (one.Word == word)
-            {
-                return one;
-            }
-        }
-
-        return null;
-    }
+    internal static Demonstrator? Find(string word) => All.FirstOrDefault(one => one.Word == word);
 
     /// <summary>Runs it and describes what came out.</summary>
     /// <param name="seed">Decides everything that chance decides.</param>

@@ -72,16 +72,11 @@ internal sealed class ElectionStallDemonstration : IDemonstration
             + "each setting. The window ends when a proposal is committed that was made at the new leader as soon as "
             + "there was one. Times in virtual ms; a link takes 0.02 to 0.2 ms, a disk write 0.07 to 0.25 ms.");
         page.Section("What happened");
-        var rows = new List<string[]>();
-        foreach (StallRow row in Rows)
-        {
-            rows.Add(
-            [
-                Text(row.HeartbeatMs), Text(row.ElectionMinMs), Text(row.ElectionMaxMs),
-                Text(row.ShortestMs), Text(row.MedianMs), Text(row.LongestMs),
-            ]);
-        }
-
+        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
+        [
+            Text(row.HeartbeatMs), Text(row.ElectionMinMs), Text(row.ElectionMaxMs),
+            Text(row.ShortestMs), Text(row.MedianMs), Text(row.LongestMs),
+        ]);
         page.Table(["heartbeat", "timeout from", "to", "window: shortest", "median", "longest"], rows);
         page.Paragraph(
             "Verdict",

@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using CoreEngine.Protocol;
 
 namespace CoreEngine.Cli.Show;
@@ -48,12 +49,7 @@ internal sealed class Figure8Demonstration : IDemonstration
     {
         for (int index = leader.Length; index > 0; index--)
         {
-            int holders = 0;
-            foreach (ulong[] log in logs)
-            {
-                holders += log.Length >= index && log[index - 1] == leader[index - 1] ? 1 : 0;
-            }
-
+            int holders = logs.Count(log => log.Length >= index && log[index - 1] == leader[index - 1]);
             if (2 * holders > logs.Count)
             {
                 return (ulong)index;
@@ -105,12 +101,7 @@ internal sealed class Figure8Demonstration : IDemonstration
         script.Restart(5);
         script.Campaign(5, static _ => true);
         Note(Overwritten, script, 5, "(d) 1 crashes; 5 is back and wins");
-        bool isHeld = false;
-        foreach (ScriptedCore core in script.Cores)
-        {
-            isHeld |= core.IsUp && core.CommandAt(CommandIndex) == Command;
-        }
-
+        bool isHeld = script.Cores.Any(static core => core.IsUp && core.CommandAt(CommandIndex) == Command);
         NaiveLoses = wasCommitted && !isHeld;
         for (int i = 0; i < (int)engine; i++)
         {
@@ -165,12 +156,7 @@ internal sealed class Figure8Demonstration : IDemonstration
 
     private static void Note(List<Figure8Step> steps, CoreScript script, uint leader, string what)
     {
-        var logs = new List<ulong[]>();
-        foreach (ScriptedCore core in script.Cores)
-        {
-            logs.Add(core.Terms);
-        }
-
+        List<ulong[]> logs = [.. script.Cores.Select(static core => core.Terms)];
         steps.Add(new Figure8Step(
             what,
             leader,
@@ -180,24 +166,12 @@ internal sealed class Figure8Demonstration : IDemonstration
             CountAnyTerm(script[leader].Terms, logs)));
     }
 
-    private static List<string[]> Rows(List<Figure8Step> steps)
-    {
-        var rows = new List<string[]>();
-        foreach (Figure8Step step in steps)
-        {
-            var row = new List<string> { step.What, Text(step.Leader), Text(step.Term) };
-            foreach (ulong[] log in step.Logs)
-            {
-                row.Add(string.Join(" ", log));
-            }
-
-            row.Add(Text(step.Engine));
-            row.Add(Text(step.Naive));
-            rows.Add([.. row]);
-        }
-
-        return rows;
-    }
+    private static List<string[]> Rows(List<Figure8Step> steps) => steps.ConvertAll<string[]>(static step =>
+        [
+            step.What, Text(step.Leader), Text(step.Term),
+            .. step.Logs.Select(static log => string.Join(" ", log)),
+            Text(step.Engine), Text(step.Naive),
+        ]);
 
     private static string Text(ulong number) => number.ToString(CultureInfo.InvariantCulture);
 }

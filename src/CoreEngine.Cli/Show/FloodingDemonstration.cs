@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using System.Numerics;
 
 namespace CoreEngine.Cli.Show;
@@ -15,19 +16,9 @@ internal sealed class FloodingDemonstration : IDemonstration
 
     internal List<FloodingRow> Rows { get; } = [];
 
-    public bool Holds
-    {
-        get
-        {
-            bool holds = Rows.Count > 0;
-            foreach (FloodingRow row in Rows)
-            {
-                holds &= row.Rounds > row.Crashes ? row.Disagreements == 0 : row.Disagreements > 0;
-            }
-
-            return holds;
-        }
-    }
+    public bool Holds =>
+        Rows.Count > 0
+        && Rows.All(static row => row.Rounds > row.Crashes ? row.Disagreements == 0 : row.Disagreements > 0);
 
     internal static FloodingDemonstration Run(ulong seed)
     {
@@ -52,15 +43,10 @@ internal sealed class FloodingDemonstration : IDemonstration
             + "after round, then decides for the smallest. A crashing process reaches only some of the others in its "
             + "last round. All inputs of one bit and all patterns of crashes are tried.");
         page.Section("What was found");
-        var rows = new List<string[]>();
-        foreach (FloodingRow row in Rows)
-        {
-            rows.Add(
-            [
-                Text(row.Processes), Text(row.Crashes), Text(row.Rounds), Text(row.Executions), Text(row.Disagreements),
-            ]);
-        }
-
+        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
+        [
+            Text(row.Processes), Text(row.Crashes), Text(row.Rounds), Text(row.Executions), Text(row.Disagreements),
+        ]);
         page.Table(["n", "f", "rounds", "executions", "disagree"], rows);
         page.Section("A run that disagrees, for each row that has one");
         foreach (FloodingRow row in Rows)

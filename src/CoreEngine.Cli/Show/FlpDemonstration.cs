@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -149,16 +150,9 @@ internal sealed class FlpDemonstration : IDemonstration
             LeadersUnderSiege += world.Leader is null ? 0 : 1;
         }
 
-        foreach (SimulatedReplica replica in world.Replicas)
-        {
-            TermsUnderSiege = ulong.Max(TermsUnderSiege, replica.Core.Term);
-        }
-
-        foreach (Task<Receipt> proposal in proposals)
-        {
-            CommittedUnderSiege += proposal.IsCompleted && proposal.Result.Outcome == Outcome.Committed ? 1 : 0;
-        }
-
+        TermsUnderSiege = world.Replicas.ToArray().Max(static replica => replica.Core.Term);
+        CommittedUnderSiege =
+            proposals.Count(static proposal => proposal is { IsCompleted: true, Result.Outcome: Outcome.Committed });
         FramesDelivered = world.Network.Delivered;
         world.Network.Delays.Clear();
         world.RunUntil(() => world.Leader is not null, "a leader after the siege");

@@ -1,4 +1,6 @@
+using System;
 using System.Collections.Generic;
+using System.Linq;
 
 namespace CoreEngine.Cli.Show;
 
@@ -27,7 +29,7 @@ internal static class KnowledgeModel
             for (int level = 1; ; level++)
             {
                 bool[] next = EverybodyKnows(known, views);
-                if (!Any(next))
+                if (!next.Contains(true))
                 {
                     break;
                 }
@@ -36,7 +38,7 @@ internal static class KnowledgeModel
                 if (level > runs)
                 {
                     // More levels than runs: the set has stopped shrinking, and what is left is common knowledge.
-                    common += Count(next);
+                    common += next.Count(true);
                     break;
                 }
 
@@ -110,21 +112,12 @@ internal static class KnowledgeModel
         return name;
     }
 
-    private static bool[] Attacks(int runs)
-    {
-        bool[] attacks = new bool[runs];
-        for (int run = 1; run < runs; run += 2)
-        {
-            attacks[run] = true;
-        }
-
-        return attacks;
-    }
+    private static bool[] Attacks(int runs) => [.. Enumerable.Range(0, runs).Select(int.IsOddInteger)];
 
     private static bool[] EverybodyKnows(bool[] fact, int[][] views)
     {
         bool[] known = new bool[fact.Length];
-        System.Array.Fill(known, true);
+        Array.Fill(known, true);
         for (int general = 0; general < Generals; general++)
         {
             var doubtful = new HashSet<int>();
@@ -143,18 +136,5 @@ internal static class KnowledgeModel
         }
 
         return known;
-    }
-
-    private static bool Any(bool[] set) => System.Array.IndexOf(set, true) >= 0;
-
-    private static int Count(bool[] set)
-    {
-        int count = 0;
-        foreach (bool one in set)
-        {
-            count += one ? 1 : 0;
-        }
-
-        return count;
     }
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Simulation;
@@ -28,20 +29,9 @@ internal sealed class MinLatencyDemonstration : IDemonstration
 
     internal List<LatencyRow> Rows { get; } = [];
 
-    public bool Holds
-    {
-        get
-        {
-            bool holds = Rows.Count > 0;
-            foreach (LatencyRow row in Rows)
-            {
-                holds &= long.Abs(row.LeaderMeasuredNs - row.LeaderFloorNs) <= TickNs;
-                holds &= long.Abs(row.FarMeasuredNs - row.FarFloorNs) <= TickNs;
-            }
-
-            return holds;
-        }
-    }
+    public bool Holds => Rows.Count > 0 && Rows.All(static row =>
+        long.Abs(row.LeaderMeasuredNs - row.LeaderFloorNs) <= TickNs
+        && long.Abs(row.FarMeasuredNs - row.FarFloorNs) <= TickNs);
 
     internal static MinLatencyDemonstration Run(ulong seed)
     {
@@ -85,16 +75,11 @@ internal sealed class MinLatencyDemonstration : IDemonstration
         page.Table(["between", .. Regions], matrix);
         page.Line("between two replicas of one region: 0.5; a durable write: 0.5");
         page.Section("Floor, and the best of the engine in a simulation with those delays (ms)");
-        var rows = new List<string[]>();
-        foreach (LatencyRow row in Rows)
-        {
-            rows.Add(
-            [
-                row.Placement, row.Leader, Text(row.LeaderFloorNs), Text(row.LeaderMeasuredNs),
-                row.Far, Text(row.FarFloorNs), Text(row.FarMeasuredNs),
-            ]);
-        }
-
+        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
+        [
+            row.Placement, row.Leader, Text(row.LeaderFloorNs), Text(row.LeaderMeasuredNs),
+            row.Far, Text(row.FarFloorNs), Text(row.FarMeasuredNs),
+        ]);
         page.Table(
             ["replicas", "leader in", "floor", "measured", "client in", "floor", "measured"], rows);
         page.Paragraph(
@@ -197,22 +182,9 @@ internal sealed class MinLatencyDemonstration : IDemonstration
         return best;
     }
 
-    private static string Describe(int[] placement)
-    {
-        string text = string.Empty;
-        for (int region = 0; region < Regions.Length; region++)
-        {
-            int count = 0;
-            foreach (int place in placement)
-            {
-                count += place == region ? 1 : 0;
-            }
-
-            text += count == 0 ? string.Empty : $"{(text.Length > 0 ? ", " : string.Empty)}{Regions[region]} x{count}";
-        }
-
-        return text;
-    }
+    private static string Describe(int[] placement) => string.Join(
+        ", ",
+        placement.Order().CountBy(static region => region).Select(static one => $"{Regions[one.Key]} x{one.Value}"));
 
     private static string Text(long nanoseconds) =>
         (nanoseconds / (double)MillisecondNs).ToString("F3", CultureInfo.InvariantCulture);

@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 
 namespace CoreEngine.Cli.Show;
 
@@ -22,21 +23,8 @@ internal sealed class PaxosDemonstration : IDemonstration
     /// <summary>Messages of one decision when nobody competes and nothing is lost.</summary>
     internal int CalmMessages { get; private set; }
 
-    public bool Holds
-    {
-        get
-        {
-            bool holds = CalmMessages is > 0 and <= 4 * PaxosRun.Acceptors;
-            foreach (PaxosRow row in Rows)
-            {
-                holds &= row.Gap == PaxosGap.None
-                    ? row.Violations == 0 && row.Decided > Seeds / 2
-                    : row.Violations > 0;
-            }
-
-            return holds;
-        }
-    }
+    public bool Holds => CalmMessages is > 0 and <= 4 * PaxosRun.Acceptors && Rows.All(static row =>
+        row.Gap == PaxosGap.None ? row.Violations == 0 && row.Decided > Seeds / 2 : row.Violations > 0);
 
     internal static PaxosDemonstration Run(ulong seed)
     {
@@ -61,16 +49,11 @@ internal sealed class PaxosDemonstration : IDemonstration
             + "protocol, and as many with each of its rules left out, to see that the monitors see and that the rule "
             + "is needed.");
         page.Section("What happened");
-        var rows = new List<string[]>();
-        foreach (PaxosRow row in Rows)
-        {
-            rows.Add(
-            [
-                row.Name, Text(row.Decided), Text(row.Violations),
-                row.FirstSeeds == 0 ? "-" : Text(row.FirstSeeds), row.First ?? "nothing found",
-            ]);
-        }
-
+        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
+        [
+            row.Name, Text(row.Decided), Text(row.Violations),
+            row.FirstSeeds == 0 ? "-" : Text(row.FirstSeeds), row.First ?? "nothing found",
+        ]);
         page.Table(["left out", "decided", "runs with a violation", "seeds until the first", "what was found"], rows);
         page.Gap();
         page.Line(

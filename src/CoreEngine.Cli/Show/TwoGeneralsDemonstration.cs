@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Simulation;
@@ -31,20 +32,10 @@ internal sealed class TwoGeneralsDemonstration : IDemonstration
     /// <summary>Of those, how many were known to be committed by a majority at that instant.</summary>
     internal int CommitKnownByQuorum { get; private set; }
 
-    public bool Holds
-    {
-        get
-        {
-            bool holds = Certificates > 0 && KnownByQuorum == Certificates && FalseVoters == 0
-                && CommitKnownByQuorum < Certificates;
-            foreach (KnowledgeRow row in Rows)
-            {
-                holds &= row.CommonRuns == 0 && row.Deepest == row.Messages;
-            }
-
-            return holds;
-        }
-    }
+    public bool Holds =>
+        Certificates > 0 && KnownByQuorum == Certificates && FalseVoters == 0
+        && CommitKnownByQuorum < Certificates
+        && Rows.All(static row => row.CommonRuns == 0 && row.Deepest == row.Messages);
 
     internal static TwoGeneralsDemonstration Run(ulong seed)
     {
@@ -67,15 +58,10 @@ internal sealed class TwoGeneralsDemonstration : IDemonstration
             + "protocols with so many messages are tried: any order of senders, every message tells all that its "
             + "sender knows, every pattern of losses.");
         page.Section("What was found");
-        var rows = new List<string[]>();
-        foreach (KnowledgeRow row in Rows)
-        {
-            rows.Add(
-            [
-                Text(row.Messages), Text(row.Protocols), Text(row.Runs), Text(row.Deepest), Text(row.CommonRuns),
-            ]);
-        }
-
+        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
+        [
+            Text(row.Messages), Text(row.Protocols), Text(row.Runs), Text(row.Deepest), Text(row.CommonRuns),
+        ]);
         page.Table(
             ["messages", "protocols", "runs", "deepest \"everybody knows that ...\"", "runs with common knowledge"],
             rows);

@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Show;
@@ -30,16 +31,7 @@ internal sealed class ValenceGraph
     internal int Disagreements { get; private set; }
 
     /// <summary>How many configurations have a valence: bit 0 set when 0 can be decided, bit 1 when 1 can.</summary>
-    internal int Count(int valence)
-    {
-        int count = 0;
-        foreach (int one in _valence)
-        {
-            count += one == valence ? 1 : 0;
-        }
-
-        return count;
-    }
+    internal int Count(int valence) => _valence.Count(one => one == valence);
 
     /// <summary>Of the initial configuration in which process i has bit i of <paramref name="bits"/>.</summary>
     internal int InitialValence(int bits) => _valence[_roots[bits]];

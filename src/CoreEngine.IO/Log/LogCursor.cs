@@ -40,7 +40,7 @@ internal sealed record CursorFault(uint Group, ulong Index, ulong Segment, long 
 /// Shard's thread only; never blocks, and allocates nothing per record. Returns only durable entries that have not been
 /// truncated, and validates every page and record first.
 /// </remarks>
-internal sealed class LogCursor(SegmentedLog log, int slot) : IDisposable
+internal sealed class LogCursor : IDisposable
 {
     private const int OpenCode = 1;
     private const int ReadCode = 2;
@@ -48,10 +48,9 @@ internal sealed class LogCursor(SegmentedLog log, int slot) : IDisposable
     private const int NoFile = -1;
     private const int SkipBytesMin = 64 * 1024;
 
-    private readonly SegmentedLog _log = log;
-    private readonly int _slot = slot;
-    private readonly AlignedSlab _window =
-        new AlignedSlab(int.Max(log.Options.CursorBytes, CompressedBlock.Bytes), log.Options.Slabs);
+    private readonly SegmentedLog _log;
+    private readonly int _slot;
+    private readonly AlignedSlab _window;
     private byte[]? _scratch;
     private readonly BatchAssembler _batch = new();
     private uint _group;
@@ -90,6 +89,13 @@ internal sealed class LogCursor(SegmentedLog log, int slot) : IDisposable
     private bool _isReading;
     private bool _isOpening;
     private bool _isClosed;
+
+    internal LogCursor(SegmentedLog log, int slot)
+    {
+        _log = log;
+        _slot = slot;
+        _window = new AlignedSlab(int.Max(log.Options.CursorBytes, CompressedBlock.Bytes), log.Options.Slabs);
+    }
 
     internal CursorState State { get; private set; }
 

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 
@@ -100,18 +101,8 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
         return salt == 0 ? 1 : salt;
     }
 
-    private static string? FindTrace(IReadOnlyList<string> files)
-    {
-        foreach (string name in files)
-        {
-            if (name == LogFormat.SuperblockFile || LogFormat.TryParseSegment(name, out _))
-            {
-                return name;
-            }
-        }
-
-        return null;
-    }
+    private static string? FindTrace(IReadOnlyList<string> files) =>
+        files.FirstOrDefault(static name => name == LogFormat.SuperblockFile || LogFormat.TryParseSegment(name, out _));
 
     private int CreateSuperblock(in Superblock superblock)
     {

@@ -461,14 +461,6 @@ internal sealed class LogOpener : IDisposable
 
         internal CarriedRecords Carried { get; } = new();
 
-        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
-        {
-        }
-
-        public void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs)
-        {
-        }
-
         public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record, ulong batchLsn, ulong lsn)
         {
             Index.Add(in header, batchLsn, lsn);

@@ -5,17 +5,23 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Receives what a scan finds, in log order.</summary>
+/// <summary>Receives what a scan finds, in log order. By default, everything but records is ignored.</summary>
 internal interface ILogScanObserver
 {
-    void OnSegment(in SegmentHeader header, in SegmentGeneration generation);
+    void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
+    {
+    }
 
-    void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs);
+    void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs)
+    {
+    }
 
     /// <param name="record">Valid during the call.</param>
     void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record, ulong batchLsn, ulong lsn);
 
-    void OnCorruption(LogCorruption corruption);
+    void OnCorruption(LogCorruption corruption)
+    {
+    }
 }
 
 /// <summary>A segment's header, and the state of its two header pages.</summary>

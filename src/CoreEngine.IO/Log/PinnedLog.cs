@@ -40,10 +40,6 @@ internal sealed class PinnedLog(Superblock bounds)
     private sealed class Filter(ILogVisitor visitor, Func<uint, bool> isWanted, CancellationToken stop)
         : ILogScanObserver
     {
-        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
-        {
-        }
-
         public void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs) =>
             stop.ThrowIfCancellationRequested();
 

@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.IO.Ring;
 
 namespace CoreEngine.IO.Log;
@@ -25,7 +26,7 @@ internal sealed class SuperblockReading
     /// <summary>Fsyncs the file unless read-only, reads it and chooses a version.</summary>
     internal static SuperblockReading Read(BlockingIo io, IReadOnlyList<string> files, bool isReadOnly)
     {
-        if (!Contains(files, LogFormat.SuperblockFile))
+        if (!files.Contains(LogFormat.SuperblockFile))
         {
             bool hasSegments = false;
             foreach (string name in files)
@@ -121,17 +122,4 @@ internal sealed class SuperblockReading
 
     private static SuperblockReading Refused(LogOpenStatus status, string message) =>
         new() { Refusal = new LogOpenResult(status, message) };
-
-    private static bool Contains(IReadOnlyList<string> files, string wanted)
-    {
-        foreach (string name in files)
-        {
-            if (name == wanted)
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
 }

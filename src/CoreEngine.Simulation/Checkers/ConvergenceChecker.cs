@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Text;
 
 namespace CoreEngine.Simulation.Checkers;
@@ -111,23 +112,10 @@ public static class ConvergenceChecker
         internal List<ReplicaFinal> Replicas { get; } = [];
 
         /// <summary>The replicas by state, states in the order of first appearance.</summary>
-        internal List<List<string>> Camps()
-        {
-            var camps = new List<List<string>>();
-            var places = new Dictionary<string, List<string>>(StringComparer.Ordinal);
-            foreach (ReplicaFinal replica in Replicas)
-            {
-                if (!places.TryGetValue(replica.State, out List<string>? camp))
-                {
-                    camp = [];
-                    places.Add(replica.State, camp);
-                    camps.Add(camp);
-                }
-
-                camp.Add(replica.Replica);
-            }
-
-            return camps;
-        }
+        internal List<List<string>> Camps() =>
+        [
+            .. Replicas.GroupBy(static one => one.State, static one => one.Replica)
+                .Select(static camp => camp.ToList()),
+        ];
     }
 }

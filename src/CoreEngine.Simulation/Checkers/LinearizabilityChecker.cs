@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Text;
 using CoreEngine.Simulation.Histories;
 
@@ -64,40 +65,11 @@ public static class LinearizabilityChecker
     }
 
     /// <summary>Parts by key, in the order of first appearance, each in the order of invocation.</summary>
-    private static List<List<HistoryOperation>> Partition(IReadOnlyList<HistoryOperation> operations)
-    {
-        var keys = new List<List<HistoryOperation>>();
-        var places = new Dictionary<string, List<HistoryOperation>>(StringComparer.Ordinal);
-        foreach (HistoryOperation operation in operations)
-        {
-            if (!places.TryGetValue(operation.Key, out List<HistoryOperation>? part))
-            {
-                part = [];
-                places.Add(operation.Key, part);
-                keys.Add(part);
-            }
+    private static List<List<HistoryOperation>> Partition(IReadOnlyList<HistoryOperation> operations) =>
+        [.. operations.GroupBy(static operation => operation.Key).Select(ProcessPrograms.InOrder)];
 
-            part.Add(operation);
-        }
-
-        foreach (List<HistoryOperation> part in keys)
-        {
-            part.Sort(static (a, b) => a.Invoked.CompareTo(b.Invoked));
-        }
-
-        return keys;
-    }
-
-    private static int CountUnknowns(IReadOnlyList<HistoryOperation> operations)
-    {
-        int count = 0;
-        foreach (HistoryOperation operation in operations)
-        {
-            count += operation.IsUnknown ? 1 : 0;
-        }
-
-        return count;
-    }
+    private static int CountUnknowns(IReadOnlyList<HistoryOperation> operations) =>
+        operations.Count(static operation => operation.IsUnknown);
 
     /// <summary>Null when the key is linearizable.</summary>
     private static LinearizabilityVerdict? CheckKey(

@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 
 namespace CoreEngine.Simulation.Checkers;
 
@@ -6,26 +7,9 @@ namespace CoreEngine.Simulation.Checkers;
 internal static class ProcessPrograms
 {
     /// <summary>The processes in the order of their ids, the operations of each in the order of invocation.</summary>
-    internal static List<List<HistoryOperation>> Split(IReadOnlyList<HistoryOperation> operations)
-    {
-        var places = new SortedDictionary<int, List<HistoryOperation>>();
-        foreach (HistoryOperation operation in operations)
-        {
-            if (!places.TryGetValue(operation.Process, out List<HistoryOperation>? program))
-            {
-                program = [];
-                places.Add(operation.Process, program);
-            }
+    internal static List<List<HistoryOperation>> Split(IReadOnlyList<HistoryOperation> operations) =>
+        [.. operations.GroupBy(static operation => operation.Process).OrderBy(static part => part.Key).Select(InOrder)];
 
-            program.Add(operation);
-        }
-
-        var programs = new List<List<HistoryOperation>>(places.Values);
-        foreach (List<HistoryOperation> program in programs)
-        {
-            program.Sort(static (a, b) => a.Invoked.CompareTo(b.Invoked));
-        }
-
-        return programs;
-    }
+    internal static List<HistoryOperation> InOrder(IEnumerable<HistoryOperation> operations) =>
+        [.. operations.OrderBy(static operation => operation.Invoked)];
 }

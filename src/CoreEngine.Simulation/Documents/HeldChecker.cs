@@ -7,8 +7,8 @@ namespace CoreEngine.Simulation.Documents;
 /// <summary>What a replica has shown it has on its medium: it comes back with all of that.</summary>
 internal sealed class HeldChecker(World world)
 {
-    private readonly VersionVector[] _held = NewVectors(world);
-    private readonly VersionVector[] _lost = NewVectors(world);
+    private readonly VersionVector[] _held = world.PerReplica(static () => new VersionVector());
+    private readonly VersionVector[] _lost = world.PerReplica(static () => new VersionVector());
 
     /// <summary>The events that a medium must hold.</summary>
     internal VersionVector Of(uint replica) => _held[replica];
@@ -74,16 +74,5 @@ internal sealed class HeldChecker(World world)
                 held[actor] = end.Last;
             }
         }
-    }
-
-    private static VersionVector[] NewVectors(World world)
-    {
-        var vectors = new VersionVector[world.Options.Replicas + 1];
-        for (int i = 0; i < vectors.Length; i++)
-        {
-            vectors[i] = new VersionVector();
-        }
-
-        return vectors;
     }
 }

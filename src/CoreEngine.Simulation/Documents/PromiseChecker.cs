@@ -9,8 +9,8 @@ namespace CoreEngine.Simulation.Documents;
 /// <summary>What clients of the document were told, held against what the media and the states show.</summary>
 internal sealed class PromiseChecker(World world, HeldChecker held)
 {
-    private readonly List<Copies>[] _copies = NewLists<Copies>(world);
-    private readonly List<Session>[] _sessions = NewLists<Session>(world);
+    private readonly List<Copies>[] _copies = world.PerReplica(static () => new List<Copies>());
+    private readonly List<Session>[] _sessions = world.PerReplica(static () => new List<Session>());
 
     /// <summary>Changes that were said to be on more than one medium.</summary>
     internal long Copied { get; private set; }
@@ -92,17 +92,6 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
                 shown.Includes(asked.Seen),
                 $"replica {replica.Id} reads {shown} to a client that had seen {asked.Seen}");
         }
-    }
-
-    private static List<T>[] NewLists<T>(World world)
-    {
-        var lists = new List<T>[world.Options.Replicas + 1];
-        for (int i = 0; i < lists.Length; i++)
-        {
-            lists[i] = [];
-        }
-
-        return lists;
     }
 
     private readonly record struct Copies(

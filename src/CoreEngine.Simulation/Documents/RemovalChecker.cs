@@ -10,7 +10,7 @@ internal sealed class RemovalChecker(World world)
 {
     private const long PeriodNs = 100_000_000;
 
-    private readonly Look[] _looks = NewLooks(world);
+    private readonly Look[] _looks = world.PerReplica(static () => new Look());
     private readonly List<ulong> _live = [];
 
     /// <summary>Entries that were found gone.</summary>
@@ -87,17 +87,6 @@ internal sealed class RemovalChecker(World world)
                 }
             }
         }
-    }
-
-    private static Look[] NewLooks(World world)
-    {
-        var looks = new Look[world.Options.Replicas + 1];
-        for (int i = 0; i < looks.Length; i++)
-        {
-            looks[i] = new Look();
-        }
-
-        return looks;
     }
 
     private sealed class Look

@@ -31,6 +31,8 @@ internal sealed class SequenceChecker(World world)
     /// next to one is then displaced, so the order of characters is checked only for the other seeds.</summary>
     internal bool CollectsText => world.Options.Seed % 2 == 1;
 
+    internal int Acknowledged => _acknowledged.Count;
+
     /// <summary>Checks that could use the whole history.</summary>
     internal long CheckedWithHistory { get; private set; }
 

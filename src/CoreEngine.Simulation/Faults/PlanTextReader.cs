@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 
 namespace CoreEngine.Simulation.Faults;
 
@@ -90,26 +91,10 @@ internal sealed class PlanTextReader
         return true;
     }
 
-    private bool AreNamed(int replicas)
-    {
-        bool named = true;
-        foreach (uint replica in _core)
-        {
-            named &= replica >= 1 && replica <= replicas;
-        }
-
-        foreach (Fault fault in _faults)
-        {
-            named &= fault.Replica >= 1 && fault.Replica <= replicas && fault.Other <= replicas;
-        }
-
-        foreach (Operation operation in _operations)
-        {
-            named &= operation.Replica >= 1 && operation.Replica <= replicas;
-        }
-
-        return named;
-    }
+    private bool AreNamed(int replicas) =>
+        _core.All(replica => replica >= 1 && replica <= replicas)
+        && _faults.All(fault => fault.Replica >= 1 && fault.Replica <= replicas && fault.Other <= replicas)
+        && _operations.All(operation => operation.Replica >= 1 && operation.Replica <= replicas);
 
     /// <summary>Stable: what stands at one instant keeps its order.</summary>
     private static List<T> InOrder<T>(List<T> items, Func<T, Instant> at)

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 
 namespace CoreEngine.Simulation.Monitoring;
 
@@ -122,17 +123,5 @@ internal sealed class RareStates
     }
 
     /// <summary>What was never reached.</summary>
-    internal IReadOnlyList<RareState> Missing()
-    {
-        var missing = new List<RareState>();
-        foreach (RareState state in Enum.GetValues<RareState>())
-        {
-            if (this[state] == 0)
-            {
-                missing.Add(state);
-            }
-        }
-
-        return missing;
-    }
+    internal IReadOnlyList<RareState> Missing() => [.. Enum.GetValues<RareState>().Where(state => this[state] == 0)];
 }

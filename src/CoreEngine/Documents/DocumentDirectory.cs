@@ -5,6 +5,7 @@ using System.Collections.Generic;
 using System.Text;
 using System.Threading;
 using CoreEngine.Protocol.Crdt;
+using CoreEngine.Protocol.Crdt.Clients;
 using CoreEngine.Protocol.Crdt.Types;
 using CoreEngine.Protocol.Wire;
 
@@ -197,8 +198,9 @@ internal sealed class DocumentDirectory
             return;
         }
 
-        var dots = new List<ulong>();
-        CollectDots(store, row, dots);
+        var slots = new List<int>();
+        EntryContent.Collect(store, row, slots);
+        List<ulong> dots = slots.ConvertAll(slot => store[slot].Dot);
         dots.Sort();
         foreach (ulong dot in dots)
         {
@@ -206,19 +208,6 @@ internal sealed class DocumentDirectory
         }
 
         store.Commit();
-    }
-
-    private static void CollectDots(DotStore store, int row, List<ulong> dots)
-    {
-        for (int slot = store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
-        {
-            dots.Add(store[slot].Dot);
-        }
-
-        for (int child = store.Objects[row].FirstChild; child != 0; child = store.Objects[child].NextSibling)
-        {
-            CollectDots(store, child, dots);
-        }
     }
 
     internal sealed class Entry

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers.Binary;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Reconciliation;
 
@@ -44,9 +45,9 @@ internal readonly record struct SketchBlock(int First, int Items, int Symbols, i
             return false;
         }
 
-        WriteVarint(target, ref written, (uint)first);
-        WriteVarint(target, ref written, (uint)items);
-        WriteVarint(target, ref written, (uint)symbols.Length);
+        written += Varint.Write(target[written..], (uint)first);
+        written += Varint.Write(target[written..], (uint)items);
+        written += Varint.Write(target[written..], (uint)symbols.Length);
         for (int i = 0; i < symbols.Length; i++)
         {
             CodedSymbol symbol = symbols[i];
@@ -55,7 +56,7 @@ internal readonly record struct SketchBlock(int First, int Items, int Symbols, i
             BinaryPrimitives.WriteUInt32LittleEndian(target[(written + sizeof(ulong))..], symbol.Check);
             written += FixedBytes;
             int distance = symbol.Count - Expected(items, first + i);
-            WriteVarint(target, ref written, unchecked((uint)((distance << 1) ^ (distance >> 31))));
+            written += Varint.Write(target[written..], unchecked((uint)((distance << 1) ^ (distance >> 31))));
         }
 
         return true;
@@ -117,17 +118,6 @@ internal readonly record struct SketchBlock(int First, int Items, int Symbols, i
     }
 
     private static int Expected(int items, int index) => (int)(2L * items / (index + 2L));
-
-    private static void WriteVarint(Span<byte> target, ref int written, uint value)
-    {
-        while (value >= 0x80)
-        {
-            target[written++] = (byte)((value & 0x7F) | 0x80);
-            value >>= 7;
-        }
-
-        target[written++] = (byte)value;
-    }
 
     /// <summary>Accepts only the shortest form, so that the encoding is canonical.</summary>
     private static bool TryReadVarint(ReadOnlySpan<byte> source, ref int read, out uint value)

@@ -58,22 +58,14 @@ internal static class LwwRule
     internal static void Fold(DotStore store, int slot)
     {
         int row = store[slot].Object;
-        store.Objects.Hold(row);
-        if (Winner(store, row, store.ElementOf(slot)) != slot)
+        if (Winner(store, row, store.ElementOf(slot)) == slot)
         {
-            _ = store.Remove(store[slot].Dot);
-        }
-        else
-        {
-            int other = store.First(row, store.ElementOf(slot));
-            while (other >= 0)
-            {
-                int next = store.Next(other);
-                _ = store.Remove(store[other].Dot);
-                other = next;
-            }
+            RemoveWinsRule.Fold(store, slot);
+            return;
         }
 
+        store.Objects.Hold(row);
+        _ = store.Remove(store[slot].Dot);
         store.Commit();
         store.Objects.Release(row);
     }

@@ -1,5 +1,3 @@
-using System;
-
 namespace CoreEngine.Protocol.Crdt.Types;
 
 /// <summary>Add-wins sets (OR-Set, Shapiro and others 2011) and grow-only sets.</summary>

@@ -1,8 +1,6 @@
 using System;
-using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Control;
 
 namespace CoreEngine.Documents;

@@ -2,7 +2,7 @@ using CoreEngine.IO.Log;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
-using CoreEngine.Simulation.Scripting;
+using CoreEngine.Scenarios;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Scenarios;

@@ -4,7 +4,6 @@ using CoreEngine.Protocol;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Scenarios;
-using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Scenarios;

@@ -15,6 +15,9 @@ internal enum CommandKind : byte
     Attest = 3,
     Retry = 4,
     Discard = 5,
+
+    /// <summary>An application's command whose limits include a key's share. 0.2.0 cannot read it.</summary>
+    ApplicationWithShare = 6,
 }
 
 /// <summary>A dispatcher's term, and the number of rewinds that it knows. Its commands count only while both are

@@ -52,6 +52,8 @@ internal sealed record Parking(string Reason, bool IsRejected)
 /// <summary>An effect in the replicated state.</summary>
 internal sealed record StoredEffect(EffectPosition Position, Effect Effect)
 {
+    internal static long NowMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+
     internal Digest Hash { get; } = Effect.HashAt(Position);
 
     internal string Key => Effect.Key;
@@ -60,6 +62,11 @@ internal sealed record StoredEffect(EffectPosition Position, Effect Effect)
 
     /// <summary>For a delivered effect, how many effects the sink had applied when it acknowledged this one.</summary>
     internal long SinkCount { get; init; }
+
+    /// <summary>Not replicated, and only reported: its command's time, or when it was read from a snapshot.</summary>
+    internal long EmittedMs { get; init; }
+
+    internal TimeSpan Age => TimeSpan.FromMilliseconds(long.Max(0, NowMs - EmittedMs));
 
     /// <summary>Its term in the sum that forms the state's digest.</summary>
     internal ulong Summand => unchecked(Hash.First + (Hash.Second * (ulong)SinkCount)
@@ -70,6 +77,7 @@ internal sealed record StoredEffect(EffectPosition Position, Effect Effect)
         {
             Parking = Parking.Read(ref reader),
             SinkCount = (long)reader.ReadVarint(long.MaxValue),
+            EmittedMs = NowMs,
         };
 
     internal void Write(IBufferWriter<byte> writer)

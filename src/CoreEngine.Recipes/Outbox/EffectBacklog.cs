@@ -32,10 +32,20 @@ public sealed class EffectBacklog
     /// <summary>Not replicated: what the local dispatcher has yet to look at.</summary>
     private (HashSet<string> Keys, Action Wake)? _watcher;
 
+    /// <summary>Not replicated: the limits of the latest <see cref="Emit"/>.</summary>
+    private OutboxLimits? _latestLimits;
+
     /// <summary>A hash of the backlog, to include in <see cref="IStateMachine.StateDigest"/>.</summary>
     public ulong Digest => unchecked((_pending.Digest * 31) + _history.Digest + _next.Index);
 
     internal long SinkCount => Read(static (_, history) => history.SinkCount);
+
+    /// <summary>Not replicated: the limits of this replica's typed state machine. Null for a raw one.</summary>
+    internal OutboxLimits? ConfiguredLimits { get; set; }
+
+    /// <summary>The limits to report by. A raw state machine has no headroom, and none until it emits.</summary>
+    internal OutboxLimits? Limits =>
+        ConfiguredLimits ?? (_latestLimits is { } raw ? raw with { HeadroomEffects = 1, HeadroomBytes = 1 } : null);
 
     /// <summary>Reads the output of <see cref="ToBytes"/>.</summary>
     /// <exception cref="InvalidDataException">The bytes are not a backlog.</exception>
@@ -100,12 +110,13 @@ public sealed class EffectBacklog
     public OutboxRefusal Emit(CommandContext context, OutboxLimits limits, params ReadOnlySpan<Effect> effects)
     {
         ArgumentNullException.ThrowIfNull(limits);
+        _latestLimits = limits;
         long bytes = 0;
         foreach (Effect effect in effects)
         {
-            if (effect.Key is null)
+            if (CheckKey(limits, effect.Key) is var refused and not OutboxRefusal.None)
             {
-                return OutboxRefusal.MissingKey;
+                return refused;
             }
 
             bytes += effect.Bytes;
@@ -117,12 +128,14 @@ public sealed class EffectBacklog
             return refusal;
         }
 
+        long emittedMs = context.Stamp == 0 ? StoredEffect.NowMs : (long)(context.Stamp >> 16);
         lock (_gate)
         {
             foreach (Effect effect in effects)
             {
                 var position = EffectPosition.Max(_next, new(context.Term, context.Index, 0));
-                var stored = new StoredEffect(position, new(Effect.WellFormed(effect.Key), effect.Payload.ToArray()));
+                var copy = new Effect(Effect.WellFormed(effect.Key), effect.Payload.ToArray());
+                var stored = new StoredEffect(position, copy) { EmittedMs = emittedMs };
                 _pending.Add(stored);
                 _next = position.Successor;
                 Notify(stored.Key);
@@ -131,6 +144,13 @@ public sealed class EffectBacklog
 
         return OutboxRefusal.None;
     }
+
+    /// <summary>Looks only at earlier commands, so a command that may begin to emit under a key may finish.</summary>
+    internal OutboxRefusal CheckKey(OutboxLimits limits, string? key) =>
+        key is null ? OutboxRefusal.MissingKey
+        : limits.HasShare && _pending.QueueOf(Effect.WellFormed(key)) is { } queue && limits.IsFull(queue)
+            ? OutboxRefusal.KeyFull
+            : OutboxRefusal.None;
 
     internal OutboxRefusal CheckCapacity(OutboxLimits limits, int effects, long bytes) =>
         effects == 0 ? OutboxRefusal.None

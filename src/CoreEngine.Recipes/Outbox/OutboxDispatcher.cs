@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.Diagnostics.Metrics;
 using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Threading;
@@ -21,6 +22,7 @@ public sealed class OutboxDispatcher : IAsyncDisposable
     private readonly SinkCaller _sink;
     private readonly OutboxOptions _options;
     private readonly OutboxEvents _events;
+    private readonly OutboxMonitor _monitor;
 
     [SuppressMessage("Usage", "CA2213", Justification = "it has no timer, and DisposeAsync may be called again")]
     private readonly CancellationTokenSource _stopping = new();
@@ -57,6 +59,7 @@ public sealed class OutboxDispatcher : IAsyncDisposable
         _log = new GroupLog(engine.Cluster, group);
         _sink = new SinkCaller(sink, _options);
         _events = new OutboxEvents(group.Name, _options.Logger);
+        _monitor = new OutboxMonitor(_group, engine.Replica, _log.Source);
         _run = Running.TryAdd(group, this) ? Task.Run(RunAsync) : throw new InvalidOperationException(
             $"Group '{group.Name}' already has a dispatcher on this replica. Dispose that one first.");
     }
@@ -64,21 +67,43 @@ public sealed class OutboxDispatcher : IAsyncDisposable
     /// <summary>Why this replica's latest failed delivery failed, or null if none has.</summary>
     public string? LastFailure => _events.LastFailure;
 
+    /// <summary>What needs an operator's attention: a full backlog, or parked, full or overdue keys. Each text names
+    /// its cause and remedy, and goes away with the cause.</summary>
+    public IReadOnlyList<string> Problems => _monitor.FindProblems(_options.OverdueAfter, LastFailure);
+
     /// <summary>Reads the size of the backlog, linearizably.</summary>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<QueryResult<OutboxStatus>> GetStatusAsync(CancellationToken cancellationToken = default) =>
-        _group.QueryAsync(
-            machine => machine.Backlog.Read((pending, history) => new OutboxStatus
-            {
-                PendingEffects = pending.Count,
-                PendingBytes = pending.Bytes,
-                ParkedEffects = pending.ParkedCount,
-                RetainedEffects = history.Count,
-                SinkRestores = (long)history.Rewinds,
-                Lost = history.Lost.Describe(_log.Source),
-            }),
+        _group.QueryAsync(_ => GetLocalStatus(), Read.Linearizable, cancellationToken);
+
+    /// <summary>Reads the size of the backlog as far as this replica has applied it. It needs no quorum.</summary>
+    public OutboxStatus GetLocalStatus() => _monitor.GetStatus();
+
+    /// <summary>Returns the first effect of each of the keys that hold the most of this replica's backlog, largest
+    /// first. A key's share is by count or by bytes, whichever is closer to the limit. It needs no quorum.</summary>
+    /// <param name="limit">The number of keys, from 1 to 10,000.</param>
+    /// <exception cref="ArgumentException">The limit is out of range.</exception>
+    public IReadOnlyList<PendingEffect> GetLargestKeys(int limit = 10) => _monitor.GetLargestKeys(CheckLimit(limit));
+
+    /// <summary>Lists a key's pending effects in the order of delivery, linearizably.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="afterId">The last ID of the previous page, or null to start.</param>
+    /// <param name="limit">The size of the page, from 1 to 10,000.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <exception cref="ArgumentException">The limit is out of range, or the ID is not from this group.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public ValueTask<QueryResult<IReadOnlyList<PendingEffect>>> ListPendingAsync(
+        string key, string? afterId = null, int limit = 100, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        _ = CheckLimit(limit);
+        EffectPosition after = ParseId(afterId) ?? default;
+        return _group.QueryAsync(
+            machine => machine.Backlog.Read<IReadOnlyList<PendingEffect>>((pending, _) =>
+                [.. pending.After(Effect.WellFormed(key), after).Take(limit).Select(it => _monitor.Show(pending, it))]),
             Read.Linearizable,
             cancellationToken);
+    }
 
     /// <summary>Lists parked effects, oldest first, linearizably.</summary>
     /// <param name="afterId">The last ID of the previous page, or null to start.</param>
@@ -89,14 +114,8 @@ public sealed class OutboxDispatcher : IAsyncDisposable
     public ValueTask<QueryResult<IReadOnlyList<ParkedEffect>>> ListParkedAsync(
         string? afterId = null, int limit = 100, CancellationToken cancellationToken = default)
     {
-        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(limit, ListMax);
-        EffectPosition after = default;
-        if (afterId is not null && !_log.Source.TryParseId(afterId, out after))
-        {
-            throw new ArgumentException(ForeignId, nameof(afterId));
-        }
-
+        _ = CheckLimit(limit);
+        EffectPosition after = ParseId(afterId) ?? default;
         return _group.QueryAsync(
             machine => machine.Backlog.Read<IReadOnlyList<ParkedEffect>>(
                 (pending, _) => [.. pending.ParkedAfter(after).Take(limit).Select(Describe)]),
@@ -114,6 +133,41 @@ public sealed class OutboxDispatcher : IAsyncDisposable
     public Task<OutboxResult> DiscardAsync(string id, CancellationToken cancellationToken = default) =>
         UnparkAsync(id, discards: true, cancellationToken);
 
+    /// <summary>Deletes a key's pending effects, parked or not, in one log entry. They are not sent from then on, even
+    /// to a restored database. A call that is in flight may still apply some.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="throughId">The last effect to delete, or null for all that are pending now.</param>
+    /// <param name="cancellationToken">Stops the wait. The effects may still be deleted.</param>
+    /// <exception cref="ArgumentException">The ID is not from this group.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async Task<OutboxResult> PurgeAsync(
+        string key, string? throughId = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        EffectPosition? through = ParseId(throughId);
+        (ReadResult read, (int count, EffectPosition last, ulong rewinds)) = await _group.QueryAsync(
+            machine => machine.Backlog.Read(Find), Read.Linearizable, cancellationToken).ConfigureAwait(false);
+        if (count == 0)
+        {
+            return read.IsGranted
+                ? new(CommandStatus.Rejected, "No such effect is pending. Check the key with GetLargestKeys.")
+                : new(CommandStatus.Refused, read.Refusal.ToString());
+        }
+
+        // An acknowledgement without a sink count removes the effects and retains none, in 0.2.0 too.
+        var purge = new ControlCommand.Report(
+            new(_group.Group.Status.Term, rewinds), OutboxLimits.EffectsMax, OutboxLimits.BytesMax, [new(last, 0)]);
+        _events.Purging(key, count);
+        OutboxResult result = await _log.ProposeAsync(purge, cancellationToken).ConfigureAwait(false);
+
+        // An election or a rewind came first, so the call can be repeated.
+        return result.Status == CommandStatus.Rejected ? result with { Status = CommandStatus.Refused } : result;
+
+        (int, EffectPosition, ulong) Find(PendingEffects pending, DeliveryHistory history) =>
+            pending.After(Effect.WellFormed(key), default).TakeWhile(it => through is null || it.Position <= through)
+                .Select((it, i) => (i + 1, it.Position, history.Rewinds)).LastOrDefault();
+    }
+
     /// <summary>Cancels the calls in flight and records what was delivered, waiting about a second for each.</summary>
     public async ValueTask DisposeAsync()
     {
@@ -121,8 +175,16 @@ public sealed class OutboxDispatcher : IAsyncDisposable
         await _run.ConfigureAwait(false);
     }
 
+    private static int CheckLimit(int limit) => limit is >= 1 and <= ListMax ? limit
+        : throw new ArgumentOutOfRangeException(nameof(limit), limit, $"The limit must be from 1 to {ListMax}.");
+
+    private EffectPosition? ParseId(string? id, [CallerArgumentExpression(nameof(id))] string? name = null) =>
+        id is null ? null
+        : _log.Source.TryParseId(id, out EffectPosition position) ? position
+        : throw new ArgumentException(ForeignId, name);
+
     private string ForeignId =>
-        $"This is not the ID of an effect of group '{_group.Group.Name}'. Use an ID from ListParkedAsync.";
+        $"This is not the ID of an effect of group '{_group.Group.Name}'. Use an ID that the dispatcher listed.";
 
     private ParkedEffect Describe(StoredEffect effect) => new(
         _log.Source.IdOf(effect.Position), effect.Key, effect.Effect.Payload, effect.Parking!.Reason,
@@ -138,6 +200,7 @@ public sealed class OutboxDispatcher : IAsyncDisposable
 
     private async Task RunAsync()
     {
+        using Meter meter = _monitor.Publish();
         while (await WaitForLeadershipAsync().ConfigureAwait(false) is { } leadership)
         {
             try
@@ -174,12 +237,12 @@ public sealed class OutboxDispatcher : IAsyncDisposable
                 }
                 catch (InvalidOperationException)
                 {
-                    if (stopped.IsCompleted && await stopped.ConfigureAwait(false) is null)
+                    if (await stopped.WaitAsync(_stopping.Token).ConfigureAwait(false) is null)
                     {
                         return null;
                     }
 
-                    // A faulted group runs again once it has been rebuilt, and a removed replica can be added again.
+                    // A faulted group runs again once it has been rebuilt.
                     await Task.Delay(TimeSpan.FromSeconds(1), _stopping.Token).ConfigureAwait(false);
                 }
             }

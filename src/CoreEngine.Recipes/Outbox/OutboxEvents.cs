@@ -39,6 +39,9 @@ internal sealed class OutboxEvents(string group, ILogger? logger)
     internal void Crashed(Exception error) =>
         Log(LogLevel.Error, new(5104, "DispatcherFailed"), $"restarts its dispatcher after an error. {error}");
 
+    internal void Purging(string key, int count) => Log(
+        LogLevel.Warning, new(5110, "PurgingKey"), $"is asked to purge {count} effects of {OutboxMonitor.Quote(key)}.");
+
     private void Log(LogLevel level, EventId id, string text)
     {
         try

@@ -48,7 +48,6 @@ internal sealed class CommandFormat<T>(ISerializer<T> inner, OutboxLimits limits
         }
 
         writer.Write(ControlCommand.Prefix);
-        writer.WriteByte((byte)CommandKind.Application);
         (value.Limits ?? limits).Write(writer);
         inner.Serialize(value.Value, writer);
     }
@@ -61,7 +60,7 @@ internal sealed class CommandFormat<T>(ISerializer<T> inner, OutboxLimits limits
         }
 
         var reader = new WireReader(bytes[int.Min(bytes.Length, ControlCommand.Prefix.Length)..]);
-        reader.Require(bytes.StartsWith(ControlCommand.Prefix) && reader.ReadByte() == (byte)CommandKind.Application);
+        reader.Require(bytes.StartsWith(ControlCommand.Prefix));
         var proposed = OutboxLimits.Read(ref reader);
         return !reader.HasFailed && inner.Deserialize(reader.Rest) is { } command
             ? new(command, proposed, null)
@@ -69,7 +68,7 @@ internal sealed class CommandFormat<T>(ISerializer<T> inner, OutboxLimits limits
     }
 }
 
-internal sealed class StateFormat<T>(ISerializer<T> inner) : ISerializer<OutboxState<T>>
+internal sealed class StateFormat<T>(ISerializer<T> inner, OutboxLimits? limits = null) : ISerializer<OutboxState<T>>
 {
     public void Serialize(OutboxState<T> value, IBufferWriter<byte> writer)
     {
@@ -88,6 +87,7 @@ internal sealed class StateFormat<T>(ISerializer<T> inner) : ISerializer<OutboxS
 
         var reader = new WireReader(bytes[ControlCommand.Prefix.Length..]);
         var backlog = EffectBacklog.Parse(reader.ReadBytes());
+        backlog.ConfiguredLimits = limits;
         return new(inner.Deserialize(reader.Rest), backlog);
     }
 }

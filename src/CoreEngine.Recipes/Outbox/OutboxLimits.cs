@@ -24,27 +24,47 @@ public sealed record OutboxLimits
     /// <summary>The same in bytes. The default is 4 MiB.</summary>
     public int HeadroomBytes { get; init; } = 4 * 1024 * 1024;
 
-    private bool IsValid => MaxEffects <= EffectsMax && MaxBytes <= BytesMax
+    /// <summary>A key that holds this percentage of <see cref="MaxEffects"/> or <see cref="MaxBytes"/> takes no further
+    /// command, which leaves space for the other keys. From 1 to 100. The default, 100, sets no limit.</summary>
+    public int MaxKeyPercent { get; init; } = 100;
+
+    internal bool HasShare => MaxKeyPercent < 100;
+
+    private bool IsValid => MaxEffects <= EffectsMax && MaxBytes <= BytesMax && MaxKeyPercent is >= 1 and <= 100
         && HeadroomEffects > 0 && HeadroomEffects <= MaxEffects / 2
         && HeadroomBytes > 0 && HeadroomBytes <= MaxBytes / 2;
 
     internal static OutboxLimits Checked(OutboxLimits? limits) => limits is { IsValid: false }
         ? throw new ArgumentException(
             $"{limits} is invalid. MaxEffects can be at most {EffectsMax} and MaxBytes at most {BytesMax}. Set each "
-            + "headroom to what one command emits: at least 1, and at most half of its maximum.",
+            + "headroom to what one command emits: at least 1, and at most half of its maximum. "
+            + "MaxKeyPercent is from 1 to 100.",
             nameof(limits))
         : limits ?? new();
 
-    internal static OutboxLimits Read(ref WireReader reader) => new()
+    /// <summary>Reads an application command's kind and limits.</summary>
+    internal static OutboxLimits Read(ref WireReader reader)
     {
-        MaxEffects = (int)reader.ReadVarint(EffectsMax),
-        MaxBytes = (int)reader.ReadVarint(BytesMax),
-        HeadroomEffects = (int)reader.ReadVarint(EffectsMax),
-        HeadroomBytes = (int)reader.ReadVarint(BytesMax),
-    };
+        var kind = (CommandKind)reader.ReadByte();
+        reader.Require(kind is CommandKind.Application or CommandKind.ApplicationWithShare);
+        return new()
+        {
+            MaxKeyPercent = kind == CommandKind.Application ? 100 : (int)reader.ReadVarint(99),
+            MaxEffects = (int)reader.ReadVarint(EffectsMax),
+            MaxBytes = (int)reader.ReadVarint(BytesMax),
+            HeadroomEffects = (int)reader.ReadVarint(EffectsMax),
+            HeadroomBytes = (int)reader.ReadVarint(BytesMax),
+        };
+    }
+
+    internal bool IsFull(KeyQueue key) => HasShare
+        && (100L * key.Count >= (long)MaxKeyPercent * MaxEffects || 100 * key.Bytes >= (long)MaxKeyPercent * MaxBytes);
 
     internal void Write(IBufferWriter<byte> writer)
     {
+        writer.Write(HasShare
+            ? [(byte)CommandKind.ApplicationWithShare, (byte)MaxKeyPercent]
+            : [(byte)CommandKind.Application]);
         writer.WriteCount(MaxEffects);
         writer.WriteCount(MaxBytes);
         writer.WriteCount(HeadroomEffects);

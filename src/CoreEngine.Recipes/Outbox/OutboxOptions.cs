@@ -22,6 +22,10 @@ public sealed record OutboxOptions
     /// failing effects therefore needs no operator. The default is one minute.</summary>
     public TimeSpan ParkedRetryInterval { get; init; } = TimeSpan.FromMinutes(1);
 
+    /// <summary>A key that is not parked, and whose first effect has waited this long, is reported in
+    /// <see cref="OutboxDispatcher.Problems"/>. The default is 30 seconds.</summary>
+    public TimeSpan OverdueAfter { get; init; } = TimeSpan.FromSeconds(30);
+
     /// <summary>How many delivered effects are kept for a <see cref="SqlEffectSink"/> whose database is restored from a
     /// backup, up to 1,000,000. The default is 10,000.</summary>
     public int RetainedEffects { get; init; } = 10_000;
@@ -47,6 +51,7 @@ public sealed record OutboxOptions
         RequireDuration(RetryDelay, nameof(RetryDelay));
         RequireDuration(MaxRetryDelay, nameof(MaxRetryDelay));
         RequireDuration(ParkedRetryInterval, nameof(ParkedRetryInterval));
+        RequireDuration(OverdueAfter, nameof(OverdueAfter));
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(MaxAttempts);
         ArgumentOutOfRangeException.ThrowIfNegative(RetainedEffects);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(RetainedEffects, OutboxLimits.EffectsMax);

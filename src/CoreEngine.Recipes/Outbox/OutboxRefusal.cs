@@ -16,13 +16,16 @@ public enum OutboxRefusal
 
     /// <summary>An effect's key is null.</summary>
     MissingKey = 3,
+
+    /// <summary>A key holds <see cref="OutboxLimits.MaxKeyPercent"/> of the backlog. Other keys are not affected.
+    /// </summary>
+    KeyFull = 4,
 }
 
 /// <summary>Distinguishes the outbox's refusals from an application's own rejections.</summary>
 public static class OutboxRefusalExtensions
 {
-    private static readonly OutboxRefusal[] Refusals =
-        [OutboxRefusal.BacklogFull, OutboxRefusal.TooLarge, OutboxRefusal.MissingKey];
+    private static readonly OutboxRefusal[] Refusals = Enum.GetValues<OutboxRefusal>()[1..];
 
     /// <summary>Returns why the outbox refused the command. The status is then
     /// <see cref="CommandStatus.Rejected"/>.</summary>
@@ -41,6 +44,8 @@ public static class OutboxRefusalExtensions
                 OutboxRefusal.BacklogFull => "too many effects wait for delivery. Check the sink and the parked "
                     + "effects, then propose the command again, with a new idempotency key if it had one.",
                 OutboxRefusal.TooLarge => "the command's effects exceed OutboxLimits. Emit less, or raise the limits.",
+                OutboxRefusal.KeyFull => "too many effects of this key wait for delivery. Repair or purge the key, "
+                    + "then propose the command again, with a new idempotency key if it had one.",
                 _ => "an effect's key is null. Validate the command before emitting.",
             });
         }

@@ -16,6 +16,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     : StateMachine<OutboxState<TState>, OutboxCommand<TCommand>, TReply>, IOutboxMachine
 {
     private readonly StrongBox<bool> _isReplySkipped;
+    private readonly OutboxLimits _configured;
     private readonly List<Effect> _emitted = [];
     private long _emittedBytes;
 
@@ -61,11 +62,11 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         OutboxLimits limits,
         StrongBox<bool> isReplySkipped)
         : base(
-            new OutboxState<TState>(initial, new EffectBacklog()),
-            Serializers.Wrap(states, static inner => new StateFormat<TState>(inner)),
+            new OutboxState<TState>(initial, new EffectBacklog { ConfiguredLimits = limits }),
+            Serializers.Wrap(states, inner => new StateFormat<TState>(inner, limits)),
             Serializers.Wrap(commands, inner => new CommandFormat<TCommand>(inner, limits)),
             Serializers.Wrap(replies, inner => new ReplyFormat<TReply>(inner, isReplySkipped))) =>
-        _isReplySkipped = isReplySkipped;
+        (_isReplySkipped, _configured) = (isReplySkipped, limits);
 
     /// <summary>The application's replicated state. Use it only in Apply and in queries.</summary>
     public new TState State
@@ -82,6 +83,11 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// <inheritdoc/>
     protected sealed override ulong StateHash => ApplicationHash ^ Backlog.Digest;
 
+    /// <inheritdoc/>
+    protected override string? UpgradeReason => _configured.HasShare
+        ? "OutboxLimits.MaxKeyPercent is set, and a member may still run CoreEngine 0.2.0, which does not know it."
+        : null;
+
     private EffectBacklog Backlog => base.State.Backlog;
 
     /// <summary>Applies a committed command to <see cref="State"/>, deterministically, and returns its reply.</summary>
@@ -92,18 +98,22 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// <summary>Whether a command might emit effects. Return false to let it run while the backlog is full.</summary>
     protected virtual bool MayEmit(TCommand command) => true;
 
+    /// <summary>The key under which a command emits, or null if that is not known before Apply. A command whose key
+    /// has reached <see cref="OutboxLimits.MaxKeyPercent"/> is then refused before it runs.</summary>
+    protected virtual string? KeyOf(TCommand command) => null;
+
     /// <summary>Emits a copy of the payload, which is delivered if Apply returns.</summary>
     /// <param name="key">Effects with equal keys are delivered in order.</param>
     /// <param name="payload">The bytes that the sink receives.</param>
-    /// <exception cref="CommandRejectedException">The key is null, or the command emits more than the headroom in
-    /// <see cref="OutboxLimits"/> and the rest does not fit. Such a command must emit before it changes the state.
-    /// </exception>
+    /// <exception cref="CommandRejectedException">The key is null, or it is full and <see cref="KeyOf"/> did not name
+    /// it, or the command emits more than the headroom in <see cref="OutboxLimits"/> and the rest does not fit. Such a
+    /// command must emit before it changes the state.</exception>
     /// <exception cref="InvalidOperationException">The caller is not Apply.</exception>
     protected void Emit(string key, ReadOnlySpan<byte> payload)
     {
         OutboxLimits limits = _limits ?? throw new InvalidOperationException("Call Emit only from Apply.");
-        (key is null ? OutboxRefusal.MissingKey : OutboxRefusal.None).ThrowIfRefused();
-        var effect = new Effect(key!, payload.ToArray());
+        Backlog.CheckKey(limits, key).ThrowIfRefused();
+        var effect = new Effect(key, payload.ToArray());
         Backlog.CheckCapacity(limits, _emitted.Count + 1, _emittedBytes + effect.Bytes).ThrowIfRefused();
         _emitted.Add(effect);
         _emittedBytes += effect.Bytes;
@@ -129,6 +139,10 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         if (MayEmit(command.Value))
         {
             Backlog.CheckCapacity(limits, limits.HeadroomEffects, limits.HeadroomBytes).ThrowIfRefused();
+            if (limits.HasShare && KeyOf(command.Value) is { } key)
+            {
+                Backlog.CheckKey(limits, key).ThrowIfRefused();
+            }
         }
 
         TState before = State;

@@ -14,6 +14,13 @@ public sealed record OutboxStatus
     /// <summary>The parked effects, each of which blocks its key.</summary>
     public int ParkedEffects { get; init; }
 
+    /// <summary>How full the backlog is, by count or by bytes. From 1 on, commands that may emit are refused.</summary>
+    public double Usage { get; init; }
+
+    /// <summary>How long the oldest pending effect has waited. If this replica read it from a snapshot, the time counts
+    /// from then.</summary>
+    public TimeSpan OldestEffectAge { get; init; }
+
     /// <summary>The delivered effects that could be sent again to a restored database.</summary>
     public int RetainedEffects { get; init; }
 
@@ -22,6 +29,15 @@ public sealed record OutboxStatus
 
     /// <summary>What could not be sent again after the latest restore that reached too far back; or null.</summary>
     public LostEffects? Lost { get; init; }
+
+    private (int, long, int, int, long, LostEffects?) Replicated =>
+        (PendingEffects, PendingBytes, ParkedEffects, RetainedEffects, SinkRestores, Lost);
+
+    /// <summary>Compares the replicated state, without the usage and the age, which each replica derives.</summary>
+    public bool Equals(OutboxStatus? other) => Replicated == other?.Replicated;
+
+    /// <inheritdoc/>
+    public override int GetHashCode() => Replicated.GetHashCode();
 }
 
 /// <summary>Effects that a restored database lacks and the outbox no longer has.</summary>
@@ -29,6 +45,18 @@ public sealed record OutboxStatus
 /// <param name="FirstId">None is older than this ID. An ID ends in term, index and ordinal, which order it.</param>
 /// <param name="LastId">None is newer than this ID.</param>
 public sealed record LostEffects(long MaxCount, string FirstId, string LastId);
+
+/// <summary>An effect that waits for delivery.</summary>
+/// <param name="Id">The same as <see cref="EffectCertificate.Id"/>.</param>
+/// <param name="Key">The key.</param>
+/// <param name="Payload">The payload.</param>
+/// <param name="Age">How long it has waited, as for <see cref="OutboxStatus.OldestEffectAge"/>.</param>
+/// <param name="ParkedReason">The failure that parked it, or null if it is not parked.</param>
+/// <param name="KeyEffects">The number of its key's pending effects.</param>
+/// <param name="KeyBytes">Their size.</param>
+public sealed record PendingEffect(
+    string Id, string Key, ReadOnlyMemory<byte> Payload, TimeSpan Age, string? ParkedReason, int KeyEffects,
+    long KeyBytes);
 
 /// <summary>An effect that blocks its key.</summary>
 /// <param name="Id">The same as <see cref="EffectCertificate.Id"/>.</param>
@@ -39,8 +67,8 @@ public sealed record LostEffects(long MaxCount, string FirstId, string LastId);
 /// <see cref="OutboxOptions.ParkedRetryInterval"/>.</param>
 public sealed record ParkedEffect(string Id, string Key, ReadOnlyMemory<byte> Payload, string Reason, bool IsRejected);
 
-/// <summary>The result of retrying or discarding a parked effect.</summary>
-/// <param name="Status">Applied; Rejected if no such effect is parked; or Refused or Unknown, after which the call can
+/// <summary>The result of retrying or discarding a parked effect, or of purging a key.</summary>
+/// <param name="Status">Applied; Rejected if there is no such effect; or Refused or Unknown, after which the call can
 /// be repeated.</param>
 /// <param name="Error">The cause, unless the status is Applied.</param>
 public readonly record struct OutboxResult(CommandStatus Status, string? Error = null);

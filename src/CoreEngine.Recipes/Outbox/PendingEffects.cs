@@ -4,10 +4,18 @@ using System.Linq;
 
 namespace CoreEngine.Recipes.Outbox;
 
+/// <summary>The undelivered effects of one key. It is never empty.</summary>
+internal sealed class KeyQueue : LinkedList<StoredEffect>
+{
+    internal long Bytes { get; set; }
+
+    internal StoredEffect Head => First!.Value;
+}
+
 /// <summary>The undelivered effects: one queue per key, each sorted by position.</summary>
 internal sealed class PendingEffects
 {
-    private readonly Dictionary<string, LinkedList<StoredEffect>> _queues = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, KeyQueue> _queues = new(StringComparer.Ordinal);
     private readonly Dictionary<EffectPosition, LinkedListNode<StoredEffect>> _nodes = [];
     private readonly SortedSet<EffectPosition> _parked = [];
 
@@ -20,21 +28,25 @@ internal sealed class PendingEffects
     internal ulong Digest { get; private set; }
 
     /// <summary>The first effect of each key, in no particular order.</summary>
-    internal IEnumerable<StoredEffect> Heads => _queues.Values.Select(static queue => queue.First!.Value);
+    internal IEnumerable<StoredEffect> Heads => _queues.Values.Select(static queue => queue.Head);
+
+    internal IEnumerable<KeyQueue> Queues => _queues.Values;
 
     internal IEnumerable<StoredEffect> Sorted =>
         _nodes.Values.Select(static node => node.Value).OrderBy(static effect => effect.Position);
 
     internal StoredEffect? Find(EffectPosition position) => _nodes.GetValueOrDefault(position)?.Value;
 
-    internal StoredEffect? HeadOf(string key) => _queues.GetValueOrDefault(key)?.First!.Value;
+    internal StoredEffect? HeadOf(string key) => _queues.GetValueOrDefault(key)?.Head;
+
+    internal KeyQueue? QueueOf(string key) => _queues.GetValueOrDefault(key);
 
     /// <summary>The effects of a key that follow a position.</summary>
     internal IEnumerable<StoredEffect> After(string key, EffectPosition position)
     {
-        LinkedListNode<StoredEffect>? node =
-            _nodes.GetValueOrDefault(position) ?? _queues.GetValueOrDefault(key)?.First;
-        for (; node is not null; node = node.Next)
+        KeyQueue? queue = QueueOf(key);
+        LinkedListNode<StoredEffect>? node = _nodes.GetValueOrDefault(position);
+        for (node = node is not null && node.List == queue ? node : queue?.First; node is not null; node = node.Next)
         {
             if (node.Value.Position > position)
             {
@@ -51,19 +63,21 @@ internal sealed class PendingEffects
     /// <summary>Adds an effect that is the newest or the oldest of its key.</summary>
     internal void Add(StoredEffect effect)
     {
-        if (!_queues.TryGetValue(effect.Key, out LinkedList<StoredEffect>? queue))
+        if (!_queues.TryGetValue(effect.Key, out KeyQueue? queue))
         {
             _queues.Add(effect.Key, queue = new());
         }
 
         bool isOldest = queue.First is { } first && effect.Position < first.Value.Position;
         _nodes.Add(effect.Position, isOldest ? queue.AddFirst(effect) : queue.AddLast(effect));
+        queue.Bytes += effect.Effect.Bytes;
         Enter(effect);
     }
 
     internal void Remove(StoredEffect effect)
     {
-        LinkedList<StoredEffect> queue = _queues[effect.Key];
+        KeyQueue queue = _queues[effect.Key];
+        queue.Bytes -= effect.Effect.Bytes;
         queue.Remove(_nodes[effect.Position]);
         _ = _nodes.Remove(effect.Position);
         if (queue.Count == 0)

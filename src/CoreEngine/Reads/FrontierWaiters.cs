@@ -14,7 +14,7 @@ internal sealed class FrontierWaiters
     /// <summary>Also the lock, which keeps idle groups small.</summary>
     private readonly List<Waiter> _waiters = [];
     private FrontierValues _known;
-    private Func<Exception>? _error;
+    private EngineFault? _fault;
 
     /// <summary>Any thread.</summary>
     internal Task WaitAsync(Frontier frontier, ulong index, CancellationToken cancellationToken)
@@ -26,9 +26,9 @@ internal sealed class FrontierWaiters
                 return Task.CompletedTask;
             }
 
-            if (_error is not null)
+            if (_fault is not null)
             {
-                return Task.FromException(_error());
+                return Task.FromException(Stopped(_fault));
             }
 
             if (_waiters.Count >= WaitersMax)
@@ -65,15 +65,15 @@ internal sealed class FrontierWaiters
         }
     }
 
-    /// <summary>Fails all current and later waits. Null allows waiting again after such a call.</summary>
-    internal void Fail(Func<Exception>? error)
+    /// <summary>Fails all current and later waits, because the group has stopped.</summary>
+    internal void Fail(EngineFault fault)
     {
         lock (_waiters)
         {
-            _error = error;
+            _fault = fault;
             foreach (Waiter waiter in _waiters)
             {
-                waiter.Completion.TrySetException(error!());
+                waiter.Completion.TrySetException(Stopped(fault));
             }
 
             _waiters.Clear();
@@ -97,6 +97,9 @@ internal sealed class FrontierWaiters
             throw;
         }
     }
+
+    private static InvalidOperationException Stopped(EngineFault fault) =>
+        new($"the group stopped: {fault.Reason}", fault.Cause);
 
     private static ulong Of(in FrontierValues values, Frontier frontier) => frontier switch
     {

@@ -94,6 +94,10 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
 
     /// <summary>The members still read as 0.2.0, which loses parts that the strict serializer carries.</summary>
     private volatile bool _checksLenient;
+    private volatile bool _isStrict;
+
+    /// <summary>Why commands are refused while a member may run 0.2.0; null if that release reads them.</summary>
+    internal string? UpgradeReason { get; init; }
 
     /// <summary>Reads a command whole, or throws.</summary>
     internal ISerializer<T> Reader { get; } = StrictOf(lenient, CommandReaders.Any);
@@ -101,11 +105,16 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
     internal override byte[] Shape => (lenient as ICommandFormat<T>)?.Shape ?? [];
 
     internal override void SetReaders(CommandReaders readers, bool isStrict) =>
-        (_writer, _checksLenient) = (StrictOf(lenient, readers), !isStrict && Shape.Length > 0);
+        (_writer, _checksLenient, _isStrict) = (StrictOf(lenient, readers), !isStrict && Shape.Length > 0, isStrict);
 
     /// <exception cref="CommandRefusedException">A member would not read the command whole.</exception>
     internal void Serialize(T command, ArrayBufferWriter<byte> buffer)
     {
+        if (UpgradeReason is not null && !_isStrict)
+        {
+            throw NotUpgraded(UpgradeReason);
+        }
+
         _writer.Serialize(command, buffer);
         if (_checksLenient && IsOpen && TryRead(lenient, buffer.WrittenSpan, out T read) is null)
         {
@@ -113,11 +122,8 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
             _writer.Serialize(read, again);
             if (!again.WrittenSpan.SequenceEqual(buffer.WrittenSpan))
             {
-                throw new CommandRefusedException(
-                    new Refusal(RefusalCode.NotDeployed),
-                    "The group still reads commands as CoreEngine 0.2.0 did, which loses a part of this "
-                    + $"{typeof(T).Name}, such as a property without a public setter. Retry once every member has "
-                    + "been online with this build and without EngineOptions.FeatureLevel.");
+                throw NotUpgraded("The group still reads commands as CoreEngine 0.2.0 did, which loses a part of this "
+                    + $"{typeof(T).Name}, such as a property without a public setter.");
             }
         }
     }
@@ -171,6 +177,10 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
             return error;
         }
     }
+
+    private static CommandRefusedException NotUpgraded(string cause) => new(
+        new Refusal(RefusalCode.NotDeployed),
+        $"{cause} Retry once every member has been online with this build and without EngineOptions.FeatureLevel.");
 
     private static ISerializer<T> StrictOf(ISerializer<T> serializer, CommandReaders readers) =>
         (serializer as ICommandFormat<T>)?.Strict(readers) ?? serializer;

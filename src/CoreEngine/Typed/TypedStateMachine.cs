@@ -58,6 +58,10 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     /// never falls. Use <see cref="CommandContext.ApplicationVersion"/> to change what a command does.</remarks>
     protected virtual int ApplicationVersion => 0;
 
+    /// <summary>Set it if a replica that runs CoreEngine 0.2.0 could not read the commands, and say why. Proposals are
+    /// then refused with this text and <c>NotDeployed</c> until no member can be one. Read once.</summary>
+    protected virtual string? UpgradeReason => null;
+
     /// <summary>A hash of the indexes of rejected commands. It exposes a replica that rejects what the others apply.
     /// </summary>
     private protected ulong RejectionDigest { get; set; }
@@ -68,7 +72,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     CommandGate IReleasedMachine.Attach(Action<string> warn, IReadOnlyList<string> skipped, int waitingMax)
     {
         (_warn, _skipped, Rules, Current) = (warn, skipped, default, null);
-        return Gate = new(CommandSerializer, Warn, waitingMax);
+        return Gate = new(CommandSerializer, Warn, waitingMax) { UpgradeReason = UpgradeReason };
     }
 
     void IReleasedMachine.VerifyRelease() => VerifyRelease();

@@ -14,6 +14,8 @@ internal sealed class Mailer(OutboxLimits? limits = null)
 {
     protected override bool MayEmit(Mail command) => command.Copies > 0;
 
+    protected override string? KeyOf(Mail command) => command.Text == "unnamed" ? null : command.Key;
+
     protected override int Apply(Mail command, CommandContext context)
     {
         State.Add(command.Text);

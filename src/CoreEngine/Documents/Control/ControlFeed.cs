@@ -19,7 +19,6 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     private readonly List<ControlLink> _otherShards = [];
     private ControlState? _state;
     private ulong _index;
-    private bool _hasLeft;
     private (ulong Epoch, int Retired) _fences;
     private (int Actors, int Documents) _counts;
 
@@ -53,7 +52,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     {
         _members.Turn();
         ControlState state = _machine.State;
-        if (state != _state || state.Index != _index || control.Context.HasLeft != _hasLeft)
+        if (state != _state || state.Index != _index)
         {
             Follow(state);
         }
@@ -68,9 +67,8 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     {
         (ulong, int) fences = (state.Epoch, state.Actors.Retired);
         (int, int) counts = (state.Actors.Count, state.Documents);
-        if (state != _state || fences != _fences || control.Context.HasLeft != _hasLeft)
+        if (state != _state || fences != _fences)
         {
-            _hasLeft = control.Context.HasLeft;
             turns.WakeAll();
         }
 

@@ -29,9 +29,9 @@ internal static class FeedRefusalText
             "the snapshot at index {0} was replaced or became unreadable while it was being read; "
             + "read the feed again from the position before it"),
         _ => new(
-            "a free slot for a waiting consumer",
+            "a free slot for a consumer",
             "when the call would be served",
             "bounded memory",
-            "{0} consumers are already waiting for this group's feed; retry when some have ended"),
+            "{0} consumers already read this group's feed; dispose some, or use another replica"),
     };
 }

@@ -37,14 +37,15 @@ public sealed partial class Group
     public int FeatureLevel => _runtime.Configuration.Level;
 
     /// <summary>Waits until this replica knows a leader, and returns its replica ID.</summary>
-    /// <exception cref="InvalidOperationException">The group is closing or has stopped.</exception>
+    /// <exception cref="InvalidOperationException">The group is closing or has stopped, or this replica was removed.
+    /// </exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async Task<uint> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
         (await WaitForAsync(static state => state.Values.Leader != 0, cancellationToken).ConfigureAwait(false))
             .Values.Leader;
 
     /// <summary>Waits until this replica leads and has applied everything that earlier leaders committed.</summary>
-    /// <exception cref="InvalidOperationException">The group is closing or has stopped.</exception>
+    /// <inheritdoc cref="WaitForLeaderAsync" path="/exception[1]"/>
     /// <exception cref="NotSupportedException">This is a HotStuff group.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async Task<Leadership> WaitForLeadershipAsync(CancellationToken cancellationToken = default)
@@ -205,7 +206,9 @@ public sealed partial class Group
 
     private async Task<GroupEvents.State> WaitForAsync(
         Func<GroupEvents.State, bool> isMet, CancellationToken cancellationToken) =>
-        await _runtime.Events.WaitAsync(isMet, cancellationToken).ConfigureAwait(false)
+        await _runtime.Events.WaitAsync(
+            state => isMet(state) || (state.Values.HasLeft ? throw _runtime.Context.RemovedError() : false),
+            cancellationToken).ConfigureAwait(false)
         ?? throw new InvalidOperationException(
             $"Group '{Name}' has stopped: {Fault?.Reason ?? "it is closing"}.", Fault?.Cause);
 

@@ -354,7 +354,7 @@ public sealed partial class Group
 
     /// <summary>Waits until one of this replica's frontiers reaches an index.</summary>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
-    /// <exception cref="InvalidOperationException">The group stopped first; the message names the fault.</exception>
+    /// <exception cref="InvalidOperationException">The group stopped first, or this replica was removed.</exception>
     public Task WaitAsync(Frontier frontier, ulong index, CancellationToken cancellationToken = default) =>
         _runtime.Waiters.WaitAsync(frontier, index, cancellationToken);
 
@@ -402,7 +402,7 @@ public sealed partial class Group
     /// linearizable read.</remarks>
     /// <exception cref="FeedException">Thrown by the enumeration: with <see cref="RefusalCode.ForeignFeedPosition"/> or
     /// <see cref="RefusalCode.FutureFeedPosition"/> for an invalid position, with <see cref="RefusalCode.NotReached"/>
-    /// if the replica could not catch up, and when the group stops.</exception>
+    /// if the replica could not catch up, and when the group stops or this replica is removed.</exception>
     public IAsyncEnumerable<FeedItem> ReadFeedAsync(
         FeedPosition after = default, bool follow = true, CancellationToken cancellationToken = default) =>
         new FeedEnumerable(this, _runtime.OpenFeed(), after, follow, cancellationToken);

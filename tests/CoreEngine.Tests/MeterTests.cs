@@ -25,6 +25,8 @@ public sealed class MeterTests
         "coreengine.digest.ties",
         "coreengine.elections",
         "coreengine.fault_tolerance",
+        "coreengine.feed.consumers",
+        "coreengine.feed.lag",
         "coreengine.flush.duration",
         "coreengine.frames.dropped",
         "coreengine.frames.sent",

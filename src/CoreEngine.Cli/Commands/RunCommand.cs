@@ -163,8 +163,7 @@ internal static class RunCommand
     private static async Task<string?> ServeAsync(
         Engine engine, Group group, ReplicaConsole console, CancellationToken stop)
     {
-        // No log ever reaches the last index: this wait ends with the group.
-        Task stopped = group.WaitAsync(Model.Frontier.Applied, ulong.MaxValue, stop);
+        Task stopped = group.Stopped.WaitAsync(stop);
         await stopped.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (stop.IsCancellationRequested)
         {
@@ -174,6 +173,6 @@ internal static class RunCommand
         }
 
         EngineFault? fault = group.Fault ?? engine.Fault;
-        return fault?.Reason ?? stopped.Exception?.InnerException?.ToString() ?? "the group stopped";
+        return fault?.Reason ?? "the group stopped";
     }
 }

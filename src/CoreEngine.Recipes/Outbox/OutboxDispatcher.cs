@@ -237,12 +237,12 @@ public sealed class OutboxDispatcher : IAsyncDisposable
                 }
                 catch (InvalidOperationException)
                 {
-                    if (await stopped.WaitAsync(_stopping.Token).ConfigureAwait(false) is null)
+                    if (stopped.IsCompleted && await stopped.ConfigureAwait(false) is null)
                     {
                         return null;
                     }
 
-                    // A faulted group runs again once it has been rebuilt.
+                    // A faulted group runs again once it has been rebuilt, and a removed replica can be added again.
                     await Task.Delay(TimeSpan.FromSeconds(1), _stopping.Token).ConfigureAwait(false);
                 }
             }

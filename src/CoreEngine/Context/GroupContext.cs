@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Immutable;
 using System.Threading;
 using CoreEngine.IO;
@@ -19,6 +20,11 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     private Outputs? _outputs;
     private long _inlineSince;
     private bool _closing;
+
+    /// <summary>A replica that joins replays configurations without itself, which must not count as its removal.
+    /// </summary>
+    private bool _wasMember =
+        setup.Suffix.Configurations.Latest.Epoch > 0 && !setup.Options.Join && !shard.Options.Join;
 
     internal ShardContext Shard => shard;
 
@@ -116,6 +122,13 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
 
     internal EngineOptions EngineOptions => shard.Options;
 
+    /// <summary>Any thread. This replica was removed and has applied what it has, so waiting for more is futile. Reset
+    /// if it is added again.</summary>
+    internal bool HasLeft { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
+    /// <summary>Any thread. The refusal for waits that <see cref="HasLeft"/> ends.</summary>
+    internal Refusal Removal => new(RefusalCode.Removed, View.Read().Status.RemovedAt);
+
     /// <summary>Any thread. Set when the group or the engine begins to close, and never reset.</summary>
     internal bool IsClosing
     {
@@ -150,6 +163,22 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
             this.Report(kind, text);
         }
     }
+
+    /// <summary>Updates <see cref="HasLeft"/> from the published status. Returns true if it changed.</summary>
+    internal bool UpdateHasLeft()
+    {
+        _wasMember = _wasMember || IsIn(Configuration) || IsIn(Suffix.Configurations.Base);
+        bool hasLeft = View.Status.IsRemoved && _wasMember
+            && (Frontiers.Applied >= Frontiers.Committed || Pause is not null);
+        bool hasChanged = hasLeft != HasLeft && Fault is null;
+        HasLeft = hasLeft;
+        return hasChanged;
+
+        bool IsIn(Configuration members) => members.Find(shard.Replica) is { } row
+            && (row.Incarnation == 0 || row.Incarnation == shard.Log.Identity.Incarnation);
+    }
+
+    internal InvalidOperationException RemovedError() => new($"Group '{Name}': {Removal.Statement}.");
 
     internal void ClearProblem(LogEvent kind) => Problems = Problems.Remove(kind);
 

@@ -50,7 +50,7 @@ internal sealed class GroupEvents(GroupContext group)
         CoreStatus status = group.View.Status;
         bool isEnding = group.IsStopped(out _);
         ulong ledTerm = !isEnding && IsReadyLeader(status) ? status.Term : 0;
-        var values = new Values(status.Leader, ledTerm, group.Configuration, status.IsRemoved, isEnding);
+        var values = new Values(status.Leader, ledTerm, group.Configuration, status.IsRemoved, group.HasLeft, isEnding);
         State old = _state;
         if (values != old.Values)
         {
@@ -100,7 +100,7 @@ internal sealed class GroupEvents(GroupContext group)
     /// <param name="LedTerm">The term of <see cref="State.Leadership"/>, or 0.</param>
     /// <param name="Members">Null before the first update.</param>
     internal readonly record struct Values(
-        uint Leader, ulong LedTerm, Configuration? Members, bool IsRemoved, bool IsEnding);
+        uint Leader, ulong LedTerm, Configuration? Members, bool IsRemoved, bool HasLeft, bool IsEnding);
 
     internal sealed class State(Values values, Leadership? leadership)
     {

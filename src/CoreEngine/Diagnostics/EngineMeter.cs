@@ -190,6 +190,10 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
             "coreengine.digest.ties",
             "Such indexes at which no majority held one state: nobody stopped.",
             () => counters.DigestTies);
+        Gauge("coreengine.feed.consumers", "{consumer}", "Consumers of the change feeds.",
+            () => _groups.Sum(static group => group.Feed?.Measure().Consumers ?? 0));
+        Gauge("coreengine.feed.lag", "{entry}", "Applied entries that the slowest feed consumer has not read.",
+            () => MaxOf(static group => group.Feed?.Measure().Lag ?? 0));
         Gauge("coreengine.retries", "{proposal}", "Proposals of sessions that are tried again.",
             () => _loop.Proposals.Retrying.Count);
         Gauge("coreengine.undecided", "{proposal}", "Proposals that await an outcome.",

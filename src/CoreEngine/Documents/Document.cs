@@ -163,8 +163,8 @@ public sealed class Document
     /// <summary>Reports every local or replicated change that becomes visible after this call returns, even if
     /// enumeration starts later.</summary>
     /// <remarks>The document never waits for a watcher. Up to 1,024 notices are buffered; further ones are replaced by
-    /// one with <see cref="DocumentNotice.IsMissed"/>. The sequence ends when the document stops. A sequence that is
-    /// dropped is unregistered after it has been garbage collected.</remarks>
+    /// one with <see cref="DocumentNotice.IsMissed"/>. The sequence ends when the document stops or this replica is
+    /// removed. One that is dropped is unregistered after it has been garbage collected.</remarks>
     /// <param name="target">The object to watch, including nested objects; null for the whole document.</param>
     /// <param name="cancellationToken">Ends the watch.</param>
     /// <exception cref="ArgumentException">The object does not belong to this document.</exception>

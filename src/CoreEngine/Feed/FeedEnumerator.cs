@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
@@ -29,7 +30,9 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
     /// <summary>The last index of the current batch or snapshot.</summary>
     private ulong _after;
     private ulong _end = ulong.MaxValue;
-    private bool _isStarted;
+
+    /// <summary>Null before the start and after the end.</summary>
+    private WeakReference<FeedEnumerator>? _place;
 
     /// <summary>It is disposed, or has thrown and so cannot continue without a gap.</summary>
     private bool _isOver;
@@ -64,11 +67,15 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
         return default;
     }
 
+    /// <summary>Any thread. Approximate while the consumer moves, because that takes no lock.</summary>
+    internal long Lag(ulong applied) =>
+        (long)(applied - ulong.Min(applied, _after)) + int.Max(0, _slots.Length - 1 - _slot);
+
     private void End()
     {
         (_content as SnapshotStream)?.Close();
-        _feed.AddConsumers(_isStarted ? -1 : 0);
-        (_isOver, _isStarted, _slots, _batch, _content) = (true, false, [], null, null);
+        _feed.Leave(_place);
+        (_isOver, _place, _slots, _batch, _content) = (true, null, [], null, null);
     }
 
     private async ValueTask<bool> AdvanceAsync()
@@ -78,7 +85,7 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
         {
             Token.ThrowIfCancellationRequested();
             LeaveItem();
-            if (!_isStarted && !await TryResumeAsync().ConfigureAwait(false))
+            if (_place is null && !await TryResumeAsync().ConfigureAwait(false))
             {
                 return hasItem = await EnterSnapshotAsync(_after + 1).ConfigureAwait(false);
             }
@@ -137,8 +144,8 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
         }
 
         (bool isVerified, ulong committed) = await CatchUpAsync(position).ConfigureAwait(false);
-        (_end, _isStarted) = (_source.Follows ? ulong.MaxValue : committed, true);
-        _feed.AddConsumers(1);
+        (_end, _place) = (_source.Follows ? ulong.MaxValue : committed, new(this));
+        _feed.Join(_place);
         if (isVerified && position.Index > 0 && FeedOrigin.NamesEntry(position)
             && await _feed.ReadAsync(position.Index - 1, Token).ConfigureAwait(false) is { } batch)
         {

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
@@ -18,7 +19,7 @@ namespace CoreEngine.Feed;
 /// </remarks>
 internal sealed class GroupFeed
 {
-    internal const int WaitersMax = 4096;
+    internal const int ConsumersMax = 4096;
 
     private const long WakeIntervalNs = 10_000_000;
     private const int WakeBytes = 2 * 1024 * 1024;
@@ -33,7 +34,9 @@ internal sealed class GroupFeed
     private readonly Lock _lock = new();
     private readonly RecentBatches _recent = new();
     private readonly List<Waiter> _waiters = [];
-    private int _consumers;
+
+    /// <summary>Weak, so that an enumerator that was never disposed loses its place when it is collected.</summary>
+    private readonly HashSet<WeakReference<FeedEnumerator>> _consumers = [];
     private bool _wasRead;
     private Refusal _stopped;
     private bool _isCopying;
@@ -73,8 +76,41 @@ internal sealed class GroupFeed
 
     private bool HasUnannounced => _isCopying && _group.Frontiers.Applied > _announced;
 
-    /// <summary>Any thread: counts consumers, so that a batch is dropped as soon as all have taken it.</summary>
-    internal void AddConsumers(int count) => Interlocked.Add(ref _consumers, count);
+    /// <summary>Any thread: the consumers, and the applied entries that the slowest has yet to read.</summary>
+    internal (int Consumers, long Lag) Measure()
+    {
+        ulong applied = _group.View.Read().Frontiers.Applied;
+        lock (_lock)
+        {
+            _ = _consumers.RemoveWhere(IsCollected);
+            long? lag = _consumers.Max(it => it.TryGetTarget(out FeedEnumerator? one) ? one.Lag(applied) : (long?)null);
+            return (_consumers.Count, lag ?? 0);
+        }
+    }
+
+    /// <summary>Any thread: gives a consumer a place, which it keeps until it leaves.</summary>
+    /// <exception cref="FeedException">All places are taken.</exception>
+    internal void Join(WeakReference<FeedEnumerator> place)
+    {
+        lock (_lock)
+        {
+            if (_consumers.Count == ConsumersMax && _consumers.RemoveWhere(IsCollected) == 0)
+            {
+                throw new FeedException(new Refusal(RefusalCode.TooManyFeedConsumers, ConsumersMax));
+            }
+
+            _ = _consumers.Add(place);
+        }
+    }
+
+    /// <summary>Any thread.</summary>
+    internal void Leave(WeakReference<FeedEnumerator>? place)
+    {
+        lock (_lock)
+        {
+            _ = place is not null && _consumers.Remove(place);
+        }
+    }
 
     /// <summary>Any thread: runs an action in the next turn, in which the group takes part.</summary>
     /// <param name="action">Runs on the shard's thread.</param>
@@ -115,13 +151,12 @@ internal sealed class GroupFeed
                 return batch;
             }
 
-            if (_stopped.Code != RefusalCode.None || _waiters.Count == WaitersMax)
+            if (_stopped.Code != RefusalCode.None)
             {
-                throw new FeedException(
-                    _stopped.Code != RefusalCode.None ? _stopped : new(RefusalCode.TooManyFeedConsumers, WaitersMax));
+                throw new FeedException(_stopped);
             }
 
-            needsShard = !_isCopying || after < _copied;
+            needsShard = !_isCopying || after < _copied || _group.HasLeft;
             _waiters.Add(waiter = new Waiter(after, new FeedCompletion<FeedBatch>(Workers)) { IsAtEnd = !needsShard });
         }
 
@@ -157,7 +192,8 @@ internal sealed class GroupFeed
 
         if (position.Index > committed)
         {
-            return (new Refusal(RefusalCode.NotReached, _group.Frontiers.Applied, position.Index), committed);
+            var notReached = new Refusal(RefusalCode.NotReached, _group.Frontiers.Applied, position.Index);
+            return (_group.HasLeft ? _group.Removal : notReached, committed);
         }
 
         // Terms never fall, which is all that is known about trimmed entries.
@@ -182,8 +218,13 @@ internal sealed class GroupFeed
             _load = loaded is null ? _load : null;
             Serve(isWakeDue, loaded);
         }
+        else if (_group.HasLeft)
+        {
+            Serve(false, null);
+        }
 
-        if (now >= _idleAt || (_isCopying && Volatile.Read(ref _consumers) == 0))
+        // The count is read without the lock; a stale value only delays the release.
+        if (now >= _idleAt || (_isCopying && _consumers.Count == 0))
         {
             ReleaseIfIdle(now);
         }
@@ -225,6 +266,8 @@ internal sealed class GroupFeed
         Refuse(refusal);
     }
 
+    private static bool IsCollected(WeakReference<FeedEnumerator> place) => !place.TryGetTarget(out _);
+
     private void Refuse(Refusal refusal)
     {
         Waiter[] waiters;
@@ -255,7 +298,7 @@ internal sealed class GroupFeed
                 _copied = batch?.Last ?? applied;
                 if (batch is not null)
                 {
-                    _recent.Add(batch, Volatile.Read(ref _consumers));
+                    _recent.Add(batch, _consumers.Count);
                 }
             }
         }
@@ -285,7 +328,11 @@ internal sealed class GroupFeed
             {
                 Waiter waiter = _waiters[i];
                 waiter.IsAtEnd = waiter.After >= _copied || (waiter.IsAtEnd && !isWakeDue);
-                if (!waiter.IsAtEnd && TryRead(waiter.After, loaded, out FeedBatch? batch))
+                if (_group.HasLeft && waiter.After >= _group.Frontiers.Applied)
+                {
+                    waiter.Done.Refuse(_group.Removal);
+                }
+                else if (!waiter.IsAtEnd && TryRead(waiter.After, loaded, out FeedBatch? batch))
                 {
                     served.Add((waiter, batch));
                 }
@@ -326,7 +373,7 @@ internal sealed class GroupFeed
     {
         lock (_lock)
         {
-            _wasRead &= _consumers > 0;
+            _wasRead &= _consumers.Count > 0;
             _idleAt = _wasRead ? now + IdleNs : long.MaxValue;
             if (!_wasRead)
             {

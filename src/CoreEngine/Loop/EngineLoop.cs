@@ -233,7 +233,7 @@ internal sealed class EngineLoop
         Proposals.EndAll(group.Proposals);
         Drain(group);
         group.Snapshots.Stop();
-        group.Waiters.Fail(fault);
+        group.Waiters.Fail(() => new InvalidOperationException($"the group stopped: {fault.Reason}", fault.Cause));
         Services.GroupStopping(group);
         group.PublishEvents();
     }

@@ -277,6 +277,13 @@ internal sealed class GroupRuntime : IGroupControl
         _loop.Shard.Counters.Count(View.Sample.Core, sample.Core);
         View.Publish(frontiers, status, sample);
         Waiters.Advance(Frontiers.Values);
+        if (Context.UpdateHasLeft())
+        {
+            // Reads, feeds and document watches end in the next turn.
+            Waiters.Fail(Context.HasLeft ? Context.RemovedError : null);
+            Signal();
+        }
+
         PublishEvents();
     }
 

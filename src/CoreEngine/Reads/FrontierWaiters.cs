@@ -14,7 +14,7 @@ internal sealed class FrontierWaiters
     /// <summary>Also the lock, which keeps idle groups small.</summary>
     private readonly List<Waiter> _waiters = [];
     private FrontierValues _known;
-    private EngineFault? _fault;
+    private Func<Exception>? _error;
 
     /// <summary>Any thread.</summary>
     internal Task WaitAsync(Frontier frontier, ulong index, CancellationToken cancellationToken)
@@ -26,9 +26,9 @@ internal sealed class FrontierWaiters
                 return Task.CompletedTask;
             }
 
-            if (_fault is not null)
+            if (_error is not null)
             {
-                return Task.FromException(Stopped(_fault));
+                return Task.FromException(_error());
             }
 
             if (_waiters.Count >= WaitersMax)
@@ -65,15 +65,15 @@ internal sealed class FrontierWaiters
         }
     }
 
-    /// <summary>Fails all current and later waits, because the group has stopped.</summary>
-    internal void Fail(EngineFault fault)
+    /// <summary>Fails all current and later waits. Null allows waiting again after such a call.</summary>
+    internal void Fail(Func<Exception>? error)
     {
         lock (_waiters)
         {
-            _fault = fault;
+            _error = error;
             foreach (Waiter waiter in _waiters)
             {
-                waiter.Completion.TrySetException(Stopped(fault));
+                waiter.Completion.TrySetException(error!());
             }
 
             _waiters.Clear();
@@ -97,9 +97,6 @@ internal sealed class FrontierWaiters
             throw;
         }
     }
-
-    private static InvalidOperationException Stopped(EngineFault fault) =>
-        new($"the group stopped: {fault.Reason}", fault.Cause);
 
     private static ulong Of(in FrontierValues values, Frontier frontier) => frontier switch
     {

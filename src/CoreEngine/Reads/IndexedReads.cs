@@ -67,7 +67,7 @@ internal sealed class IndexedReads
             }
             else if (deadlineNs <= nowNs)
             {
-                var refusal = new Refusal(RefusalCode.NotReached, applied, wanted);
+                Refusal refusal = group.HasLeft ? group.Removal : new(RefusalCode.NotReached, applied, wanted);
                 ready.Add(new ReadyRead(request, ReadResult.Refused(refusal)));
             }
             else

@@ -168,7 +168,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
 
         _now.Clear();
-        _indexed?.TakeReady(group, shard.Now, ready);
+        _indexed?.TakeReady(group, group.HasLeft ? long.MaxValue : shard.Now, ready);
         ulong applied = group.Frontiers.Applied;
         for (int i = _batches.Count - 1; i >= 0; i--)
         {

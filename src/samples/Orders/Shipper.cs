@@ -6,7 +6,16 @@ sealed class Shipper(IGroup<Orders> orders, ILogger<Shipper> logger) : Backgroun
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1));
         while (await timer.WaitForNextTickAsync(stopping))
         {
-            Leadership leadership = await orders.Group.WaitForLeadershipAsync(stopping);
+            Leadership leadership;
+            try
+            {
+                leadership = await orders.Group.WaitForLeadershipAsync(stopping);
+            }
+            catch (InvalidOperationException) when (orders.Group.Members.IsRemoved)
+            {
+                continue; // The exception would stop the host, which may still have to hand over other groups.
+            }
+
             var (_, waiting) = await orders.QueryAsync(machine => machine.Unshipped(), Read.Linearizable, stopping);
             if (waiting is { Count: > 0 } && !leadership.Lost.IsCancellationRequested)
             {

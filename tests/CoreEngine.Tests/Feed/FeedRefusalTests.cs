@@ -78,6 +78,53 @@ public sealed class FeedRefusalTests : IDisposable
         Assert.Equal(ConsumersMax, served.Count(item => item.Index == second.Coordinate.Index));
     }
 
+    [Fact]
+    public async Task A_busy_consumer_keeps_its_place_and_a_dropped_one_loses_it()
+    {
+        await using Engine engine = await OpenAsync();
+        Group group = await engine.OpenGroupAsync("test", new Projection(), new GroupOptions());
+        _ = await Projection.CommitAsync(group, RecordingMachine.Command(1), 1);
+        IAsyncEnumerable<FeedItem> feed = group.ReadFeedAsync();
+        await using IAsyncEnumerator<FeedItem> first = feed.GetAsyncEnumerator();
+        Assert.True(await first.MoveNextAsync());
+        IAsyncEnumerator<FeedItem>[] others =
+            [.. Enumerable.Range(1, ConsumersMax - 1).Select(_ => feed.GetAsyncEnumerator())];
+        _ = await Task.WhenAll(others.Select(static other => other.MoveNextAsync().AsTask()));
+
+        await RefusedAsync(RefusalCode.TooManyFeedConsumers, feed.FirstAsync().AsTask());
+        ValueTask<bool> next = first.MoveNextAsync();
+        _ = await Projection.CommitAsync(group, RecordingMachine.Command(2), 2);
+        Assert.True(await next);
+
+        Array.Clear(others);
+        await UntilAsync(() =>
+        {
+            GC.Collect();
+            return group.Runtime.Feed!.Measure().Consumers < ConsumersMax;
+        });
+        Assert.Equal(RecordingMachine.Command(1), (await feed.FirstAsync()).Command.ToArray());
+    }
+
+    [Fact]
+    public async Task The_lag_is_that_of_the_slowest_consumer()
+    {
+        await using Engine engine = await OpenAsync();
+        Group group = await engine.OpenGroupAsync("test", new Projection(), new GroupOptions());
+        for (ulong key = 1; key <= 5; key++)
+        {
+            Assert.Equal(Outcome.Committed, (await group.ProposeAsync(RecordingMachine.Command(key))).Outcome);
+        }
+
+        await using IAsyncEnumerator<FeedItem> fast = group.ReadFeedAsync().GetAsyncEnumerator();
+        await using (IAsyncEnumerator<FeedItem> slow = group.ReadFeedAsync().GetAsyncEnumerator())
+        {
+            Assert.True(await slow.MoveNextAsync() && await fast.MoveNextAsync() && await fast.MoveNextAsync());
+            await UntilAsync(() => group.Runtime.Feed!.Measure() == (2, 4));
+        }
+
+        Assert.Equal((1, 3), group.Runtime.Feed!.Measure());
+    }
+
     private static async Task RefusedAsync(RefusalCode expected, Task call) => Assert.Equal(
         expected, (await Assert.ThrowsAsync<FeedException>(() => call.WaitAsync(Cluster.Patience))).Refusal.Code);
 

@@ -39,12 +39,12 @@ internal sealed class DocumentWatches(DocumentState state)
         return EnumerateAsync(first, path, scope, cancellationToken);
     }
 
-    /// <summary>The document has stopped: all watches end after their buffered notices.</summary>
-    internal void EndAll()
+    /// <summary>Shard's thread: while the document is stopped or its replica removed, all watches end after their
+    /// buffered notices.</summary>
+    internal void SetEnded(bool hasEnded)
     {
-        lock (_gate)
+        if (Interlocked.Exchange(ref _hasEnded, hasEnded) != hasEnded)
         {
-            _hasEnded = true;
             EndStale([]);
         }
     }

@@ -19,6 +19,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     private readonly List<ControlLink> _otherShards = [];
     private ControlState? _state;
     private ulong _index;
+    private bool _hasLeft;
     private (ulong Epoch, int Retired) _fences;
     private (int Actors, int Documents) _counts;
 
@@ -52,7 +53,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     {
         _members.Turn();
         ControlState state = _machine.State;
-        if (state != _state || state.Index != _index)
+        if (state != _state || state.Index != _index || control.Context.HasLeft != _hasLeft)
         {
             Follow(state);
         }
@@ -67,8 +68,9 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     {
         (ulong, int) fences = (state.Epoch, state.Actors.Retired);
         (int, int) counts = (state.Actors.Count, state.Documents);
-        if (state != _state || fences != _fences)
+        if (state != _state || fences != _fences || control.Context.HasLeft != _hasLeft)
         {
+            _hasLeft = control.Context.HasLeft;
             turns.WakeAll();
         }
 

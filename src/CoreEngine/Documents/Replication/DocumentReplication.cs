@@ -145,11 +145,11 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>Runs the document's part of a shard turn; false if it has stopped or is busy.</summary>
     internal bool Turn()
     {
+        Watches.SetEnded(_log.Fault is not null || Control.Context.HasLeft);
         if (_log.Fault is not null)
         {
             _backlog?.Abandon();
             _waits.EndAll();
-            Watches.EndAll();
             DeadlineNs = long.MaxValue;
             _ = Begun.TrySetResult(_log.Fault.Reason);
             return false;

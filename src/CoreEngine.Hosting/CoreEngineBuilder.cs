@@ -10,6 +10,8 @@ namespace CoreEngine.Hosting;
 /// <summary>Adds groups and documents to a hosted engine. Each one's ID is derived from its name.</summary>
 public sealed class CoreEngineBuilder
 {
+    private readonly Dictionary<Type, ServiceDescriptor> _defaults = [];
+
     internal CoreEngineBuilder(IServiceCollection services) => Services = services;
 
     /// <summary>The host's services.</summary>
@@ -81,9 +83,11 @@ public sealed class CoreEngineBuilder
         where T : class
     {
         _ = Names.Add(name);
-        bool isOnly = !Services.Any(static service => service.ServiceType == typeof(T));
         Services.AddKeyedSingleton(name, (provider, _) => create(provider));
-        Services.Replace(ServiceDescriptor.Singleton(provider => isOnly
+
+        // The last registration is the default. One that the application made stays among the services of its type.
+        _ = _defaults.Remove(typeof(T), out ServiceDescriptor? earlier) && Services.Remove(earlier);
+        Services.Add(_defaults[typeof(T)] = ServiceDescriptor.Singleton(provider => earlier is null
             ? provider.GetRequiredKeyedService<T>(name)
             : throw new InvalidOperationException(
                 $"Several services have the type {typeof(T)}. Choose one with [FromKeyedServices(\"{name}\")].")));

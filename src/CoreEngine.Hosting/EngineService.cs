@@ -6,6 +6,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.Recipes;
+using CoreEngine.Recipes.Locks;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -29,6 +30,8 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
 
     internal ShardedStore[] Stores { get; private set; } = [];
 
+    internal LockProvider[] Locks { get; private set; } = [];
+
     internal bool IsRunning { get; private set; }
 
     public Task StartingAsync(CancellationToken cancellationToken)
@@ -39,6 +42,9 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         Groups = [.. settings.Groups.Keys.Select(services.GetRequiredKeyedService<Group>)];
         Documents = [.. settings.Documents.Keys.Select(services.GetRequiredKeyedService<HostedDocument>)];
         Stores = [.. services.GetKeyedServices<ShardedStore>(KeyedService.AnyKey)];
+
+        // Providers expire the sessions of dead holders, so they must run even if nobody here takes a lock.
+        Locks = [.. Groups.Select(group => services.GetKeyedService<LockProvider>(group.Name)).OfType<LockProvider>()];
         Rollout.Serve(_engine, this);
         IsRunning = true;
         return Task.CompletedTask;
@@ -63,8 +69,12 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>Requests have drained by now. Disposal transfers leadership and has its own timeout.</summary>
-    public Task StoppedAsync(CancellationToken cancellationToken) =>
-        _engine?.DisposeAsync().AsTask() ?? Task.CompletedTask;
+    /// <remarks>Locks are freed first, because singletons that hold them are disposed only after this.</remarks>
+    public async Task StoppedAsync(CancellationToken cancellationToken)
+    {
+        await Task.WhenAll(Locks.Select(locks => locks.StopAsync(cancellationToken))).ConfigureAwait(false);
+        await (_engine?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
+    }
 
     /// <summary>The container cannot see a cycle that passes through a factory, and would hang.</summary>
     internal TMachine CreateMachine<TMachine>(string name)

@@ -33,7 +33,7 @@ public readonly record struct GroupStatus(
 /// <para>Await a returned <see cref="ValueTask{TResult}"/> at most once. Reading its result early or twice throws
 /// <see cref="InvalidOperationException"/> and does not affect the operation; call <c>AsTask()</c> to block on it or
 /// share it. It may be awaited late or dropped: the operation still runs, and holds no capacity once it has completed.
-/// Only the tickets of <see cref="TryPropose"/> must be taken.</para>
+/// Only the tickets of <c>TryPropose</c> must be taken.</para>
 /// <para>A token that is already cancelled starts nothing. Later cancellation ends the wait only, and the reply buffer
 /// is not written afterwards. A refused call had no effect and can be retried. A cancelled proposal may still commit:
 /// use an <see cref="IdempotencyKey"/> or a <see cref="Session"/> to retry it without applying it twice.</para>
@@ -55,6 +55,9 @@ public sealed partial class Group
 
     /// <summary>The group ID.</summary>
     public uint Number => _runtime.Id;
+
+    /// <summary>The ID of this replica.</summary>
+    public uint Replica => _runtime.Context.Shard.Replica;
 
     /// <summary>Why the group stopped; null while it runs.</summary>
     public EngineFault? Fault => _runtime.Fault;
@@ -230,6 +233,16 @@ public sealed partial class Group
     /// <returns>False when the proposal was refused at once.</returns>
     public bool TryPropose(ReadOnlySpan<byte> command, out ProposalTicket ticket, out Refusal refusal) =>
         _runtime.Inbox.TryEnqueue(command, out ticket, out refusal);
+
+    /// <summary>Queues a proposal with a specific durability level, without allocating.</summary>
+    /// <exception cref="ArgumentException">The level is undefined.</exception>
+    /// <inheritdoc cref="TryPropose(ReadOnlySpan{byte}, out ProposalTicket, out Refusal)" path="/returns"/>
+    public bool TryPropose(
+        ReadOnlySpan<byte> command, Model.Durability durability, out ProposalTicket ticket, out Refusal refusal)
+    {
+        OptionsCheck.Verify(durability);
+        return _runtime.Inbox.TryEnqueue(command, out ticket, out refusal, durability);
+    }
 
     /// <summary>Waits until the proposal queue has space for a command. Nothing is reserved, so with several producers
     /// wait again after <see cref="RefusalCode.QueueFull"/>.</summary>

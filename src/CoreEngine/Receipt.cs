@@ -181,7 +181,7 @@ public readonly record struct Receipt
     };
 }
 
-/// <summary>Identifies a proposal made by <see cref="Group.TryPropose"/>.</summary>
+/// <summary>Identifies a proposal made by <c>Group.TryPropose</c>.</summary>
 /// <param name="Slot">The proposal's slot.</param>
 /// <param name="Generation">Distinguishes successive uses of the slot.</param>
 public readonly record struct ProposalTicket(int Slot, uint Generation);

@@ -1,6 +1,8 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
+using System.Diagnostics.Metrics;
+using System.Globalization;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -18,16 +20,44 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
     /// <summary>Followers wait this much longer, so that usually only the leader proposes an expiry.</summary>
     private static readonly TimeSpan FollowerDelay = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>Set by the first query. It is then read directly, because queries complete on the pool.</summary>
+    private volatile LockTable? _table;
+
+    public bool HasEnded => group.Stopped.IsCompleted || group.Members.IsRemoved;
+
+    internal Group Group => group;
+
+    public bool WasReleased(SessionKey session, ulong request) => Peek(table => table.WasReleased(session, request));
+
     public async ValueTask<LockReply> SendAsync(LockCommand command, CancellationToken cancellationToken)
     {
+        if (HasEnded)
+        {
+            return Failed(default);
+        }
+
         var bytes = new ArrayBufferWriter<byte>();
         bytes.Write(prefix.Span);
         command.Write(bytes);
         byte[] reply = new byte[LockReply.Bytes];
 
         // Whatever the group's default: a grant or a renewal must survive the loss of the leader.
-        Receipt receipt = await group
-            .ProposeAsync(bytes.WrittenSpan, Durability.QuorumDurable, reply, cancellationToken).ConfigureAwait(false);
+        const Durability Level = Durability.QuorumDurable;
+        Receipt receipt;
+        if (!LockThread.IsCurrent)
+        {
+            receipt =
+                await group.ProposeAsync(bytes.WrittenSpan, Level, reply, cancellationToken).ConfigureAwait(false);
+        }
+        else if (group.TryPropose(bytes.WrittenSpan, Level, out ProposalTicket ticket, out Refusal refusal))
+        {
+            receipt = await PollAsync(ticket, reply, cancellationToken).ConfigureAwait(true);
+        }
+        else
+        {
+            return Failed(refusal);
+        }
+
         return receipt.Outcome == Outcome.Committed && receipt.ReplyLength == LockReply.Bytes
             ? LockReply.Read(reply)
             : Failed(receipt.Refusal);
@@ -35,57 +65,138 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
 
     public async ValueTask<LockReply> WatchAsync(SessionKey session, ulong request, CancellationToken cancellationToken)
     {
-        QueryResult<Task<LockReply>> watch = await group.QueryAsync(
-            static (ILockHost host, (SessionKey Session, ulong Id) key) => host.Locks.WatchAsync(key.Session, key.Id),
-            (session, request),
-            Read.Local,
-            cancellationToken).ConfigureAwait(false);
-        return watch.Value is { } task
-            ? await task.WaitAsync(cancellationToken).ConfigureAwait(false)
-            : Failed(watch.Point.Refusal);
+        Refusal refusal =
+            _table is null ? await FindTableAsync(cancellationToken).ConfigureAwait(LockThread.IsCurrent) : default;
+        return Peek(table => table.WatchAsync(session, request)) is { } watch
+            ? await LockThread.WaitAsync(watch, cancellationToken).ConfigureAwait(LockThread.IsCurrent)
+            : Failed(refusal);
     }
 
-    /// <summary>Proposes the expiry of sessions until the group stops or the token fires. It is idle while there are no
-    /// sessions.</summary>
-    internal async Task ExpireSessionsAsync(Func<TimeSpan> clock, CancellationToken stop)
+    /// <summary>Proposes the expiry of sessions, and publishes metrics, until the group stops or the token fires. It is
+    /// idle while there are no sessions.</summary>
+    /// <exception cref="ArgumentException">Thrown at once if the group has another state machine.</exception>
+    internal Task ExpireSessionsAsync(Func<TimeSpan> clock, CancellationToken stop)
     {
-        var tracker = new ExpiryTracker();
-        try
-        {
-            while (!group.Stopped.IsCompleted)
-            {
-                TimeSpan extra = group.Status.Role == "Leader" ? TimeSpan.Zero : FollowerDelay;
-                QueryResult<(List<LockCommand> Due, Task Session)> scan = await group.QueryAsync(
-                    (ILockHost host, TimeSpan delay) =>
-                        (tracker.Scan(host.Locks, clock(), delay), host.Locks.WaitForSessionAsync()),
-                    extra,
-                    Read.Local,
-                    stop).ConfigureAwait(false);
-                if (scan.Point.IsGranted)
-                {
-                    await ExpireAsync(scan.Value.Due, stop).ConfigureAwait(false);
-                    await scan.Value.Session.WaitAsync(stop).ConfigureAwait(false);
-                }
+        Task finding = FindTableAsync(CancellationToken.None);
+        return RunAsync();
 
-                await Task.Delay(ScanPeriod, stop).ConfigureAwait(false);
+        async Task RunAsync()
+        {
+            using Meter meter = Publish();
+            try
+            {
+                await LockThread.Run(() => ScanAsync(finding, clock, stop)).Unwrap().ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (stop.IsCancellationRequested)
+            {
+                // The other replicas continue.
             }
         }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+    }
+
+    /// <summary>Says why a call got no answer in time.</summary>
+    internal LockReply TimedOut() => HasEnded ? Failed(default) : new(
+        LockStatus.Unavailable,
+        Detail: $"Group '{group.Name}' did not answer in time: " + (group.ExplainProgress().Statement is [_, ..] cause
+            ? cause
+            : $"it reports no problem now, and {ThreadPool.PendingWorkItemCount} work items wait for this process's "
+                + "thread pool. Look for overload or a brief outage, and retry."));
+
+    private LockReply Failed(Refusal refusal)
+    {
+        string? cause = group.Stopped is { IsCompleted: true, Result: { } fault } ? fault.Reason
+            : group.Stopped.IsCompleted || refusal.Code == RefusalCode.Closing ? "the group or its engine was closed"
+            : group.Members.IsRemoved ? "the replica was removed from the group; use a member"
+            : refusal.Code == RefusalCode.None || refusal.IsTransient ? null
+            : $"{refusal}";
+        return cause is null
+            ? new(LockStatus.Unknown)
+            : new(LockStatus.Unavailable, Detail: $"Group '{group.Name}' cannot serve locks on this replica: {cause}");
+    }
+
+    /// <summary>An awaited receipt would arrive through the pool.</summary>
+    private async Task<Receipt> PollAsync(ProposalTicket ticket, byte[] reply, CancellationToken cancellationToken)
+    {
+        Receipt receipt;
+        for (int polls = 0; !group.TryTake(ticket, reply, out receipt); polls++)
         {
-            // The other replicas continue.
+            if (cancellationToken.IsCancellationRequested)
+            {
+                // Frees the slot once the proposal is decided.
+                _ = group.TakeAsync(ticket).AsTask();
+                cancellationToken.ThrowIfCancellationRequested();
+            }
+
+            TimeSpan delay = TimeSpan.FromMilliseconds(int.Min(1 + (polls / 8), 20));
+            await Task.Delay(delay, LockThread.Time, CancellationToken.None).ConfigureAwait(true);
+        }
+
+        return receipt;
+    }
+
+    private Task<Refusal> FindTableAsync(CancellationToken cancellationToken)
+    {
+        return RefusalAsync(
+            group.QueryAsync((ILockHost host, int _) => _table = host.Locks, 0, Read.Local, cancellationToken));
+
+        static async Task<Refusal> RefusalAsync(ValueTask<QueryResult<LockTable>> query) =>
+            (await query.ConfigureAwait(false)).Point.Refusal;
+    }
+
+    /// <returns>The default until the table has been found.</returns>
+    private T? Peek<T>(Func<LockTable, T> read)
+    {
+        if (_table is not { } table)
+        {
+            return default;
+        }
+
+        using Lock.Scope scope = table.Gate.EnterScope();
+        return read(table);
+    }
+
+    private async Task ScanAsync(Task finding, Func<TimeSpan> clock, CancellationToken stop)
+    {
+        var tracker = new ExpiryTracker();
+        while (!group.Stopped.IsCompleted)
+        {
+            TimeSpan extra = group.Status.Role == "Leader" ? TimeSpan.Zero : FollowerDelay;
+            if (Peek(table => tracker.Scan(table, clock(), extra)) is { } due)
+            {
+                await ExpireAsync(due, stop).ConfigureAwait(true);
+                await LockThread.WaitAsync(Peek(static it => it.WaitForSessionAsync())!, stop).ConfigureAwait(true);
+            }
+            else if (finding.IsCompleted)
+            {
+                finding = FindTableAsync(CancellationToken.None);
+            }
+
+            await Task.Delay(ScanPeriod, LockThread.Time, stop).ConfigureAwait(true);
         }
     }
 
     /// <summary>The next scan repeats what has not taken effect.</summary>
     private async Task ExpireAsync(List<LockCommand> commands, CancellationToken stop)
     {
-        using var attempt = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        attempt.CancelAfter(TimeSpan.FromSeconds(1));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(1), LockThread.Time);
+        using var attempt = CancellationTokenSource.CreateLinkedTokenSource(stop, timeout.Token);
         Task all = Task.WhenAll(commands.Select(command => SendAsync(command, attempt.Token).AsTask()));
-        await all.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await all.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
     }
 
-    private LockReply Failed(Refusal refusal) => refusal.Code == RefusalCode.None || refusal.IsTransient
-        ? new(LockStatus.Unknown)
-        : new(LockStatus.Unavailable, Detail: $"Group '{group.Name}' cannot serve locks on this replica: {refusal}");
+    private Meter Publish()
+    {
+        string id = group.Replica.ToString(CultureInfo.InvariantCulture);
+        var meter = new Meter(Engine.MeterName, null, [new("replica", id), new("locks", group.Name)]);
+        Gauge("holders", static table => table.Holders, "Held locks and semaphore slots.");
+        Gauge("waiters", static table => table.Requests - table.Holders, "Requests that wait for a lock or slot.");
+        return meter;
+
+        void Gauge(string name, Func<LockTable, long> value, string description) => meter.CreateObservableGauge<long>(
+            $"coreengine.locks.{name}",
+            () => HasEnded ? [] : [new(Peek(value), new("replica.id", id), new("group.name", group.Name))],
+            null,
+            description);
+    }
 }

@@ -7,6 +7,12 @@ namespace CoreEngine.Recipes.Locks;
 /// <summary>How a client reaches a lock table. Failures are replies; only cancellation throws.</summary>
 internal interface ILockTransport
 {
+    /// <summary>Whether the table can no longer be reached this way.</summary>
+    bool HasEnded => false;
+
+    /// <summary>Whether a request is known to have been released.</summary>
+    bool WasReleased(SessionKey session, ulong request) => false;
+
     /// <summary>Makes one attempt to commit a command.</summary>
     ValueTask<LockReply> SendAsync(LockCommand command, CancellationToken cancellationToken);
 
@@ -32,18 +38,19 @@ internal static class LockRetries
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            using var attempt = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            attempt.CancelAfter(attemptMs);
+            using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(attemptMs), LockThread.Time);
+            using var attempt = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
             try
             {
                 TimeSpan sentAt = clock();
-                LockReply reply = await transport.SendAsync(command, attempt.Token).ConfigureAwait(false);
+                LockReply reply =
+                    await transport.SendAsync(command, attempt.Token).ConfigureAwait(LockThread.IsCurrent);
                 if (reply.Status != LockStatus.Unknown)
                 {
                     return (reply, sentAt);
                 }
 
-                await Task.Delay(Delay, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(Delay, LockThread.Time, cancellationToken).ConfigureAwait(LockThread.IsCurrent);
             }
             catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
             {

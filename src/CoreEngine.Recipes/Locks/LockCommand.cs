@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Security.Cryptography;
 using CoreEngine.Recipes.Encoding;
 
 namespace CoreEngine.Recipes.Locks;
@@ -26,7 +27,21 @@ internal enum LockOperation : byte
 /// <summary>Identifies a session.</summary>
 /// <param name="Id">The log index of the command that opened it, so no retry can reopen it.</param>
 /// <param name="Nonce">Chosen at random by the client, to detect a key from another group or history.</param>
-internal readonly record struct SessionKey(ulong Id, ulong Nonce);
+internal readonly record struct SessionKey(ulong Id, ulong Nonce)
+{
+    /// <summary>Starts the nonce of a client that notices a forced release. Its replica ID follows.</summary>
+    private const ulong Mark = 0xCE4C;
+
+    /// <summary>Null if the client would not notice a forced release.</summary>
+    internal uint? Replica => Nonce >> 48 == Mark ? (uint)(Nonce >> 32) & ushort.MaxValue : null;
+
+    internal static SessionKey New(uint? replica)
+    {
+        ulong random = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+        ulong id = replica <= ushort.MaxValue ? replica.Value : 0;
+        return new(0, replica is null ? random : (Mark << 48) | (id << 32) | (random >> 32));
+    }
+}
 
 /// <summary>A command of the lock table. Every command is safe to repeat or to deliver late.</summary>
 /// <param name="Operation">What to do.</param>

@@ -7,6 +7,7 @@ using Medallion.Threading;
 namespace CoreEngine.Recipes.Locks;
 
 /// <summary>A held lock, or one slot of a semaphore. Dispose it to release. All members are thread-safe.</summary>
+/// <remarks>It is also released when neither it nor its <see cref="HandleLostToken"/> is reachable.</remarks>
 public sealed class LockHandle : IDistributedSynchronizationHandle
 {
     private readonly LockSession _session;
@@ -16,8 +17,20 @@ public sealed class LockHandle : IDistributedSynchronizationHandle
     private readonly CancellationTokenSource _lost = new();
     private int _isReleased;
 
-    internal LockHandle(LockSession session, ulong request, string name, long fencingToken) =>
+    internal LockHandle(LockSession session, ulong request, string name, long fencingToken)
+    {
         (_session, _request, Name, FencingToken) = (session, request, name, fencingToken);
+
+        // Whoever keeps only the token still relies on the lock, so the token must keep the handle alive.
+        _ = _lost.Token.UnsafeRegister(GC.KeepAlive, this);
+    }
+
+    /// <summary>Releases an abandoned handle.</summary>
+    ~LockHandle()
+    {
+        Lose();
+        _ = LockThread.Run(ReleaseAsync);
+    }
 
     /// <summary>The name of the lock or semaphore.</summary>
     public string Name { get; }
@@ -41,20 +54,38 @@ public sealed class LockHandle : IDistributedSynchronizationHandle
 
     /// <summary>Whether the handle is neither released nor lost. It reads the clock, so it is right even just after a
     /// pause.</summary>
-    public bool IsHeld => Volatile.Read(ref _isReleased) == 0 && _session.IsLive;
+    public bool IsHeld => Volatile.Read(ref _isReleased) == 0 && !HandleLostToken.IsCancellationRequested;
+
+    /// <summary>DistributedLock requires the exception.</summary>
+    CancellationToken IDistributedSynchronizationHandle.HandleLostToken
+    {
+        get
+        {
+            ObjectDisposedException.ThrowIf(Volatile.Read(ref _isReleased) != 0, this);
+            return HandleLostToken;
+        }
+    }
 
     /// <inheritdoc cref="LockSession.TimeToStop"/>
     internal TimeSpan TimeToStop => _session.TimeToStop;
 
-    /// <summary>Releases the lock, and blocks like <see cref="DisposeAsync"/>.</summary>
-    public void Dispose() => ReleaseAsync().GetAwaiter().GetResult();
+    /// <summary>Releases the lock, and blocks like <see cref="DisposeAsync"/>. It needs no pool thread.</summary>
+    public void Dispose()
+    {
+        GC.SuppressFinalize(this);
+        LockThread.Run(ReleaseAsync).Unwrap().GetAwaiter().GetResult();
+    }
 
     /// <summary>Releases the lock. It completes when the release has committed or the lease is lost, and never throws.
     /// Further calls do nothing.</summary>
-    public ValueTask DisposeAsync() => new(ReleaseAsync());
+    public ValueTask DisposeAsync()
+    {
+        GC.SuppressFinalize(this);
+        return new(ReleaseAsync());
+    }
 
     internal void Lose() => _ = _lost.CancelAsync();
 
     private Task ReleaseAsync() =>
-        Interlocked.Exchange(ref _isReleased, 1) == 0 ? _session.ReleaseAsync(this, _request) : Task.CompletedTask;
+        Interlocked.Exchange(ref _isReleased, 1) == 0 ? _session.ReleaseAsync(_request) : Task.CompletedTask;
 }

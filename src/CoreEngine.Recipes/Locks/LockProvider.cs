@@ -1,5 +1,7 @@
 using System;
+using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.Linq;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
@@ -14,12 +16,17 @@ namespace CoreEngine.Recipes.Locks;
 [SuppressMessage("Usage", "CA2213", Justification = "They have no timer or wait handle, and calls outlive disposal.")]
 public sealed class LockProvider : IDistributedLockProvider, IDistributedSemaphoreProvider, IAsyncDisposable
 {
+    /// <summary>Leaves an orchestrator's shutdown period enough time for the engine to close.</summary>
+    private static readonly TimeSpan StopWaitMax = TimeSpan.FromSeconds(10);
+
     private readonly ILockTransport _transport;
     private readonly LockOptions _options;
     private readonly CancellationTokenSource _disposed = new();
-    private readonly SemaphoreSlim _opening = new(1);
+    private readonly Lock _gate = new();
     private readonly Task _expiry = Task.CompletedTask;
-    private volatile LockSession? _session;
+
+    /// <summary>The latest session, or the attempt to open it. Guarded by the gate.</summary>
+    private Task<LockSession>? _session;
 
     /// <summary>Creates a provider on this replica, which need not be the leader.</summary>
     /// <param name="group">The group. Dispose the provider before its engine.</param>
@@ -29,14 +36,14 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
         : this(new GroupLockTransport(group), options ?? new LockOptions())
     {
         ArgumentNullException.ThrowIfNull(group);
-
-        // Throws at once for another type of state machine.
-        _ = group.QueryAsync(static (LockStateMachine _, bool unused) => unused, false, Read.Local).AsTask();
-        _expiry = ((GroupLockTransport)_transport).ExpireSessionsAsync(_options.Clock, _disposed.Token);
+        _expiry = Local!.ExpireSessionsAsync(_options.Clock, _disposed.Token);
     }
 
     internal LockProvider(ILockTransport transport, LockOptions options) =>
         (_transport, _options) = (transport, options);
+
+    /// <summary>Null only for the command-line tool, which reaches its table over the network.</summary>
+    private GroupLockTransport? Local => _transport as GroupLockTransport;
 
     /// <summary>Returns the lock with a name. This does not contact the group.</summary>
     /// <param name="name">Case-sensitive text of 1 to 256 UTF-8 bytes.</param>
@@ -54,10 +61,10 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
         return new ReplicatedLock(this, name, maxCount);
     }
 
-    IDistributedLock IDistributedLockProvider.CreateLock(string name) => CreateLock(name);
+    IDistributedLock IDistributedLockProvider.CreateLock(string name) => CreateLock(SafeName(name));
 
     IDistributedSemaphore IDistributedSemaphoreProvider.CreateSemaphore(string name, int maxCount) =>
-        CreateSemaphore(name, maxCount);
+        CreateSemaphore(SafeName(name), maxCount);
 
     /// <summary>Asks the group whether a fencing token belongs to a current holder of a lock or semaphore.</summary>
     /// <param name="name">The lock or semaphore.</param>
@@ -71,32 +78,71 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
         string name, long fencingToken, CancellationToken cancellationToken = default)
     {
         RequireName(name);
-        ThrowIfStopped(cancellationToken);
-        using CancellationTokenSource call = StartCall(TimeSpan.Zero, cancellationToken);
         var verify = new LockCommand(LockOperation.Verify, default, (ulong)long.Max(fencingToken, 0), name);
-        try
+        return (await DecideAsync(verify, cancellationToken).ConfigureAwait(false)).Refusal;
+    }
+
+    /// <summary>Lists the holders and waiters of all providers of the group, by a linearizable read.</summary>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <returns>The requests by name. For each name, the holders come first and then the queue in order.</returns>
+    /// <exception cref="LockRefusedException">The group is unavailable.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async ValueTask<IReadOnlyList<LockRequest>> ListAsync(CancellationToken cancellationToken = default)
+    {
+        ThrowIfStopped(cancellationToken);
+        QueryResult<LockRequest[]> list = await Local!.Group
+            .QueryAsync(static (ILockHost host, int _) => host.Locks.List(), 0, default, cancellationToken)
+            .ConfigureAwait(false);
+        return list.Value ?? throw new LockRefusedException(
+            new LockReply(LockStatus.Unavailable, Detail: $"Cannot list the locks: {list.Point.Refusal}"));
+    }
+
+    /// <summary>Takes a lock from its holder, and grants it at once to the next waiter.</summary>
+    /// <param name="name">The lock or semaphore.</param>
+    /// <param name="fencingToken">The holder's token, from <see cref="ListAsync"/>. No later holder is affected.
+    /// </param>
+    /// <param name="cancellationToken">Stops the wait, but the release may still commit.</param>
+    /// <returns>None if the holder has lost the lock; otherwise as <see cref="VerifyAsync"/>. After Unavailable, the
+    /// release may still commit.</returns>
+    /// <remarks>The old holder's token is cancelled only afterwards, so only fencing excludes its writes.</remarks>
+    /// <exception cref="ArgumentException">The name is invalid.</exception>
+    /// <exception cref="LockRefusedException">The holders could not be listed. Nothing was released.</exception>
+    /// <exception cref="NotSupportedException">The holder runs version 0.2.0, and would not notice.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async ValueTask<LockRefusal> ForceReleaseAsync(
+        string name, long fencingToken, CancellationToken cancellationToken = default)
+    {
+        RequireName(name);
+        LockRequest? holder = (await ListAsync(cancellationToken).ConfigureAwait(false))
+            .FirstOrDefault(it => it.IsHeld && it.FencingToken == fencingToken && it.Name == name);
+        if (holder is null)
         {
-            return (await _transport.DecideAsync(verify, _options.Clock, call.Token).ConfigureAwait(false))
-                .Reply.Refusal;
+            LockRefusal refusal = await VerifyAsync(name, fencingToken, cancellationToken).ConfigureAwait(false);
+            return refusal == LockRefusal.None ? LockRefusal.ForeignToken : refusal;
         }
-        catch (OperationCanceledException)
-        {
-            ThrowIfStopped(cancellationToken);
-            return LockRefusal.Unavailable;
-        }
+
+        _ = holder.Session.Replica ?? throw new NotSupportedException(
+            $"The holder of '{name}' runs version 0.2.0, and would not notice a forced release. Stop its process, and "
+            + $"the lock is free after its lease of {holder.LeaseDuration}.");
+        var release = new LockCommand(LockOperation.Release, holder.Session, holder.Id);
+        LockReply reply = await DecideAsync(release, cancellationToken).ConfigureAwait(false);
+        return reply.Status == LockStatus.NoSession ? LockRefusal.None : reply.Refusal;
+    }
+
+    /// <summary>Disposes the provider and frees its locks. Holders' tokens are cancelled now, and the locks pass on
+    /// when all handles are disposed or a tenth of the lease has passed.</summary>
+    /// <param name="cancellationToken">Ends the wait for the holders, as do ten seconds. Their locks then become free
+    /// when the lease expires.</param>
+    public async Task StopAsync(CancellationToken cancellationToken = default)
+    {
+        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        patience.CancelAfter(StopWaitMax);
+        await CloseAsync(patience.Token).ConfigureAwait(false);
     }
 
     /// <summary>Ends all waits and closes the session. Handles that are still held are lost: their tokens are cancelled
-    /// now, and their locks become free when the lease expires.</summary>
-    public async ValueTask DisposeAsync()
-    {
-        await _disposed.CancelAsync().ConfigureAwait(false);
-        await _opening.WaitAsync().ConfigureAwait(false);
-        LockSession? session = _session;
-        _session = null;
-        _opening.Release();
-        await Task.WhenAll(session?.CloseAsync() ?? Task.CompletedTask, _expiry).ConfigureAwait(false);
-    }
+    /// now, and their locks become free when the lease expires. <see cref="StopAsync"/> frees them sooner.</summary>
+    public ValueTask DisposeAsync() => new(CloseAsync(new CancellationToken(canceled: true)));
 
     /// <returns>The handle, or null after the timeout.</returns>
     internal async ValueTask<LockHandle?> TryAcquireAsync(
@@ -105,16 +151,19 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
         ThrowIfStopped(cancellationToken);
         LockOperation operation = timeout == TimeSpan.Zero ? LockOperation.TryAcquire : LockOperation.Acquire;
         var command = new LockCommand(operation, default, 0, name, count);
-        using var waiting = new CancellationTokenSource(timeout);
-        using CancellationTokenSource call = StartCall(timeout, cancellationToken);
+        using var waiting = new CancellationTokenSource(timeout, LockThread.Time);
+        using var limit = new CancellationTokenSource(LimitOf(timeout), LockThread.Time);
+        using var call =
+            CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed.Token, limit.Token);
         try
         {
             while (true)
             {
                 call.Token.ThrowIfCancellationRequested();
-                LockSession session = await GetSessionAsync(call.Token).ConfigureAwait(false);
+                LockSession session =
+                    await GetSessionAsync().WaitAsync(call.Token).ConfigureAwait(LockThread.IsCurrent);
                 (LockReply reply, LockHandle? handle) =
-                    await session.AcquireAsync(command, waiting.Token, call.Token).ConfigureAwait(false);
+                    await session.AcquireAsync(command, waiting.Token, call.Token).ConfigureAwait(LockThread.IsCurrent);
                 if (handle is not null || reply.Status == LockStatus.Busy)
                 {
                     return handle;
@@ -130,9 +179,14 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
         catch (OperationCanceledException)
         {
             ThrowIfStopped(cancellationToken);
-            throw new LockRefusedException(new LockReply(LockStatus.Unavailable));
+            throw new LockRefusedException(Local?.TimedOut() ?? new LockReply(LockStatus.Unavailable));
         }
     }
+
+    /// <summary>DistributedLock's providers accept any name.</summary>
+    private static string SafeName(string name) => name is null || LockLimits.IsName(name)
+        ? name!
+        : $"sha256:{Convert.ToHexStringLower(SHA256.HashData([.. name.SelectMany(BitConverter.GetBytes)]))}";
 
     private static void RequireName(string name)
     {
@@ -152,45 +206,61 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
     }
 
     /// <summary>The margin lets a timeout in the queue fire first, which is not a failure of the group.</summary>
-    private CancellationTokenSource StartCall(TimeSpan timeout, CancellationToken cancellationToken)
+    private TimeSpan LimitOf(TimeSpan timeout) => timeout == Timeout.InfiniteTimeSpan
+        ? timeout
+        : new(long.Max(timeout.Ticks + TimeSpan.TicksPerSecond, _options.AnswerTimeout.Ticks));
+
+    private async Task<LockReply> DecideAsync(LockCommand command, CancellationToken cancellationToken)
     {
-        var call = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed.Token);
-        if (timeout != Timeout.InfiniteTimeSpan)
-        {
-            TimeSpan withMargin = timeout + TimeSpan.FromSeconds(1);
-            call.CancelAfter(withMargin > _options.AnswerTimeout ? withMargin : _options.AnswerTimeout);
-        }
-
-        return call;
-    }
-
-    private async ValueTask<LockSession> GetSessionAsync(CancellationToken cancellationToken)
-    {
-        if (_session is { IsLive: true } live)
-        {
-            return live;
-        }
-
-        await _opening.WaitAsync(cancellationToken).ConfigureAwait(false);
+        ThrowIfStopped(cancellationToken);
+        using var call = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed.Token);
+        call.CancelAfter(LimitOf(TimeSpan.Zero));
         try
         {
-            return _session is { IsLive: true } opened
-                ? opened
-                : _session = await OpenAsync(cancellationToken).ConfigureAwait(false);
+            return (await _transport.DecideAsync(command, _options.Clock, call.Token).ConfigureAwait(false)).Reply;
         }
-        finally
+        catch (OperationCanceledException)
         {
-            _opening.Release();
+            ThrowIfStopped(cancellationToken);
+            return new LockReply(LockStatus.Unavailable);
         }
+    }
+
+    private async Task CloseAsync(CancellationToken patience)
+    {
+        await _disposed.CancelAsync().ConfigureAwait(false);
+        Task<LockSession>? last;
+        lock (_gate)
+        {
+            (last, _session) = (_session, null);
+        }
+
+        await Task.WhenAny(last ?? Task.CompletedTask).ConfigureAwait(false);
+        Task closing = last is { IsCompletedSuccessfully: true }
+            ? (await last.ConfigureAwait(false)).CloseAsync(patience)
+            : Task.CompletedTask;
+        await Task.WhenAll(closing, _expiry).ConfigureAwait(false);
+    }
+
+    /// <summary>Opens on the lock thread, because a blocking caller may share the attempt.</summary>
+    private Task<LockSession> GetSessionAsync()
+    {
+        lock (_gate)
+        {
+            return _session is { } last && IsUsable(last) ? last : _session = LockThread.Run(OpenAsync).Unwrap();
+        }
+
+        static bool IsUsable(Task<LockSession> it) =>
+            !it.IsCompleted || (it.IsCompletedSuccessfully && it.Result.IsLive);
     }
 
     /// <summary>An attempt whose reply is lost leaves an empty session, which expires.</summary>
-    private async Task<LockSession> OpenAsync(CancellationToken cancellationToken)
+    private async Task<LockSession> OpenAsync()
     {
-        var key = new SessionKey(0, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
+        SessionKey key = SessionKey.New(Local?.Group.Replica);
         var open = new LockCommand(LockOperation.Open, key, (ulong)_options.LeaseDuration.TotalMilliseconds);
         (LockReply reply, TimeSpan sentAt) =
-            await _transport.DecideAsync(open, _options.Clock, cancellationToken).ConfigureAwait(false);
+            await _transport.DecideAsync(open, _options.Clock, _disposed.Token).ConfigureAwait(true);
         return reply.Status == LockStatus.Ok
             ? new LockSession(_transport, key with { Id = (ulong)reply.Value }, _options, sentAt)
             : throw new LockRefusedException(reply);

@@ -8,7 +8,8 @@ namespace CoreEngine.Recipes.Locks;
 
 /// <summary>The client's side of a session: it renews the lease, and tells the holders when it can no longer.</summary>
 /// <remarks>An ended session stays ended, even if a late renewal succeeds. It has its own thread, so that a starved
-/// thread pool cannot delay the cancellation of its holders' tokens.</remarks>
+/// thread pool cannot delay the cancellation of its holders' tokens. It renews on the <see cref="LockThread"/>.
+/// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The token source has no timer, and is used after the end.")]
 internal sealed class LockSession
 {
@@ -28,10 +29,13 @@ internal sealed class LockSession
     /// <summary>Guards the fields after it.</summary>
     private readonly Lock _gate = new();
     private readonly HolderLease _lease;
-    private readonly HashSet<LockHandle> _handles = [];
+
+    /// <summary>By request ID. The references are weak, so that an abandoned handle is finalized.</summary>
+    private readonly Dictionary<ulong, WeakReference<LockHandle>> _handles = [];
     private int _requests;
     private TimeSpan _idleSince;
     private TimeSpan _renewAt;
+    private bool _isEnded;
     private bool _isGone;
 
     /// <param name="transport">Reaches the table.</param>
@@ -58,7 +62,7 @@ internal sealed class LockSession
                     End();
                 }
 
-                return !_ended.IsCancellationRequested;
+                return !_isEnded;
             }
         }
     }
@@ -99,10 +103,10 @@ internal sealed class LockSession
                 sent = DecideAsync(command, call.Token);
             }
 
-            reply = await sent.ConfigureAwait(false);
+            reply = await sent.ConfigureAwait(LockThread.IsCurrent);
             if (reply.Status == LockStatus.Queued)
             {
-                reply = await WaitAsync(command, waiting, call.Token).ConfigureAwait(false);
+                reply = await WaitAsync(command, waiting, call.Token).ConfigureAwait(LockThread.IsCurrent);
             }
 
             handle = reply.Status == LockStatus.Ok ? Hold(command, reply.Value) : null;
@@ -127,26 +131,30 @@ internal sealed class LockSession
     }
 
     /// <summary>Completes when the release has committed or the session has ended.</summary>
-    internal Task ReleaseAsync(LockHandle handle, ulong request)
+    internal Task ReleaseAsync(ulong request)
     {
         lock (_gate)
         {
-            _handles.Remove(handle);
+            _handles.Remove(request);
         }
 
         return LeaveAsync(request);
     }
 
-    /// <summary>Ends the session. If it has holders it is left to expire, which gives them time to stop.</summary>
-    internal async Task CloseAsync()
+    /// <summary>Ends the session, and closes it once its holders have released or had their time to stop.</summary>
+    /// <param name="patience">Ends the wait for the holders. The session is then left to expire.</param>
+    internal async Task CloseAsync(CancellationToken patience)
     {
-        lock (_gate)
+        End();
+        TimeSpan stopAt = _options.Clock() + (_options.LeaseDuration / 10);
+        while (HasHolders() && _options.Clock() < stopAt)
         {
-            End();
-            if (_handles.Count > 0)
+            if (patience.IsCancellationRequested || _transport.HasEnded)
             {
                 return;
             }
+
+            await Task.Delay(LockRetries.Delay, CancellationToken.None).ConfigureAwait(false);
         }
 
         // If this fails, the session expires.
@@ -154,6 +162,12 @@ internal sealed class LockSession
         Task close =
             _transport.DecideAsync(new LockCommand(LockOperation.Close, _key), _options.Clock, timeout.Token).AsTask();
         await close.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private bool HasHolders()
+    {
+        using Lock.Scope scope = _gate.EnterScope();
+        return _handles.Count > 0;
     }
 
     private LockStatus? Enter()
@@ -174,11 +188,12 @@ internal sealed class LockSession
         LockReply reply;
         do
         {
-            reply = await _transport.WatchAsync(_key, command.Argument, either.Token).ConfigureAwait(false);
+            reply = await _transport.WatchAsync(_key, command.Argument, either.Token)
+                .ConfigureAwait(LockThread.IsCurrent);
             if (reply.Status == LockStatus.Unknown)
             {
-                await Task.Delay(LockRetries.Delay, either.Token).ConfigureAwait(false);
-                reply = await DecideAsync(command, either.Token).ConfigureAwait(false);
+                await Task.Delay(LockRetries.Delay, LockThread.Time, either.Token).ConfigureAwait(LockThread.IsCurrent);
+                reply = await DecideAsync(command, either.Token).ConfigureAwait(LockThread.IsCurrent);
             }
         }
         while (reply.Status == LockStatus.Queued);
@@ -196,7 +211,7 @@ internal sealed class LockSession
             }
 
             var handle = new LockHandle(this, command.Argument, command.Name, token);
-            _handles.Add(handle);
+            _handles.Add(command.Argument, new(handle, trackResurrection: true));
             return handle;
         }
     }
@@ -207,8 +222,9 @@ internal sealed class LockSession
         try
         {
             var release = new LockCommand(LockOperation.Release, _key, request);
-            if (request != 0
-                && (await DecideAsync(release, _ended.Token).ConfigureAwait(false)).Status != LockStatus.Ok)
+            if (request != 0 && IsLive
+                && await DecideAsync(release, _ended.Token).ConfigureAwait(LockThread.IsCurrent)
+                    is { Status: not LockStatus.Ok })
             {
                 // Renewing any longer would keep the lock taken forever.
                 End();
@@ -226,8 +242,8 @@ internal sealed class LockSession
         }
     }
 
-    private async ValueTask<LockReply> DecideAsync(LockCommand command, CancellationToken cancellationToken) => Observe(
-        (await _transport.DecideAsync(command, _options.Clock, cancellationToken).ConfigureAwait(false)).Reply);
+    private async ValueTask<LockReply> DecideAsync(LockCommand command, CancellationToken call) => Observe(
+        (await _transport.DecideAsync(command, _options.Clock, call).ConfigureAwait(LockThread.IsCurrent)).Reply);
 
     private LockReply Observe(LockReply reply)
     {
@@ -258,16 +274,18 @@ internal sealed class LockSession
         lock (_gate)
         {
             TimeSpan now = _options.Clock();
-            if (!IsLive)
+            if (!IsLive || _transport.HasEnded)
             {
+                End();
                 return null;
             }
 
+            Lose(request => _transport.WasReleased(_key, request));
             if (_requests == 0 && now - _idleSince >= _options.LeaseDuration)
             {
                 // An idle provider should not keep the group writing.
                 End();
-                _ = Task.Run(CloseAsync);
+                _ = Task.Run(() => CloseAsync(CancellationToken.None));
                 return null;
             }
 
@@ -275,7 +293,7 @@ internal sealed class LockSession
             {
                 // Without waiting for earlier renewals, which may be lost.
                 _renewAt = now + _lease.RenewalInterval;
-                _ = Task.Run(RenewAsync);
+                _ = LockThread.Run(RenewAsync);
             }
 
             return _lease.LostAt - now;
@@ -287,7 +305,7 @@ internal sealed class LockSession
     {
         TimeSpan sentAt = _options.Clock();
         var renew = new LockCommand(LockOperation.Renew, _key);
-        LockReply reply = Observe(await _transport.SendAsync(renew, _ended.Token).ConfigureAwait(false));
+        LockReply reply = Observe(await _transport.SendAsync(renew, _ended.Token).ConfigureAwait(true));
         lock (_gate)
         {
             if (reply.Status == LockStatus.Unknown)
@@ -305,17 +323,28 @@ internal sealed class LockSession
         }
     }
 
-    /// <summary>Cancels the tokens before it returns. Their callbacks run on the thread pool.</summary>
+    /// <summary>Cancels the holders' tokens before it returns. Their callbacks run on the thread pool.</summary>
     private void End()
     {
         lock (_gate)
         {
-            foreach (LockHandle handle in _handles)
+            if (!_isEnded)
+            {
+                _isEnded = true;
+                Lose(static _ => true);
+                _ = LockThread.Run(_ended.Cancel);
+            }
+        }
+    }
+
+    private void Lose(Func<ulong, bool> isLost)
+    {
+        foreach ((ulong request, WeakReference<LockHandle> reference) in _handles)
+        {
+            if (isLost(request) && reference.TryGetTarget(out LockHandle? handle))
             {
                 handle.Lose();
             }
-
-            _ = _ended.CancelAsync();
         }
     }
 }

@@ -3,12 +3,13 @@ using System.Buffers;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Encoding;
 
 namespace CoreEngine.Recipes.Locks;
 
-/// <summary>The replicated state of sessions, holders and queues. Use it on the state machine's thread only.</summary>
+/// <summary>The replicated state of sessions, holders and queues.</summary>
 /// <remarks>Time ends nothing here: only an Expire command does, see <see cref="ExpiryTracker"/>.</remarks>
 internal sealed class LockTable
 {
@@ -17,7 +18,7 @@ internal sealed class LockTable
     private readonly Dictionary<ulong, SessionRecord> _sessions = [];
     private readonly Dictionary<string, SemaphoreRecord> _semaphores = new(StringComparer.Ordinal);
     private readonly Dictionary<long, RequestRecord> _holders = [];
-    private TaskCompletionSource? _sessionOpened;
+    private TaskCompletionSource<bool>? _sessionOpened;
     private ulong _recordsDigest;
     private long _lastToken;
 
@@ -26,6 +27,11 @@ internal sealed class LockTable
 
     /// <summary>Zero until the table is first used.</summary>
     internal ulong Digest => _recordsDigest ^ (ulong)_lastToken;
+
+    /// <summary>Held while the state machine changes the table, and by other threads while they use it.</summary>
+    internal Lock Gate { get; } = new();
+
+    internal int Holders => _holders.Count;
 
     internal bool IsUnused => _lastToken == 0 && _sessions.Count == 0;
 
@@ -39,6 +45,8 @@ internal sealed class LockTable
 
     internal LockReply Apply(in LockCommand command, ulong index, ulong stamp)
     {
+        using Lock.Scope scope = Gate.EnterScope();
+
         // A plain counter would restart below the tokens that resources have seen when a backup is restored.
         _tokenFloor = (long)(stamp >> 16) * 1000;
         return command.Operation switch
@@ -59,9 +67,19 @@ internal sealed class LockTable
             ? request.WatchAsync()
             : Task.FromResult(new LockReply(LockStatus.Unknown));
 
+    /// <summary>Whether a request was removed from a session that goes on. False if this replica lags.</summary>
+    internal bool WasReleased(SessionKey key, ulong id) => _sessions.TryGetValue(key.Id, out SessionRecord? session)
+        && session.Key == key && id <= session.HighestRequest && !session.Requests.ContainsKey(id);
+
+    internal LockRequest[] List() =>
+    [
+        .. AllRequests().OrderBy(static request => request.Semaphore.Name, StringComparer.Ordinal)
+            .ThenBy(static request => request.Index).Select(static request => new LockRequest(request)),
+    ];
+
     /// <summary>Completes when the table has a session.</summary>
-    internal Task WaitForSessionAsync() => _sessions.Count > 0
-        ? Task.CompletedTask
+    internal Task<bool> WaitForSessionAsync() => _sessions.Count > 0
+        ? Task.FromResult(true)
         : (_sessionOpened ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
 
     /// <summary>Returns the same bytes on every replica.</summary>
@@ -97,6 +115,7 @@ internal sealed class LockTable
     /// <summary>Removes everything, and tells local waiters to ask again.</summary>
     internal void Clear()
     {
+        using Lock.Scope scope = Gate.EnterScope();
         foreach (RequestRecord request in AllRequests())
         {
             request.Wake(new LockReply(LockStatus.Unknown));
@@ -111,6 +130,7 @@ internal sealed class LockTable
     /// <exception cref="InvalidDataException">The bytes are not a snapshot of this version.</exception>
     internal void Restore(ReadOnlySpan<byte> snapshot)
     {
+        using Lock.Scope scope = Gate.EnterScope();
         Clear();
         var reader = new WireReader(snapshot);
         reader.Require(reader.ReadByte() == SnapshotVersion);
@@ -174,7 +194,7 @@ internal sealed class LockTable
     {
         _sessions[session.Key.Id] = session;
         _recordsDigest ^= session.Digest;
-        _sessionOpened?.SetResult();
+        _sessionOpened?.SetResult(true);
         _sessionOpened = null;
     }
 

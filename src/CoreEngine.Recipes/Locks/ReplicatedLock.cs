@@ -32,16 +32,8 @@ public sealed class ReplicatedLock : IDistributedLock, IDistributedSemaphore
     /// <exception cref="ObjectDisposedException">The provider was disposed.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<LockHandle?> TryAcquireAsync(
-        TimeSpan timeout = default, CancellationToken cancellationToken = default)
-    {
-        if (timeout != Timeout.InfiniteTimeSpan)
-        {
-            ArgumentOutOfRangeException.ThrowIfLessThan(timeout, TimeSpan.Zero);
-            ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromMilliseconds(int.MaxValue));
-        }
-
-        return _provider.TryAcquireAsync(Name, MaxCount, timeout, cancellationToken);
-    }
+        TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
+        _provider.TryAcquireAsync(Name, MaxCount, Check(timeout), cancellationToken);
 
     /// <summary>Waits in the queue and acquires it.</summary>
     /// <param name="timeout">How long to wait. The default is forever, also while the group has no quorum.</param>
@@ -51,18 +43,18 @@ public sealed class ReplicatedLock : IDistributedLock, IDistributedSemaphore
     /// <inheritdoc cref="TryAcquireAsync" path="/exception"/>
     public async ValueTask<LockHandle> AcquireAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        await TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false)
+        await TryAcquireAsync(Check(timeout), cancellationToken).ConfigureAwait(LockThread.IsCurrent)
         ?? throw new TimeoutException($"'{Name}' was not acquired within {timeout}, because others hold it.");
 
     /// <inheritdoc cref="TryAcquireAsync"/>
-    /// <remarks>It blocks the calling thread.</remarks>
+    /// <remarks>It blocks the calling thread, and needs no pool thread.</remarks>
     public LockHandle? TryAcquire(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        TryAcquireAsync(timeout, cancellationToken).AsTask().GetAwaiter().GetResult();
+        LockThread.Run(() => TryAcquireAsync(timeout, cancellationToken).AsTask()).Unwrap().GetAwaiter().GetResult();
 
     /// <inheritdoc cref="AcquireAsync"/>
-    /// <remarks>It blocks the calling thread.</remarks>
+    /// <remarks>It blocks the calling thread, and needs no pool thread.</remarks>
     public LockHandle Acquire(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        AcquireAsync(timeout, cancellationToken).AsTask().GetAwaiter().GetResult();
+        LockThread.Run(() => AcquireAsync(timeout, cancellationToken).AsTask()).Unwrap().GetAwaiter().GetResult();
 
     IDistributedSynchronizationHandle? IDistributedLock.TryAcquire(
         TimeSpan timeout, CancellationToken cancellationToken) => TryAcquire(timeout, cancellationToken);
@@ -70,13 +62,13 @@ public sealed class ReplicatedLock : IDistributedLock, IDistributedSemaphore
     IDistributedSynchronizationHandle IDistributedLock.Acquire(
         TimeSpan? timeout, CancellationToken cancellationToken) => Acquire(timeout, cancellationToken);
 
-    async ValueTask<IDistributedSynchronizationHandle?> IDistributedLock.TryAcquireAsync(
+    ValueTask<IDistributedSynchronizationHandle?> IDistributedLock.TryAcquireAsync(
         TimeSpan timeout, CancellationToken cancellationToken) =>
-        await TryAcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
+        WidenAsync(TryAcquireAsync(timeout, cancellationToken));
 
-    async ValueTask<IDistributedSynchronizationHandle> IDistributedLock.AcquireAsync(
+    ValueTask<IDistributedSynchronizationHandle> IDistributedLock.AcquireAsync(
         TimeSpan? timeout, CancellationToken cancellationToken) =>
-        await AcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
+        WidenAsync(AcquireAsync(Check(timeout), cancellationToken)!)!;
 
     IDistributedSynchronizationHandle? IDistributedSemaphore.TryAcquire(
         TimeSpan timeout, CancellationToken cancellationToken) => TryAcquire(timeout, cancellationToken);
@@ -84,11 +76,20 @@ public sealed class ReplicatedLock : IDistributedLock, IDistributedSemaphore
     IDistributedSynchronizationHandle IDistributedSemaphore.Acquire(
         TimeSpan? timeout, CancellationToken cancellationToken) => Acquire(timeout, cancellationToken);
 
-    async ValueTask<IDistributedSynchronizationHandle?> IDistributedSemaphore.TryAcquireAsync(
+    ValueTask<IDistributedSynchronizationHandle?> IDistributedSemaphore.TryAcquireAsync(
         TimeSpan timeout, CancellationToken cancellationToken) =>
-        await TryAcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
+        WidenAsync(TryAcquireAsync(timeout, cancellationToken));
 
-    async ValueTask<IDistributedSynchronizationHandle> IDistributedSemaphore.AcquireAsync(
+    ValueTask<IDistributedSynchronizationHandle> IDistributedSemaphore.AcquireAsync(
         TimeSpan? timeout, CancellationToken cancellationToken) =>
-        await AcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
+        WidenAsync(AcquireAsync(Check(timeout), cancellationToken)!)!;
+
+    private static TimeSpan Check(TimeSpan? timeout) => timeout is null || timeout == Timeout.InfiniteTimeSpan
+        ? Timeout.InfiniteTimeSpan
+        : timeout.Value.TotalMilliseconds is >= 0 and <= int.MaxValue ? timeout.Value
+        : throw new ArgumentOutOfRangeException(
+            nameof(timeout), timeout, $"The timeout must be infinite, or 0 to {int.MaxValue} milliseconds.");
+
+    private static async ValueTask<IDistributedSynchronizationHandle?> WidenAsync(ValueTask<LockHandle?> acquiring) =>
+        await acquiring.ConfigureAwait(false);
 }

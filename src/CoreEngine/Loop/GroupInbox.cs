@@ -110,11 +110,13 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         ProposeAsync(command.Span, reply, terms, out _, cancellationToken);
 
     /// <summary>Any thread: proposes a command without session or key, whose receipt is polled by ticket.</summary>
-    internal bool TryEnqueue(ReadOnlySpan<byte> command, out ProposalTicket ticket, out Refusal refusal)
+    internal bool TryEnqueue(
+        ReadOnlySpan<byte> command, out ProposalTicket ticket, out Refusal refusal, Durability? durability = null)
     {
+        Durability level = durability ?? _context.Options.Durability;
         ticket = default;
         if (_context.IsStopped(out refusal) || IsTooLarge(command.Length, out refusal)
-            || IsUnsupported(_context.Options.Durability, out refusal)
+            || IsUnsupported(level, out refusal)
             || (_gate is not null && !TryScreen(ref command, default, out refusal)))
         {
             return RefuseTicket(refusal);
@@ -129,9 +131,9 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
 
         ulong correlation = ((ulong)ticket.Generation << 32) | (uint)ticket.Slot;
         ref ProposalCell cell = ref _slots.CellOf(correlation);
-        cell.Level = _context.Options.Durability;
+        cell.Level = level;
         cell.IsSampled = IsSampled(correlation);
-        if (!Compressor.TryEnqueue(_queue, correlation, default, command, _context.Options.Durability))
+        if (!Compressor.TryEnqueue(_queue, correlation, default, command, level))
         {
             cell.Stage = ProposalStage.Free;
             _slots.Return(ticket.Slot);
@@ -140,7 +142,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
             return RefuseTicket(refusal);
         }
 
-        SkipDelayIfMemory(_context.Options.Durability);
+        SkipDelayIfMemory(level);
         loop.Parking.ProposalArrived(group);
         return true;
     }

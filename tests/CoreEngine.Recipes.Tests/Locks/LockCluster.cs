@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
@@ -31,6 +32,9 @@ internal sealed class LockCluster : IAsyncDisposable
     private static readonly GroupOptions Eager = GroupOptions.Raft() with { NotifyFollowersEagerly = true };
 
     private readonly Dictionary<uint, LockProvider> _providers;
+
+    /// <summary>Keeps handles from being collected, which would release them.</summary>
+    private readonly ConcurrentQueue<LockHandle> _handles = [];
 
     private LockCluster(InMemoryCluster engines, IReadOnlyDictionary<uint, Group> groups)
     {
@@ -87,8 +91,12 @@ internal sealed class LockCluster : IAsyncDisposable
         return new(Engines, await Engines.OpenGroupAsync("locks", static () => new LockStateMachine(), Eager));
     }
 
-    internal Task<LockHandle> AcquireAsync(uint replica, string name = "a") =>
-        this[replica].CreateLock(name).AcquireAsync(Limit).AsTask();
+    internal async Task<LockHandle> AcquireAsync(uint replica, string name = "a")
+    {
+        LockHandle handle = await this[replica].CreateLock(name).AcquireAsync(Limit);
+        _handles.Enqueue(handle);
+        return handle;
+    }
 
     /// <summary>Waits until a replica's table has this many holders and waiters.</summary>
     internal Task UntilRequestsAsync(uint replica, int count) => UntilAsync(async () =>

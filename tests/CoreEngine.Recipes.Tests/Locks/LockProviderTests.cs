@@ -26,12 +26,13 @@ public sealed class LockProviderTests
         await Assert.ThrowsAsync<TimeoutException>(() => semaphore.AcquireAsync(TimeSpan.FromMilliseconds(5)).AsTask());
         await UntilAsync(() => _transport.Requests == 2);
 
+        CancellationToken lost = first.HandleLostToken;
         await first.DisposeAsync();
         await first.DisposeAsync();
 
-        Assert.False(first.HandleLostToken.IsCancellationRequested);
+        Assert.False(lost.IsCancellationRequested);
         Assert.NotNull(await semaphore.TryAcquireAsync());
-        Assert.NotNull(await provider.AcquireLockAsync("l"));
+        await using IDistributedSynchronizationHandle held = await provider.AcquireLockAsync("l");
         Assert.Null(await provider.TryAcquireLockAsync("l"));
     }
 
@@ -39,7 +40,7 @@ public sealed class LockProviderTests
     public async Task Misuse_gets_a_typed_refusal_and_holds_nothing()
     {
         await using LockProvider provider = Create();
-        LockHandle held = await provider.CreateSemaphore("s", 2).AcquireAsync();
+        await using LockHandle held = await provider.CreateSemaphore("s", 2).AcquireAsync();
 
         LockRefusedException refused =
             await Assert.ThrowsAsync<LockRefusedException>(() => provider.CreateLock("s").AcquireAsync().AsTask());
@@ -73,7 +74,8 @@ public sealed class LockProviderTests
 
         OperationCanceledException error = await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled);
         Assert.Equal(cancel.Token, error.CancellationToken);
-        Assert.True((await next).IsHeld);
+        await using LockHandle granted = await next;
+        Assert.True(granted.IsHeld);
         Assert.Equal(1, _transport.Requests);
     }
 

@@ -22,6 +22,9 @@ internal sealed class RecipeSample : ISample
 {
     private static readonly LockOptions LongLease = new() { LeaseDuration = TimeSpan.FromHours(1) };
 
+    /// <summary>A collected handle would be released.</summary>
+    private readonly List<LockHandle> _held = [];
+
     /// <summary>The scan waits until the store has opened all of its groups.</summary>
     public async Task OpenAsync(IReadOnlyList<Replica> replicas) =>
         _ = await (await OpenAsync(replicas[0])).Store.OpenSnapshot().ScanAsync(KeyRange.All).CountAsync();
@@ -35,8 +38,9 @@ internal sealed class RecipeSample : ISample
         {
             await WriteOutboxAsync(replica, till, half);
             await (await locks.CreateLock($"released {half}").AcquireAsync()).DisposeAsync();
-            _ = await locks.CreateSemaphore("slots", 2).AcquireAsync();
+            _held.Add(await locks.CreateSemaphore("slots", 2).AcquireAsync());
             LockHandle held = await locks.CreateLock($"held {half}").AcquireAsync();
+            _held.Add(held);
             await File.WriteAllTextAsync(replica.PathOf($"token-{half}"), $"{held.FencingToken}");
             await WriteStoreAsync(store, half);
             if (half == 0)

@@ -1,0 +1,79 @@
+using System;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Recipes.Locks;
+using Xunit;
+
+namespace CoreEngine.Recipes.Tests.Locks;
+
+/// <summary>Locks while the thread pool runs nothing. No other test may run meanwhile.</summary>
+[CollectionDefinition(nameof(LockStarvationTests), DisableParallelization = true)]
+[Collection(nameof(LockStarvationTests))]
+public sealed class LockStarvationTests
+{
+    [Fact]
+    public async Task Blocking_calls_renewals_and_expiry_need_no_pool_thread()
+    {
+        await using LockCluster cluster = await LockCluster.StartAsync();
+        _ = await cluster.AcquireAsync(3, "dead");
+        await cluster.UntilRequestsAsync(1, 1);
+        await cluster.UntilRequestsAsync(2, 1);
+
+        await WithoutPoolAsync(() =>
+        {
+            LockHandle held = cluster[1].CreateLock("a").Acquire(LockCluster.Limit);
+            ReplicatedLock other = cluster[2].CreateLock("a");
+            Assert.Null(other.TryAcquire());
+            Assert.Throws<TimeoutException>(() => other.Acquire(TimeSpan.FromMilliseconds(20)));
+            Task<LockHandle> next = OnThread(() => other.Acquire(LockCluster.Limit));
+            Task<LockHandle> heir = OnThread(() => cluster[1].CreateLock("dead").Acquire(LockCluster.Limit));
+
+            held.Dispose();
+            Until(() => next.IsCompleted);
+
+            // Replica 3's clock stands still, so it never renews.
+            for (int renewal = 0; renewal < 8 || !heir.IsCompleted; renewal++)
+            {
+                Assert.InRange(renewal, 0, 200);
+                cluster.Clocks[1].Advance(0.2);
+                Until(() => held.TimeToStop == ManualClock.Lease * 0.85);
+            }
+
+            Assert.All([next.Result, heir.Result], handle => Assert.True(handle.FencingToken > held.FencingToken));
+            Assert.True(heir.Result.IsHeld);
+        });
+    }
+
+    private static void Until(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, LockCluster.Limit));
+
+    private static Task<T> OnThread<T>(Func<T> work) =>
+        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    private static Task<bool> WithoutPoolAsync(Action test) => OnThread(() =>
+    {
+        ThreadPool.GetMaxThreads(out int max, out int ports);
+        ThreadPool.GetMinThreads(out int min, out _);
+        var isOver = new TaskCompletionSource();
+        WaitHandle over = ((IAsyncResult)isOver.Task).AsyncWaitHandle;
+        Assert.True(ThreadPool.SetMaxThreads(int.Max(min, Environment.ProcessorCount), ports));
+        try
+        {
+            Task[] blockers = [.. Enumerable.Range(0, 1000).Select(_ => Task.Run(over.WaitOne))];
+            Task probe = Task.Run(static () => { });
+            Task<bool> run = OnThread(() =>
+            {
+                test();
+                return true;
+            });
+            Assert.True(SpinWait.SpinUntil(() => run.IsCompleted, LockCluster.Limit * 2), "a call waits for the pool");
+            Assert.False(probe.IsCompleted || blockers.Any(static blocker => blocker.IsCompleted));
+            return run.GetAwaiter().GetResult();
+        }
+        finally
+        {
+            isOver.SetResult();
+            _ = ThreadPool.SetMaxThreads(max, ports);
+        }
+    });
+}

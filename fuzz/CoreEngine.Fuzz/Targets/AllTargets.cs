@@ -26,6 +26,7 @@ internal static class AllTargets
         HotStuffPeerTarget.Target,
         ShapeTarget.Target,
         BackupTarget.Target,
+        OutboxFeedTarget.Target,
         ServerTarget.Create(),
         ApiTarget.Target,
         PeerTarget.Target,

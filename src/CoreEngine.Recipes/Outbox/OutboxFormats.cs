@@ -36,6 +36,19 @@ public sealed class OutboxCommand<TCommand>
     public static implicit operator OutboxCommand<TCommand>(TCommand command) => new(command);
 }
 
+internal static class CommandHeader
+{
+    /// <summary>Splits an application's command into its proposer's limits and its serializer's bytes.</summary>
+    internal static bool TryRead(ReadOnlySpan<byte> bytes, out OutboxLimits limits, out ReadOnlySpan<byte> rest)
+    {
+        var reader = new WireReader(bytes[int.Min(bytes.Length, ControlCommand.Prefix.Length)..]);
+        reader.Require(bytes.StartsWith(ControlCommand.Prefix));
+        limits = OutboxLimits.Read(ref reader);
+        rest = reader.HasFailed ? default : reader.Rest;
+        return !reader.HasFailed;
+    }
+}
+
 /// <summary>Puts the limits in the log with each command, so that a replay refuses the same commands.</summary>
 internal sealed class CommandFormat<T>(ISerializer<T> inner, OutboxLimits limits) : ISerializer<OutboxCommand<T>>
 {
@@ -59,10 +72,8 @@ internal sealed class CommandFormat<T>(ISerializer<T> inner, OutboxLimits limits
             return new(default!, null, control);
         }
 
-        var reader = new WireReader(bytes[int.Min(bytes.Length, ControlCommand.Prefix.Length)..]);
-        reader.Require(bytes.StartsWith(ControlCommand.Prefix));
-        var proposed = OutboxLimits.Read(ref reader);
-        return !reader.HasFailed && inner.Deserialize(reader.Rest) is { } command
+        return CommandHeader.TryRead(bytes, out OutboxLimits proposed, out ReadOnlySpan<byte> rest)
+            && inner.Deserialize(rest) is { } command
             ? new(command, proposed, null)
             : throw new FormatException("The command is null, or was not proposed through the typed outbox group.");
     }

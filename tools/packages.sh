@@ -23,6 +23,13 @@ lay_out() {
     cat >"$out/coreengine.new" <<'WRAPPER'
 #!/bin/sh
 # Starts the tool; finds the runtime also where it was not installed system-wide.
+if [ "$1" = lock ]; then
+    # The program gets the caller's file limit and environment, which this shell and the runtime change.
+    # Linux allows a variable 128 KiB.
+    COREENGINE_CALLER=$(base64 -w0 2>/dev/null <"/proc/$$/environ") && [ ${#COREENGINE_CALLER} -lt 130000 ] ||
+        COREENGINE_CALLER=-
+    export COREENGINE_CALLER="$(ulimit -Sn) $COREENGINE_CALLER"
+fi
 here=$(dirname "$(readlink -f "$0")")
 if [ -z "$DOTNET_ROOT" ]; then
     home=$(dirname "$(readlink -f "$(command -v dotnet)")")

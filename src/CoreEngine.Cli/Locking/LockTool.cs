@@ -1,5 +1,4 @@
 using System;
-using System.Collections;
 using System.CommandLine;
 using System.ComponentModel;
 using System.Diagnostics;
@@ -124,24 +123,21 @@ internal static class LockTool
     /// <summary>Blocks, so that stopping the program needs no further thread from the pool.</summary>
     private static int Run(string[] command, LockHandle handle, TimeSpan lease, SignalRelay signals)
     {
-        string[] environment =
-        [
-            .. Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
-                .Where(static entry => (string)entry.Key != TokenVariable)
-                .Select(static entry => $"{entry.Key}={entry.Value}"),
-            $"{TokenVariable}={handle.FencingToken}",
-        ];
+        var invocation = Invocation.OfCaller(command, TokenVariable, $"{handle.FencingToken}");
         try
         {
-            using ProcessTree program = signals.Start(command, environment);
+            using ProcessTree program = signals.Start(invocation);
             _ = WaitHandle.WaitAny([((IAsyncResult)program.Exited).AsyncWaitHandle, handle.HandleLostToken.WaitHandle]);
             bool wasHeld = handle.IsHeld;
 
             // Processes that the program left behind would otherwise run on without the lock.
             long start = Stopwatch.GetTimestamp();
-            program.Stop(() => handle.TimeToStop > TimeSpan.Zero && Stopwatch.GetElapsedTime(start) < lease / 10);
-            return wasHeld
-                ? program.Exited.GetAwaiter().GetResult()
+            string left = string.Join(", ", program.Stop(
+                () => handle.TimeToStop > TimeSpan.Zero && Stopwatch.GetElapsedTime(start) < lease / 10));
+            return left.Length > 0
+                ? Fail(Lost, $"processes {left} cannot be killed and run on without lock '{handle.Name}'; stop them, "
+                    + "and run this tool as their user")
+                : wasHeld ? program.Exited.GetAwaiter().GetResult()
                 : Fail(Lost, $"lock '{handle.Name}' could not be renewed, so the program was stopped; check the "
                     + "cluster, or raise --lease");
         }

@@ -2,6 +2,7 @@ using System;
 using System.ComponentModel;
 using System.Linq;
 using System.Runtime.InteropServices;
+using System.Text;
 
 namespace CoreEngine.Cli.Locking;
 
@@ -12,6 +13,8 @@ internal static partial class Posix
     internal const int Terminate = 15;
     internal const int NoSuchFile = 2;
 
+    private const int NotExecutable = 8;
+    private const int OpenFiles = 7;
     private const int Pipe = 13;
     private const int Child = 17;
     private const int Interrupted = 4;
@@ -34,7 +37,7 @@ internal static partial class Posix
 
     /// <summary>Starts a program from the PATH as the leader of a new session and process group.</summary>
     /// <exception cref="Win32Exception">It cannot be started.</exception>
-    internal static int Spawn(string[] command, string[] environment)
+    internal static int Spawn(Invocation program)
     {
         // Larger than posix_spawnattr_t and sigset_t in glibc and musl.
         Span<long> attributes = stackalloc long[64];
@@ -49,10 +52,21 @@ internal static partial class Posix
         Check(SetDefaults(attributes, signals));
 
         // The generated marshaller for string arrays intermittently throws OverflowException in a checked build.
-        nint[] arguments = [.. command.Select(Marshal.StringToCoTaskMemUTF8), 0];
-        nint[] variables = [.. environment.Select(Marshal.StringToCoTaskMemUTF8), 0];
+        nint[] shell = [ToNative("/bin/sh"), ToNative("-c"), ToNative("exec \"$0\" \"$@\"")];
+        nint[] arguments = [.. program.Command.Select(ToNative), 0];
+        nint[] variables = [.. program.Variables.Select(ToNative), 0];
+
+        // posix_spawn cannot set a limit, so this process has the program's for the moment.
+        nuint[] own = new nuint[2];
+        bool isLowered = program.OpenFiles is { } soft && SwapLimit(0, OpenFiles, default, own) == 0
+            && SwapLimit(0, OpenFiles, [soft, own[1]], default) == 0;
         int error = Spawn(out int process, arguments[0], 0, attributes, arguments, variables);
-        Array.ForEach([.. arguments, .. variables], Marshal.FreeCoTaskMem);
+
+        // Unlike execvp and the shell, posix_spawnp does not run a script without #!.
+        error = error != NotExecutable ? error
+            : Spawn(out process, shell[0], 0, attributes, [.. shell, .. arguments], variables);
+        _ = isLowered ? SwapLimit(0, OpenFiles, own, default) : 0;
+        Array.ForEach([.. shell, .. arguments, .. variables], Marshal.FreeCoTaskMem);
         Check(error);
         return process;
     }
@@ -76,6 +90,13 @@ internal static partial class Posix
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     internal static partial int Send(int process, int signal);
 
+    private static nint ToNative(string bytes)
+    {
+        nint native = Marshal.AllocCoTaskMem(bytes.Length + 1);
+        Marshal.Copy(Encoding.Latin1.GetBytes(bytes + '\0'), 0, native, bytes.Length + 1);
+        return native;
+    }
+
     private static void Check(int error)
     {
         if (error != 0)
@@ -83,6 +104,10 @@ internal static partial class Posix
             throw new Win32Exception(error);
         }
     }
+
+    [LibraryImport("libc", EntryPoint = "prlimit")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int SwapLimit(int process, int resource, ReadOnlySpan<nuint> next, Span<nuint> old);
 
     [LibraryImport("libc", EntryPoint = "signal")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]

@@ -19,6 +19,9 @@ internal sealed class ProcessTree : IDisposable
         { read -r group && ! read -r done && kill -s KILL -- "-$group"; } <"/proc/self/fd/$1" >/dev/null 2>&1
         """;
 
+    /// <summary>The rounds of SIGKILL, at least 10 ms apart, after which a process counts as unstoppable.</summary>
+    private const int KillsMax = 200;
+
     private readonly AnonymousPipeServerStream _guard = new(PipeDirection.Out, HandleInheritability.Inheritable);
     private readonly TaskCompletionSource<int> _exited = new();
 
@@ -27,13 +30,13 @@ internal sealed class ProcessTree : IDisposable
     private readonly int _program;
 
     /// <exception cref="System.ComponentModel.Win32Exception">The program cannot be started.</exception>
-    internal ProcessTree(string[] command, string[] environment)
+    internal ProcessTree(Invocation program)
     {
         Posix.AdoptDescendants();
-        _ = Posix.Spawn(["/bin/sh", "-c", Guard, "coreengine-lock-guard", _guard.GetClientHandleAsString()], []);
+        _ = Posix.Spawn(new(["/bin/sh", "-c", Guard, "coreengine-lock-guard", _guard.GetClientHandleAsString()], []));
         _guard.DisposeLocalCopyOfClientHandle();
         _others = [.. Descendants([])];
-        _program = Posix.Spawn(command, environment);
+        _program = Posix.Spawn(program);
         TellGuard(_program.ToString(CultureInfo.InvariantCulture));
         new Thread(Reap) { IsBackground = true }.Start();
     }
@@ -48,15 +51,18 @@ internal sealed class ProcessTree : IDisposable
 
     /// <summary>Sends SIGTERM to every process, and SIGKILL after a time. Blocks until all have ended.</summary>
     /// <param name="mayRun">Called repeatedly: whether the processes may run any longer.</param>
-    internal void Stop(Func<bool> mayRun)
+    /// <returns>The processes that outlast SIGKILL, such as those of another user.</returns>
+    internal List<int> Stop(Func<bool> mayRun)
     {
         // First the group, because finding the others takes a while.
         Signal(mayRun() ? Posix.Terminate : Posix.Kill);
         bool isFirst = true;
-        while (Descendants(_others) is { Count: > 0 } left)
+        List<int> left;
+        for (int kills = 0; (left = Descendants(_others)).Count > 0 && kills < KillsMax;)
         {
             if (!mayRun())
             {
+                kills++;
                 left.ForEach(static process => _ = Posix.Send(process, Posix.Kill));
             }
             else if (isFirst)
@@ -70,6 +76,7 @@ internal sealed class ProcessTree : IDisposable
         }
 
         TellGuard("done");
+        return left;
     }
 
     /// <summary>This process's descendants, without some subtrees. Zombies count until they are reaped.</summary>

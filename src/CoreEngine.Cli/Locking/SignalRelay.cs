@@ -45,12 +45,12 @@ internal sealed class SignalRelay : IDisposable
     }
 
     /// <exception cref="OperationCanceledException">A signal came first.</exception>
-    internal ProcessTree Start(string[] command, string[] environment)
+    internal ProcessTree Start(Invocation program)
     {
         lock (_gate)
         {
             Cancelled.ThrowIfCancellationRequested();
-            return _program = new ProcessTree(command, environment);
+            return _program = new ProcessTree(program);
         }
     }
 

@@ -1,4 +1,5 @@
 using System;
+using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
@@ -142,6 +143,58 @@ public sealed class LockToolTests
         await next.ExpectAsync(0);
     }
 
+    [Fact]
+    public async Task Bytes_that_are_not_UTF8_reach_a_script_without_an_interpreter_line()
+    {
+        string output = await ShellAsync("""
+            echo 'printf "%s|" "$1" "$2" "$SECRET" | od -An -tx1' >job; chmod +x job
+            SECRET=$(printf '\351\377') "$@" -- ./job "$(printf 'a\351')" ''
+            """);
+        Assert.Equal("61 e9 7c 7c e9 ff 7c", output);
+    }
+
+    [Fact]
+    public async Task The_program_gets_the_limit_and_the_variables_that_the_launcher_saved()
+    {
+        string output = await ShellAsync("""
+            COREENGINE_CALLER="777 $(printf 'a.b=\351\0COREENGINE_FENCING_TOKEN=old\0' | base64)" \
+                "$@" -- cat /proc/self/environ /proc/self/limits >out
+            tr '\351\0' 'e ' <out | awk 'NR == 1 { print $1, $2 ~ /TOKEN=[0-9]+$/, $3 } /open files/ { print $4 }'
+            """);
+        Assert.Equal("a.b=e 1 Limit\n777", output);
+    }
+
+    [RootFact]
+    [Trait("Category", "Long")]
+    public async Task A_descendant_that_may_not_be_killed_is_named_and_not_awaited()
+    {
+        string output = await ShellAsync("""
+            mkfifo -m 666 ready
+            setpriv --bounding-set -kill --inh-caps -kill "$@" -- sh -c '
+                setpriv --reuid 65534 sh -c "echo \$\$; exec sleep 600" >ready 2>&1 & head -n 1 ready >pid' 2>errors
+            echo $?; grep -c "processes $(cat pid) cannot be killed" errors; kill "$(cat pid)"
+            """);
+        Assert.Equal($"{LockTool.Lost}\n1", output);
+    }
+
+    /// <summary>Runs a script in an empty directory. Its arguments are the tool's command line up to '--'.</summary>
+    private static async Task<string> ShellAsync(string script)
+    {
+        await using ServedReplica replica = await ServedReplica.StartAsync();
+        using var scratch = new ScratchDirectory(AppContext.BaseDirectory);
+        _ = Directory.CreateDirectory(scratch.Path);
+        ChildResult result = await ChildProcess.RunAsync(
+            ["sh", "-c", script, "sh", .. ToolProcess.Command(["lock", "a", "--connect", $"{replica.Endpoint}"])],
+            new() { Directory = scratch.Path },
+            LockProcess.Limit);
+        return result.RequireSuccess().Trim();
+    }
+
     private static int Requests(ServedReplica replica) =>
         ((KeyValueMachine)replica.State.Group.Runtime.Machine).Locks.Requests;
+}
+
+internal sealed class RootFactAttribute : FactAttribute
+{
+    public RootFactAttribute() => Skip = Environment.IsPrivilegedProcess ? null : "only root can change its user";
 }

@@ -72,11 +72,12 @@ internal static class BackupCommands
         }
 
         using var stop = new StopSignal();
+        CancellationToken token = stop.Token;
         string temporary = $"{path}.{Guid.NewGuid():N}.tmp";
         try
         {
             return Print($"saved {path}", await BackupFile.WriteAsync(
-                path, temporary, file => DownloadAsync(parsed, file, allowStale, stop.Token), stop.Token));
+                path, temporary, file => DownloadAsync(parsed, file, allowStale, token).WaitAsync(token), token));
         }
         catch (OperationCanceledException error)
         {
@@ -122,7 +123,7 @@ internal static class BackupCommands
         await using Stream backup = path == "-" ? Console.OpenStandardInput()
             : File.Exists(path) ? File.OpenRead(path)
             : throw new BadInputException($"{path} is not a file; 'coreengine backup' creates one");
-        using var stop = new StopSignal();
+        using var stop = new StopSignal { HasDeadline = path == "-" };
         var restore = new DirectoryRestore(options, source, stop.Token)
         {
             Validate = config is null ? null : items => RequireStore(items, config),

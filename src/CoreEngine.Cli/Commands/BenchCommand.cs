@@ -130,7 +130,7 @@ internal static class BenchCommand
     private static async Task<int> RunAsync(ParseResult parsed)
     {
         RemoteBenchSettings settings = ReadSettings(parsed);
-        using var stop = new StopSignal();
+        using var stop = new StopSignal { HasDeadline = true };
         var bench = new RemoteBench(settings, Console.Error.WriteLine);
 
         // A thread of its own, which stays on the cores that it is given; those of the load go to theirs by themselves.

@@ -61,7 +61,7 @@ internal static class ClientCommand
 
     private static async Task<int> RunAsync(WorkloadOptions options)
     {
-        using var stop = new StopSignal();
+        using var stop = new StopSignal { HasDeadline = true };
         if (options.Duration == TimeSpan.Zero)
         {
             ParentWatch.Start(stop.Stop);

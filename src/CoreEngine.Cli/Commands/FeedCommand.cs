@@ -51,28 +51,27 @@ internal static class FeedCommand
     private static async Task<int> RunAsync(ParseResult parsed, string[] start, bool isJson)
     {
         using RespConnection connection = await AdminConnection.OpenAsync(parsed, CancellationToken.None);
-        using var stop = new StopSignal();
+        using var stop = new StopSignal { HasDeadline = true };
         using var handle = new SafeFileHandle(1, ownsHandle: false);
         await using Stream output = OpenOutput(handle);
-        await CallAsync(connection, start);
-        while (!stop.Token.IsCancellationRequested)
+        try
         {
-            if (await CallAsync(connection, "NEXT") is not { Type: RespReplyType.Bulk } lines)
-            {
-                return ExitCode.Ok;
-            }
-
-            try
+            await CallAsync(connection, start, stop.Token);
+            while (await CallAsync(connection, ["NEXT"], stop.Token) is { Type: RespReplyType.Bulk } lines)
             {
                 await output.WriteAsync(isJson ? lines.Text : ToText(lines.Text));
             }
-            catch (IOException error) when (error.HResult == BrokenPipe)
-            {
-                return ExitCode.Ok;
-            }
+        }
+        catch (OperationCanceledException error) when (!start.Contains("FOLLOW"))
+        {
+            throw new IOException("interrupted before the end of the feed", error);
+        }
+        catch (Exception error) when (error is OperationCanceledException or IOException { HResult: BrokenPipe })
+        {
+            // A signal or the reader's exit is the normal end of a feed that follows.
         }
 
-        return start.Contains("FOLLOW") ? ExitCode.Ok : throw new IOException("interrupted before the end of the feed");
+        return ExitCode.Ok;
     }
 
     /// <summary>The console's stream hides a closed pipe, so <c>feed --follow | head</c> would never end.</summary>
@@ -89,9 +88,10 @@ internal static class FeedCommand
         return Console.OpenStandardOutput();
     }
 
-    private static async ValueTask<RespReply> CallAsync(RespConnection connection, params string[] words)
+    private static async Task<RespReply> CallAsync(RespConnection connection, string[] words, CancellationToken stop)
     {
-        RespReply reply = await connection.CallAsync(["CE.ADMIN", "FEED", .. words]);
+        stop.ThrowIfCancellationRequested();
+        RespReply reply = await connection.CallAsync(["CE.ADMIN", "FEED", .. words]).AsTask().WaitAsync(stop);
         if (reply.Type != RespReplyType.Error)
         {
             return reply;

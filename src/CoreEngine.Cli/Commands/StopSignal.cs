@@ -2,6 +2,7 @@ using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using System.Threading;
+using System.Threading.Tasks;
 
 namespace CoreEngine.Cli.Commands;
 
@@ -11,6 +12,8 @@ namespace CoreEngine.Cli.Commands;
 [SuppressMessage("Usage", "CA2213", Justification = "A late signal may still cancel the source on another thread.")]
 internal sealed class StopSignal : IDisposable
 {
+    private const int GraceSeconds = 3;
+
     private readonly CancellationTokenSource _source = new();
     private readonly PosixSignalRegistration _interrupt;
     private readonly PosixSignalRegistration _terminate;
@@ -22,6 +25,10 @@ internal sealed class StopSignal : IDisposable
     }
 
     internal CancellationToken Token => _source.Token;
+
+    /// <summary>For a client, whose server or pipe may be stuck: the process ends shortly after the first signal.
+    /// </summary>
+    internal bool HasDeadline { get; init; }
 
     /// <summary>Stops as a signal would.</summary>
     internal void Stop() => _source.Cancel();
@@ -39,6 +46,17 @@ internal sealed class StopSignal : IDisposable
         if (context.Cancel)
         {
             ThreadPool.UnsafeQueueUserWorkItem(static source => source.Cancel(), _source, preferLocal: false);
+            _ = HasDeadline ? ExitLaterAsync() : null;
         }
+    }
+
+    private static async Task ExitLaterAsync()
+    {
+        await Task.Delay(TimeSpan.FromSeconds(GraceSeconds));
+
+        // Standard error may be the pipe that is stuck.
+        const string Message = "interrupted while waiting for a server or a pipe that does not respond";
+        _ = await Task.WhenAny(Task.Run(static () => Console.Error.WriteLine(Message)), Task.Delay(500));
+        Environment.Exit(ExitCode.Fault);
     }
 }

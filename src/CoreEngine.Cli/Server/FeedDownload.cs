@@ -16,7 +16,8 @@ namespace CoreEngine.Cli.Server;
 /// <remarks>The client pulls whole lines. The feed is read only a little ahead of it.</remarks>
 internal sealed class FeedDownload(ServerState server) : IDisposable
 {
-    private const int ConcurrentMax = 16;
+    internal const int ConcurrentMax = 16;
+
     private const int FlushBytes = 64 * 1024;
     private const string Usage =
         "ERR send CE.ADMIN FEED AFTER position [FOLLOW] [STALE], then CE.ADMIN FEED NEXT until it returns nil";
@@ -86,9 +87,9 @@ internal sealed class FeedDownload(ServerState server) : IDisposable
             }
         }
 
-        if (Interlocked.Increment(ref server.Feeds) > ConcurrentMax)
+        // The server notices that a client has gone only when its poll ends.
+        if (!await server.Feeds.WaitAsync(3 * PollTimeout))
         {
-            Interlocked.Decrement(ref server.Feeds);
             return $"{AdminCommand.RefusedWord} {nameof(RefusalCode.TooManyFeedConsumers)}: {ConcurrentMax} feeds are "
                 + "already open on this replica; end one, or use another replica";
         }
@@ -135,7 +136,7 @@ internal sealed class FeedDownload(ServerState server) : IDisposable
         }
         finally
         {
-            Interlocked.Decrement(ref server.Feeds);
+            server.Feeds.Release();
             await pipe.CompleteAsync();
         }
 

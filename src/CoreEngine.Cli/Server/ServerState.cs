@@ -21,9 +21,6 @@ internal sealed class ServerState(
     /// <summary>Backups being downloaded. Changed with <see cref="Interlocked"/>.</summary>
     internal int Backups;
 
-    /// <summary>Change feeds being read. Changed with <see cref="Interlocked"/>.</summary>
-    internal int Feeds;
-
     private readonly LogThrottle _log = new((_, line) => log(line), TimeProvider.System);
     private int _connections;
 
@@ -33,6 +30,9 @@ internal sealed class ServerState(
     internal ServedEngine Engine { get; } = engine;
 
     internal Group Group { get; } = group;
+
+    /// <summary>The free places for change feeds.</summary>
+    internal SemaphoreSlim Feeds { get; } = new(FeedDownload.ConcurrentMax);
 
     internal MemoryBudget Memory { get; } = memory;
 

@@ -102,6 +102,18 @@ public sealed class FeedCommandTests
     }
 
     [Fact]
+    public async Task ClientsThatLeaveDuringAPoll_MakeRoomForTheNext()
+    {
+        await using ServedReplica replica = await ServedReplica.StartAsync();
+        for (int i = 0; i <= Cli.Server.FeedDownload.ConcurrentMax; i++)
+        {
+            using RespWire wire = replica.Connect();
+            Assert.Equal("+OK", wire.Call("CE.ADMIN", "FEED", "AFTER", "now", "FOLLOW"));
+            wire.SendBytes("CE.ADMIN FEED NEXT\r\n"u8);
+        }
+    }
+
+    [Fact]
     public async Task BadPositionsAndCommands_AreRefused()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();

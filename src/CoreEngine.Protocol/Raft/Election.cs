@@ -18,16 +18,7 @@ internal static class Election
         state.Grants = state.SelfBit;
         RestartTimer(state);
         FollowerReads.RefuseAll(state, new Refusal(RefusalCode.NoLeader), outputs);
-        for (int i = 0; i < state.Quorum.Count; i++)
-        {
-            if (i != state.Self && state.Quorum.IsVoter(i))
-            {
-                ref OutboundMessage message = ref outputs.Send();
-                FillRequest(state, ref message, MessageType.PreVoteRequest, i);
-                message.Header = message.Header with { Term = state.Term + 1 };
-            }
-        }
-
+        SendPreVotes(state, state.Term + 1, outputs);
         if (state.Quorum.IsElectionQuorum(state.Grants))
         {
             StartVote(state, isTransfer: false, outputs);
@@ -44,6 +35,24 @@ internal static class Election
         RestartTimer(state);
         Quiescence.SendWakes(state, outputs);
         FollowerReads.RefuseAll(state, new Refusal(RefusalCode.NoLeader), outputs);
+        if (state.Self >= 0 && !state.Configuration.Members[state.Self].MayLead && Removal.EpochOf(state) == 0)
+        {
+            // Only a pre-vote is answered with the notice of a removal. A follower ignores grants.
+            SendPreVotes(state, state.Term, outputs);
+        }
+    }
+
+    private static void SendPreVotes(RaftState state, ulong term, Outputs outputs)
+    {
+        for (int i = 0; i < state.Quorum.Count; i++)
+        {
+            if (i != state.Self && state.Quorum.IsVoter(i))
+            {
+                ref OutboundMessage message = ref outputs.Send();
+                FillRequest(state, ref message, MessageType.PreVoteRequest, i);
+                message.Header = message.Header with { Term = term };
+            }
+        }
     }
 
     /// <summary>Replies whether this replica would vote for the sender. Promises and writes nothing.</summary>

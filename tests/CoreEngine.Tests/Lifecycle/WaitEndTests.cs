@@ -34,10 +34,11 @@ public sealed class WaitEndTests
     {
         await using var cluster = await InMemoryCluster.StartAsync();
         var groups = await OpenAsync(cluster);
+        var options = new DocumentOptions { Number = 7, OpenTimeout = Cluster.Patience };
+        Document[] documents =
+            await Task.WhenAll(groups.Keys.Select(id => cluster[id].OpenDocumentAsync("notes", options).AsTask()));
         (Group leader, Group group) = await WithLearnerAsync(groups);
         await CommitAsync(group, 1);
-        Document[] documents = await Task.WhenAll(groups.Keys.Select(
-            id => cluster[id].OpenDocumentAsync("notes", new DocumentOptions { Number = 7 }).AsTask())).Soon();
         bool endsDocument = ending is Ending.Removal or Ending.Disposal;
         List<Row> rows = [.. Start(group, endsDocument ? documents[2] : null, ending, $"{code}")];
         Assert.All(rows, static row => Assert.False(row.Result.IsCompleted, row.Name));
@@ -45,8 +46,7 @@ public sealed class WaitEndTests
         await (ending switch
         {
             Ending.Removal => Task.WhenAll(RemoveAsync(leader), RemoveAsync(documents[0].Control)),
-            Ending.Fault => UntilAsync(
-                async () => (await group.ProposeAsync("boom"u8)).Refusal.Code == RefusalCode.GroupFaulted),
+            Ending.Fault => FailAsync(cluster[3], group),
             Ending.GroupClosing => cluster[3].CloseGroupAsync(1),
             _ => cluster[3].DisposeAsync().AsTask(),
         }).Soon();
@@ -128,6 +128,12 @@ public sealed class WaitEndTests
         await UntilAsync(() => groups[3].Members is { IsJoint: false } known && known.Epoch == groups[1].Members.Epoch
             && groups[3].Status.Role == "Follower");
         return (groups[1], groups[3]);
+    }
+
+    private static Task<EngineFault?> FailAsync(Engine engine, Group group)
+    {
+        engine.Host.Loop.Post(() => group.Runtime.Fail(new EngineFault("injected", null)));
+        return group.Stopped;
     }
 
     private static Task RemoveAsync(Group group) =>

@@ -76,6 +76,7 @@ internal static class FeatureCommands
             Repetitions(),
             HttpRows.Services,
             HttpRows.Connections),
+        Of("outbox", "HTTP delivery against plain posts", OutboxRows.RunAsync, Size("--keys", "effect keys", 1_000)),
         Of("levels", "the cluster at every level of durability, 16 B", CallRows.LevelsAsync),
         Of("sessions", "session and forwarded proposals against direct ones, 16 B", CallRows.SessionsAsync),
         Of(

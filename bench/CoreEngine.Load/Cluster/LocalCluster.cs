@@ -36,6 +36,9 @@ internal sealed class LocalCluster : IAsyncDisposable
     /// <summary>The group on each replica.</summary>
     internal IReadOnlyList<Group> Groups => _groups;
 
+    /// <summary>In the order of <see cref="Groups"/>.</summary>
+    internal IReadOnlyList<Engine> Engines => _engines;
+
     /// <summary>Changes the group's options.</summary>
     internal Func<GroupOptions, GroupOptions> Configure { get; init; } = static options => options;
 

@@ -15,9 +15,14 @@ namespace CoreEngine.Recipes.Outbox;
 internal sealed class DeliveryLoop(
     EffectBacklog backlog, IOutboxLog log, SinkCaller sink, OutboxOptions options, OutboxEvents events, ulong term)
 {
+    /// <summary>While calls are in flight, their results gather for this long, because a commit costs many calls.
+    /// </summary>
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromMilliseconds(10);
+
     private readonly DispatcherEpoch _epoch = new(term, backlog.Read(static (_, history) => history.Rewinds));
     private readonly SinkDatabases _databases = new(backlog, options, term);
-    private readonly DeliverySchedule _schedule = new(backlog, options, sink.BatchSize);
+    private readonly DeliverySchedule _schedule =
+        new(backlog, options, sink.BatchSize, sink.Concurrency, new((ulong)Stopwatch.GetTimestamp()));
     private readonly SemaphoreSlim _wake = new(0);
     private readonly List<Call> _calls = [];
     private readonly long _started = Stopwatch.GetTimestamp();
@@ -26,30 +31,46 @@ internal sealed class DeliveryLoop(
     private (List<(string Key, DeliveryReport Report)> Reports, Task<bool> IsApplied)? _recording;
     private ControlCommand.Rewind? _rewind;
     private TimeSpan _nextProbe;
+    private TimeSpan _nextReport;
 
     private TimeSpan Now => Stopwatch.GetElapsedTime(_started);
 
     /// <summary>Returns when it is cancelled, when a later leader is found, or after a rewind.</summary>
     /// <param name="lost">Fires when this replica no longer leads.</param>
-    /// <param name="stopping">Fires on an orderly shutdown, which still records what was delivered.</param>
+    /// <param name="stopping">Fires on an orderly shutdown, which finishes and records the calls in flight.</param>
     internal async Task RunAsync(CancellationToken lost, CancellationToken stopping)
     {
-        using var running = CancellationTokenSource.CreateLinkedTokenSource(lost, stopping);
+        using var running = CancellationTokenSource.CreateLinkedTokenSource(lost);
         using var recording = CancellationTokenSource.CreateLinkedTokenSource(lost);
+        using CancellationTokenRegistration drain = stopping.Register(() =>
+        {
+            running.CancelAfter(options.DrainTimeout);
+            Wake();
+        });
         backlog.Watch(Wake);
         try
         {
             while (!running.IsCancellationRequested && Collect() && _rewind is null)
             {
-                StartCalls(running.Token);
+                bool drains = stopping.IsCancellationRequested;
+                if (!drains)
+                {
+                    StartCalls(running.Token);
+                }
+                else if (_calls.Count == 0)
+                {
+                    break;
+                }
+
                 StartRecording(recording.Token);
-                await ((Task)_wake.WaitAsync(Idle(), running.Token))
+                await ((Task)_wake.WaitAsync(Idle(drains), running.Token))
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             await running.CancelAsync().ConfigureAwait(false);
             await Task.WhenAll(_calls.Select(static call => call.Outcome)).ConfigureAwait(false);
-            using CancellationTokenRegistration limit = stopping.Register(() => recording.CancelAfter(options.Grace));
+            using CancellationTokenRegistration limit =
+                stopping.Register(() => recording.CancelAfter(options.DrainTimeout));
             await FinishAsync(recording.Token).ConfigureAwait(false);
         }
         finally
@@ -74,9 +95,10 @@ internal sealed class DeliveryLoop(
         return task;
     }
 
-    private TimeSpan Idle()
+    private TimeSpan Idle(bool drains)
     {
-        TimeSpan due = _calls.Count < sink.Concurrency ? _schedule.NextDue : TimeSpan.MaxValue;
+        TimeSpan due = !drains && _calls.Count < sink.Concurrency ? _schedule.NextDue(Now) : TimeSpan.MaxValue;
+        due = _recording is null && _schedule.Reports.Count > 0 && _nextReport < due ? _nextReport : due;
         return TimeSpan.FromMilliseconds(
             double.Clamp(double.Ceiling((due - Now).TotalMilliseconds), 1, options.MaxRetryDelay.TotalMilliseconds));
     }
@@ -131,7 +153,7 @@ internal sealed class DeliveryLoop(
                 return;
             }
 
-            events.Failed(result.ShortReason);
+            events.Failed(result.ShortReason, result.Error);
         }
 
         _schedule.Complete(call.Effects, result, abandoned, Now);
@@ -163,7 +185,7 @@ internal sealed class DeliveryLoop(
         (CommitProof? proof, string? error) = (null, null);
         try
         {
-            if (effects.Count > 0)
+            if (effects.Count > 0 && sink.UsesProofs)
             {
                 var attest = new ControlCommand.Attest(_epoch, [.. effects.Select(static effect => effect.Hash)]);
                 (proof, error) = await log.AttestAsync(attest, cancellationToken).ConfigureAwait(false);
@@ -194,7 +216,7 @@ internal sealed class DeliveryLoop(
 
     private void StartRecording(CancellationToken cancellationToken)
     {
-        if (_recording is not null || _schedule.Reports.Count == 0)
+        if (_recording is not null || _schedule.Reports.Count == 0 || (_calls.Count > 0 && Now < _nextReport))
         {
             return;
         }
@@ -205,6 +227,7 @@ internal sealed class DeliveryLoop(
             reports.Add(next);
         }
 
+        _nextReport = _schedule.Reports.Count > 0 ? Now : Now + ReportInterval;
         var command = new ControlCommand.Report(
             _epoch, options.RetainedEffects, options.RetainedBytes, [.. reports.Select(static item => item.Report)]);
         _recording = (reports, WakeAfter(CommitAsync(command, cancellationToken)));

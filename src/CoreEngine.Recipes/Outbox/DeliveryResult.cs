@@ -19,10 +19,10 @@ public enum DeliveryStatus
     /// only if other effects succeed meanwhile and <see cref="DeliveryResult.RetryAfter"/> is not set.</summary>
     Unavailable = 3,
 
-    /// <summary>The sink has seen a larger fencing token. The effects are retried and never parked.</summary>
+    /// <summary>The sink has seen a larger fencing token. It is treated as <see cref="Unavailable"/>.</summary>
     Fenced = 4,
 
-    /// <summary>A certificate is forged or from another group. The effects are retried and never parked.</summary>
+    /// <summary>A certificate is forged or of another group. It is treated as <see cref="Unavailable"/>.</summary>
     Untrusted = 5,
 }
 
@@ -39,7 +39,7 @@ public readonly record struct DeliveryResult(DeliveryStatus Status, string? Reas
     /// delivering each one alone.</summary>
     public int? FailedIndex { get; init; }
 
-    /// <summary>The least time before the next attempt, up to an hour.</summary>
+    /// <summary>The least time before the next attempt for the keys of this batch, up to an hour.</summary>
     public TimeSpan RetryAfter { get; init; }
 
     /// <summary>The number of effects that the sink has ever applied, or 0 if it does not count.</summary>
@@ -50,6 +50,15 @@ public readonly record struct DeliveryResult(DeliveryStatus Status, string? Reas
 
     /// <summary>Set if <see cref="SinkCount"/> is lower than expected: the oldest effect that may be missing.</summary>
     internal EffectPosition? RestoredTo { get; init; }
+
+    /// <summary><see cref="RetryAfter"/> within its limits.</summary>
+    internal TimeSpan Hold => new(long.Clamp(RetryAfter.Ticks, 0, TimeSpan.TicksPerHour));
+
+    /// <summary>How little a failure says about other keys, from 0 to 1. It is 1 if no request was made.</summary>
+    internal double Discount { get; init; }
+
+    /// <summary>The exception behind the reason, for the log.</summary>
+    internal Exception? Error { get; init; }
 
     /// <summary>The reason as one short line of valid text.</summary>
     internal string ShortReason
@@ -62,5 +71,14 @@ public readonly record struct DeliveryResult(DeliveryStatus Status, string? Reas
     }
 
     internal static DeliveryResult Of(DeliveryStatus status, Exception error) =>
-        new(status, $"{error.GetType().Name}: {error.Message}");
+        new(status, Describe(error)) { Error = error };
+
+    /// <summary>The outer message is shortened, so that the root cause fits into a short reason.</summary>
+    private static string Describe(Exception error)
+    {
+        string text = $"{error.GetType().Name}: {error.Message}";
+        Exception root = error.GetBaseException();
+        return root == error ? text
+            : $"{text[..int.Min(text.Length, Parking.ReasonCharsMax / 2)]} -> {root.GetType().Name}: {root.Message}";
+    }
 }

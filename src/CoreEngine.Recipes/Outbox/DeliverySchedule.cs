@@ -2,28 +2,47 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 
 namespace CoreEngine.Recipes.Outbox;
 
-/// <summary>Decides which effects a leader sends next, and when it retries or parks one. Time is an argument.</summary>
+/// <summary>Decides which effects a leader sends next, and when it retries or parks one. Time and chance are arguments.
+/// </summary>
 /// <remarks>A key is in at most one call at a time. Its next effect follows as soon as the sink has acknowledged the
-/// previous one, without waiting for that acknowledgement to commit.</remarks>
-internal sealed class DeliverySchedule(EffectBacklog backlog, OutboxOptions options, int batchSize)
+/// previous one, without waiting for that acknowledgement to commit. The schedule cannot see where a sink sends a key,
+/// so it sorts keys by their <see cref="Standing"/>, and limits the failures of each standing separately.</remarks>
+internal sealed class DeliverySchedule(
+    EffectBacklog backlog, OutboxOptions options, int batchSize, int concurrency, Prng random)
 {
     private const int BatchBytesMax = 4 * 1024 * 1024;
     private const int AbandonedPerKeyMax = 2;
-
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan RetryAfterMax = TimeSpan.FromHours(1);
+    private const int EarlyRetriesMax = 3;
+    private const int RememberedKeysMax = 4096;
+    private const int RememberedKeyCharsMax = 256;
 
     private readonly Dictionary<string, Lane> _lanes = new(StringComparer.Ordinal);
-    private readonly Queue<Lane> _ready = new();
     private readonly PriorityQueue<Lane, TimeSpan> _timers = new();
-    private int _outages;
+    private readonly DeliveryQueue<Lane>[] _queues =
+        [.. Enum.GetValues<Standing>().Select(_ => new DeliveryQueue<Lane>(options, batchSize, concurrency))];
+
+    /// <summary>Keys that were healthy when they ran out of effects.</summary>
+    private readonly HashSet<string> _remembered = new(StringComparer.Ordinal);
+    private int _calls;
+    private int _turn;
     private long _successes;
 
-    /// <summary>An unavailable sink gets a pause as a whole, or it would be called once for every key.</summary>
-    private TimeSpan _pausedUntil;
+    private enum Standing
+    {
+        Healthy,
+        Untried,
+
+        /// <summary>Its latest call succeeded, but took more than a hundredth of the timeout.</summary>
+        Slow,
+
+        /// <summary>It has begun to fail, perhaps by chance.</summary>
+        Retrying,
+        Failing,
+    }
 
     private enum LaneState
     {
@@ -39,9 +58,16 @@ internal sealed class DeliverySchedule(EffectBacklog backlog, OutboxOptions opti
     internal Queue<(string Key, DeliveryReport Report)> Reports { get; } = new();
 
     /// <summary>When <see cref="TakeBatch"/> could next return something, if nothing else happens.</summary>
-    internal TimeSpan NextDue => _ready.Count > 0 ? _pausedUntil
-        : _timers.TryPeek(out _, out TimeSpan due) ? due
-        : TimeSpan.MaxValue;
+    internal TimeSpan NextDue(TimeSpan now)
+    {
+        TimeSpan next = _timers.TryPeek(out _, out TimeSpan due) ? due : TimeSpan.MaxValue;
+        foreach (DeliveryQueue<Lane> queue in _queues)
+        {
+            next = queue.OpensAt < next && CanCall(queue, now) ? queue.OpensAt : next;
+        }
+
+        return next > now ? next : now;
+    }
 
     /// <summary>Looks at a key again after the backlog has changed.</summary>
     internal void Refresh(string key, TimeSpan now)
@@ -49,32 +75,37 @@ internal sealed class DeliverySchedule(EffectBacklog backlog, OutboxOptions opti
         if (!_lanes.TryGetValue(key, out Lane? lane))
         {
             _lanes.Add(key, lane = new Lane(key));
+            lane.Standing = _remembered.Remove(key) ? Standing.Healthy : Standing.Untried;
         }
 
-        if (lane.State is LaneState.Ready or LaneState.Busy)
+        if (lane is { State: LaneState.Busy } or { State: LaneState.Ready, Standing: not Standing.Failing })
         {
             return;
         }
 
         (StoredEffect? next, bool isEmpty) = backlog.Read(
             (pending, _) => (pending.After(key, lane.Delivered).FirstOrDefault(), pending.HeadOf(key) is null));
-        if (lane.State == LaneState.Waiting && ReferenceEquals(next, lane.Awaited))
+        if (lane.State != LaneState.Idle && ReferenceEquals(next, lane.Awaited))
         {
             return;
         }
 
+        lane.Node?.List?.Remove(lane.Node);
         lane.State = LaneState.Idle;
         if (isEmpty)
         {
-            _ = _lanes.Remove(key);
+            Forget(lane);
         }
         else if (next is { Parking: null })
         {
+            // An operator's retry does not wait behind the keys that keep failing.
+            lane.Standing = lane.Standing == Standing.Failing ? Standing.Retrying : lane.Standing;
             MakeReady(lane);
         }
         else if (next is { Parking.IsRejected: false })
         {
-            Wait(lane, next, now + options.ParkedRetryInterval);
+            (lane.Standing, lane.Retries, lane.Failures) = (Standing.Failing, 0, 0);
+            Wait(lane, next, now + (options.ParkedRetryInterval * Jitter()));
         }
     }
 
@@ -89,37 +120,28 @@ internal sealed class DeliverySchedule(EffectBacklog backlog, OutboxOptions opti
     internal List<StoredEffect> TakeBatch(TimeSpan now)
     {
         WakeDueLanes(now);
-        List<StoredEffect> batch = [];
-        int share = int.Max(1, batchSize / int.Max(1, _ready.Count));
-        long bytes = 0;
-        while (now >= _pausedUntil && batch.Count < batchSize && bytes < BatchBytesMax && _ready.Count > 0)
+        while (ChooseQueue(now) is { } queue)
         {
-            Lane lane = _ready.Peek();
-            (List<StoredEffect> run, bool isAlone) =
-                Peek(lane, int.Min(share, batchSize - batch.Count), BatchBytesMax - bytes);
-            if (isAlone && batch.Count > 0)
+            if (Fill(queue, now) is { Count: > 0 } batch)
             {
-                break;
-            }
-
-            if (TryStart(_ready.Dequeue(), run, now))
-            {
-                batch.AddRange(run);
-                bytes += isAlone ? BatchBytesMax : run.Sum(static effect => effect.Effect.Bytes);
+                queue.Start(now);
+                _calls++;
+                return batch;
             }
         }
 
-        return batch;
+        return [];
     }
 
     /// <param name="abandoned">The call, if it has ignored its cancellation and is still running.</param>
     internal void Complete(List<StoredEffect> batch, DeliveryResult result, Task? abandoned, TimeSpan now)
     {
-        bool isOutage =
-            result.Status is DeliveryStatus.Unavailable or DeliveryStatus.Fenced or DeliveryStatus.Untrusted;
-        PauseIf(isOutage, now);
-        _successes += result.Status == DeliveryStatus.Applied ? batch.Count : 0;
-        StoredEffect? culprit = result.FailedIndex is { } index ? batch.ElementAtOrDefault(index) : null;
+        if (batch.Count == 0)
+        {
+            return;
+        }
+
+        TimeSpan elapsed = Account(batch, result, now);
         foreach (IGrouping<string, StoredEffect> run in batch.GroupBy(static effect => effect.Key))
         {
             Lane lane = _lanes[run.Key];
@@ -131,41 +153,120 @@ internal sealed class DeliverySchedule(EffectBacklog backlog, OutboxOptions opti
             if (result.Status == DeliveryStatus.Applied)
             {
                 lane.Delivered = run.Last().Position;
+                lane.Standing = elapsed > options.DeliveryTimeout / 100 ? Standing.Slow : Standing.Healthy;
                 Reports.Enqueue((lane.Key, new(lane.Delivered, result.SinkCount)));
                 Release(lane.Key, now);
             }
-            else if (isOutage || batch.Count == 1)
-            {
-                // An effect that breaks the connection looks like an outage, and must not hold up its batch for good.
-                Isolate(lane, culprit);
-                Fail(lane, run.First(), result, isOutage && !(batch.Count == 1 && IsUpForOthers(lane, result)), now);
-            }
             else
             {
-                // Only an effect that fails alone is blamed.
-                Isolate(lane, culprit ?? run.Last());
-                Release(lane.Key, now);
+                Blame(lane, [.. run], batch, result, now);
             }
         }
     }
 
-    private static void Isolate(Lane lane, StoredEffect? suspect)
+    private double Jitter() => 1 - (random.Between(0, 256) / 1024.0);
+
+    private bool CanCall(DeliveryQueue<Lane> queue, TimeSpan now) =>
+        queue.Keys.Count > 0 && (queue == _queues[(int)Standing.Healthy] || queue.HasSlot(_calls, now));
+
+    /// <summary>The open queue with the fewest calls in flight. Equal ones take turns.</summary>
+    private DeliveryQueue<Lane>? ChooseQueue(TimeSpan now)
     {
-        if (suspect?.Key == lane.Key)
+        (DeliveryQueue<Lane>? best, int last) = (null, _turn);
+        for (int i = 1; i <= _queues.Length; i++)
         {
-            lane.AloneThrough = suspect.Position;
+            int index = (last + i) % _queues.Length;
+            DeliveryQueue<Lane> queue = _queues[index];
+            if (queue.OpensAt <= now && CanCall(queue, now) && queue.Calls < (best?.Calls ?? int.MaxValue))
+            {
+                (best, _turn) = (queue, index);
+            }
+        }
+
+        return best;
+    }
+
+    private List<StoredEffect> Fill(DeliveryQueue<Lane> queue, TimeSpan now)
+    {
+        List<StoredEffect> batch = [];
+        int share = int.Max(1, queue.BatchSize / queue.Keys.Count);
+        for (long bytes = 0; batch.Count < queue.BatchSize && bytes < BatchBytesMax && queue.Next is { } next;)
+        {
+            (List<StoredEffect> run, bool isAlone) =
+                Peek(next.Value, int.Min(share, queue.BatchSize - batch.Count), BatchBytesMax - bytes);
+            if (isAlone && batch.Count > 0)
+            {
+                break;
+            }
+
+            queue.Keys.Remove(next);
+            if (TryStart(next.Value, run, now))
+            {
+                batch.AddRange(run);
+                bytes += isAlone ? BatchBytesMax : run.Sum(static effect => effect.Effect.Bytes);
+            }
+        }
+
+        return batch;
+    }
+
+    /// <summary>Tells a call's queue how it went, and returns how long it took.</summary>
+    private TimeSpan Account(List<StoredEffect> batch, DeliveryResult result, TimeSpan now)
+    {
+        Lane lane = _lanes[batch[0].Key];
+        (DeliveryQueue<Lane> queue, TimeSpan elapsed) = (_queues[(int)lane.Standing], now - lane.Started);
+        _calls--;
+        if (result.Status == DeliveryStatus.Applied)
+        {
+            _successes += batch.Count;
+            queue.Succeed(batch.Count, elapsed);
+            Array.ForEach(_queues, static each => each.Failures = 0);
+        }
+        else
+        {
+            queue.Fail(batch.Count, elapsed, (1 - result.Discount) / Jitter(), now);
+        }
+
+        return elapsed;
+    }
+
+    /// <summary>Only an effect that fails alone moves towards parking, so the suspects of a batch are isolated.
+    /// </summary>
+    private void Blame(
+        Lane lane, StoredEffect[] run, List<StoredEffect> batch, DeliveryResult result, TimeSpan now)
+    {
+        bool isOutage =
+            result.Status is DeliveryStatus.Unavailable or DeliveryStatus.Fenced or DeliveryStatus.Untrusted;
+        StoredEffect? culprit = result.FailedIndex is { } index ? batch.ElementAtOrDefault(index) : null;
+
+        // An effect that breaks the connection looks like an outage, and must not hold up its batch for good.
+        if ((culprit ?? (isOutage ? null : run[^1])) is { } suspect && suspect.Key == lane.Key)
+        {
+            lane.AloneThrough = EffectPosition.Max(lane.AloneThrough, suspect.Position);
+        }
+
+        if (isOutage || batch.Count == 1)
+        {
+            // An effect that alone meets an outage must be parked, or nobody could discard it.
+            bool isUpForOthers = batch.Count == 1 && result.RetryAfter.Ticks <= 0 && lane.Successes < _successes;
+            Fail(lane, run[0], result, isOutage && !isUpForOthers, now);
+        }
+        else
+        {
+            lane.Standing = culprit?.Key == lane.Key ? Standing.Retrying : lane.Standing;
+            Release(lane.Key, now);
         }
     }
 
-    /// <summary>An effect that alone finds the sink unavailable must be parked, or nobody could discard it.</summary>
-    private bool IsUpForOthers(Lane lane, DeliveryResult result) =>
-        result is { Status: DeliveryStatus.Unavailable, RetryAfter.Ticks: <= 0 } && lane.Successes < _successes;
-
-    private void PauseIf(bool isOutage, TimeSpan now)
+    private void Forget(Lane lane)
     {
-        _outages = isOutage ? int.Min(_outages + 1, 32) : 0;
-        TimeSpan pause = isOutage ? options.Backoff(_outages) : TimeSpan.Zero;
-        _pausedUntil = now + (pause < PauseMax ? pause : PauseMax);
+        _ = _lanes.Remove(lane.Key);
+        if (_remembered.Count == RememberedKeysMax)
+        {
+            _remembered.Clear();
+        }
+
+        _ = lane is { Standing: Standing.Healthy, Key.Length: <= RememberedKeyCharsMax } && _remembered.Add(lane.Key);
     }
 
     private void WakeDueLanes(TimeSpan now)
@@ -202,7 +303,7 @@ internal sealed class DeliverySchedule(EffectBacklog backlog, OutboxOptions opti
 
     private bool TryStart(Lane lane, List<StoredEffect> run, TimeSpan now)
     {
-        lane.State = LaneState.Busy;
+        (lane.State, lane.Started) = (LaneState.Busy, now);
         _ = lane.Abandoned?.RemoveAll(static call => call.IsCompleted);
         if (run.Count == 0)
         {
@@ -230,6 +331,7 @@ internal sealed class DeliverySchedule(EffectBacklog backlog, OutboxOptions opti
         lane.Successes = _successes;
         lane.Retries = int.Min(lane.Retries + 1, 32);
         lane.Failures += isOutage || effect.Parking is not null ? 0 : 1;
+        lane.Standing = result.Discount < 1 ? Demoted(lane) : lane.Standing;
         bool isRejected = result.Status == DeliveryStatus.Rejected;
         if (isRejected || lane.Failures >= options.MaxAttempts)
         {
@@ -243,17 +345,22 @@ internal sealed class DeliverySchedule(EffectBacklog backlog, OutboxOptions opti
         }
 
         TimeSpan delay = effect.Parking is null ? options.Backoff(lane.Retries) : options.ParkedRetryInterval;
-        TimeSpan requested = result.RetryAfter < RetryAfterMax ? result.RetryAfter : RetryAfterMax;
-        Wait(lane, effect, now + (delay > requested ? delay : requested));
+        Wait(lane, effect, now + result.Hold + (delay * Jitter()));
 
         // An operator may have retried or discarded the effect during the call.
         Refresh(lane.Key, now);
     }
 
+    /// <summary>An untried key gets early retries only if its failure does not follow another.</summary>
+    private Standing Demoted(Lane lane) => lane.Retries > EarlyRetriesMax || lane.Standing == Standing.Failing
+        || (lane.Standing == Standing.Untried && _queues[(int)Standing.Untried].Failures > 1)
+        ? Standing.Failing
+        : Standing.Retrying;
+
     private void MakeReady(Lane lane)
     {
         lane.State = LaneState.Ready;
-        _ready.Enqueue(lane);
+        lane.Node = _queues[(int)lane.Standing].Keys.AddLast(lane);
     }
 
     private void Wait(Lane lane, StoredEffect effect, TimeSpan due)
@@ -268,6 +375,13 @@ internal sealed class DeliverySchedule(EffectBacklog backlog, OutboxOptions opti
         internal string Key => key;
 
         internal LaneState State { get; set; }
+
+        /// <summary>Selects its queue, and stays the same while the key is queued or in a call.</summary>
+        internal Standing Standing { get; set; }
+
+        internal LinkedListNode<Lane>? Node { get; set; }
+
+        internal TimeSpan Started { get; set; }
 
         /// <summary>The last effect that the sink has acknowledged.</summary>
         internal EffectPosition Delivered { get; set; }

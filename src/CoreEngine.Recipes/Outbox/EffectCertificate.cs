@@ -12,8 +12,8 @@ namespace CoreEngine.Recipes.Outbox;
 /// <param name="Coordinate">The group, term and index of the command that emitted it. ConfigEpoch is 0.</param>
 /// <param name="Ordinal">Its number among that command's effects, from 0.</param>
 /// <param name="FencingToken">The term of the delivering leader. Refuse a token below the largest seen.</param>
-/// <param name="Proof">Null unless the group has keys. It proves an entry, committed in the term of the fencing token,
-/// that lists a hash of the effect's ID, key and payload.</param>
+/// <param name="Proof">Null unless the group has keys and the sink uses proofs. It proves an entry, committed in the
+/// term of the fencing token, that lists a hash of the effect's ID, key and payload.</param>
 public sealed record EffectCertificate(
     ClusterId Cluster, LineCoordinate Coordinate, int Ordinal, ulong FencingToken, CommitProof? Proof = null)
 {

@@ -1,5 +1,8 @@
 using System;
+using System.Collections.Concurrent;
 using System.Globalization;
+using System.IO;
+using System.Linq;
 using System.Net.Http;
 using System.Net.Http.Headers;
 using System.Threading;
@@ -13,6 +16,8 @@ public sealed class HttpEffectSink : IEffectSink
 {
     private const string Placeholder = "{key}";
     private const int EscapedKeyCharsMax = 2048;
+    private const int HoldsMax = 4096;
+    private const int ExcerptBytesMax = 200;
 
     private static readonly HttpClient SharedClient = new(new SocketsHttpHandler
     {
@@ -27,6 +32,12 @@ public sealed class HttpEffectSink : IEffectSink
     private readonly string _template;
     private readonly bool _hasKeyInPath;
     private readonly HttpClient _client;
+    private readonly Uri _endpoint;
+
+    /// <summary>The addresses that asked for a pause. Only the sink knows them, because Prepare may change one.
+    /// </summary>
+    private readonly ConcurrentDictionary<Uri, (long Until, string? Reason)> _holds = new();
+    private readonly bool? _usesProofs;
 
     /// <summary>Creates the sink.</summary>
     /// <param name="endpoint">An HTTP or HTTPS address. <c>{key}</c> in its path or query stands for the effect's key,
@@ -47,7 +58,7 @@ public sealed class HttpEffectSink : IEffectSink
         const string Escaped = "%7Bkey%7D";
         _template = endpoint.AbsoluteUri.Replace(Escaped, Placeholder, StringComparison.Ordinal);
         _hasKeyInPath = endpoint.AbsolutePath.Contains(Escaped, StringComparison.Ordinal);
-        _client = client ?? SharedClient;
+        (_endpoint, _client) = (endpoint, client ?? SharedClient);
     }
 
     /// <summary>The payloads' media type. The default is <c>application/json</c>.</summary>
@@ -63,6 +74,12 @@ public sealed class HttpEffectSink : IEffectSink
 
     /// <inheritdoc/>
     public int MaxConcurrency { get; init; } = 16;
+
+    /// <summary>Whether <see cref="Prepare"/> reads <see cref="EffectCertificate.Proof"/>, which is never sent
+    /// otherwise. The default is true if Prepare is set. False makes a group with keys deliver far faster.</summary>
+    public bool UsesProofs { get => _usesProofs ?? Prepare is not null; init => _usesProofs = value; }
+
+    private bool HasKey => _template.Contains(Placeholder, StringComparison.Ordinal);
 
     /// <inheritdoc/>
     public async ValueTask<DeliveryResult> DeliverAsync(EffectBatch batch, CancellationToken cancellationToken)
@@ -91,19 +108,61 @@ public sealed class HttpEffectSink : IEffectSink
         _ => DeliveryStatus.Failed,
     };
 
-    private static DeliveryResult Interpret(HttpResponseMessage response)
+    /// <summary>The start of a body as printable text. A body that stalls or breaks gives what has arrived.</summary>
+    private static async Task<string> ReadExcerptAsync(HttpContent content, CancellationToken cancellationToken)
+    {
+        byte[] bytes = new byte[ExcerptBytesMax];
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        limit.CancelAfter(TimeSpan.FromSeconds(1));
+        await ReadAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return string.Concat(System.Text.Encoding.UTF8.GetString(bytes).Select(Printable)).Trim();
+
+        async Task ReadAsync()
+        {
+            Stream body = await content.ReadAsStreamAsync(limit.Token).ConfigureAwait(false);
+            _ = await body.ReadAtLeastAsync(bytes, bytes.Length, false, limit.Token).ConfigureAwait(false);
+        }
+    }
+
+    private static char Printable(char c) => char.GetUnicodeCategory(c)
+        is UnicodeCategory.Control or UnicodeCategory.Format ? ' ' : c;
+
+    private async Task<DeliveryResult> InterpretAsync(
+        Uri address, HttpResponseMessage response, CancellationToken cancellationToken)
     {
         int code = (int)response.StatusCode;
-        if (response.IsSuccessStatusCode)
-        {
-            return DeliveryResult.Applied;
-        }
-
         RetryConditionHeaderValue? retry = response.Headers.RetryAfter;
-        return new(Classify(code), $"The endpoint returned {code} {response.ReasonPhrase}.")
+        string phrase = string.Concat((response.ReasonPhrase ?? "").Select(Printable));
+        var result = new DeliveryResult(Classify(code), $"The endpoint returned {code} {phrase}.")
         {
             RetryAfter = retry?.Delta ?? (retry?.Date - (response.Headers.Date ?? DateTimeOffset.UtcNow)) ?? default,
+
+            // A key's own address says little about the others, but they may share a server.
+            Discount = HasKey ? 0.75 : 0,
         };
+        if (result is { Status: DeliveryStatus.Unavailable, Hold.Ticks: > 0 })
+        {
+            Hold(address, result);
+        }
+
+        string excerpt = await ReadExcerptAsync(response.Content, cancellationToken).ConfigureAwait(false);
+        return result with { Reason = $"{result.Reason} {excerpt}".TrimEnd() };
+    }
+
+    /// <summary>If the table is full, only the key waits.</summary>
+    private void Hold(Uri address, DeliveryResult result)
+    {
+        long now = Environment.TickCount64;
+        foreach (var expired in _holds.Where(hold => hold.Value.Until <= now))
+        {
+            _ = _holds.TryRemove(expired);
+        }
+
+        if (_holds.Count < HoldsMax)
+        {
+            (long Until, string?) hold = (now + (long)result.Hold.TotalMilliseconds, result.Reason);
+            _ = _holds.AddOrUpdate(address, hold, (_, old) => old.Until > hold.Until ? old : hold);
+        }
     }
 
     private async Task<DeliveryResult> PostAsync(CertifiedEffect effect, CancellationToken cancellationToken)
@@ -120,10 +179,10 @@ public sealed class HttpEffectSink : IEffectSink
             return new(DeliveryStatus.Rejected, $"The key '{key}' cannot be a path segment. Put {{key}} in the query.");
         }
 
-        var address = new Uri(_template.Replace(Placeholder, key, StringComparison.Ordinal));
+        Uri address = HasKey ? new(_template.Replace(Placeholder, key, StringComparison.Ordinal)) : _endpoint;
         using var request = new HttpRequestMessage(HttpMethod.Post, address);
         request.Content = new ReadOnlyMemoryContent(effect.Payload);
-        request.Content.Headers.ContentType = MediaTypeHeaderValue.Parse(ContentType);
+        _ = request.Content.Headers.TryAddWithoutValidation("Content-Type", ContentType);
         request.Headers.Add("Idempotency-Key", effect.Certificate.Id);
         request.Headers.Add("CoreEngine-Fence", effect.Certificate.FencingToken.ToString(CultureInfo.InvariantCulture));
         request.Headers.Add("CoreEngine-Key", key);
@@ -133,14 +192,21 @@ public sealed class HttpEffectSink : IEffectSink
 
     private async Task<DeliveryResult> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
-        HttpMethod method = request.Method;
+        (HttpMethod method, Uri address) = (request.Method, request.RequestUri ?? _endpoint);
+        if (_holds.TryGetValue(address, out var hold) && hold.Until - Environment.TickCount64 is > 0 and long left)
+        {
+            var held = new DeliveryResult(DeliveryStatus.Unavailable, $"Waiting for Retry-After. {hold.Reason}");
+            return held with { RetryAfter = TimeSpan.FromMilliseconds(left), Discount = 1 };
+        }
+
         try
         {
             using HttpResponseMessage response = await _client
                 .SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken).ConfigureAwait(false);
-            return request.Method == method
-                ? Interpret(response)
-                : new(DeliveryStatus.Failed, "A redirect dropped the payload. Use the endpoint's final address.");
+            return request.Method != method
+                ? new(DeliveryStatus.Failed, "A redirect dropped the payload. Use the endpoint's final address.")
+                : response.IsSuccessStatusCode ? DeliveryResult.Applied
+                : await InterpretAsync(address, response, cancellationToken).ConfigureAwait(false);
         }
         catch (HttpRequestException error)
         {

@@ -16,10 +16,14 @@ public interface IEffectSink
     /// </summary>
     int MaxConcurrency => 16;
 
+    /// <summary>Whether the sink reads <see cref="EffectCertificate.Proof"/>, which in a group with keys costs each
+    /// call a commit and a checkpoint. Read once. The default is true.</summary>
+    bool UsesProofs => true;
+
     /// <summary>Applies effects in order. Unless the result is Applied, all of them are delivered again.</summary>
     /// <param name="batch">The effects. A sink that wraps another must pass on this object.</param>
-    /// <param name="cancellationToken">Fires on a timeout or the loss of leadership. A call that ignores it is
-    /// abandoned, and can then overlap its own retry.</param>
+    /// <param name="cancellationToken">Fires on a timeout, the loss of leadership, or the end of a drain. A call that
+    /// ignores it is abandoned, and can then overlap its own retry.</param>
     /// <remarks>An exception counts as <see cref="DeliveryStatus.Failed"/>.</remarks>
     ValueTask<DeliveryResult> DeliverAsync(EffectBatch batch, CancellationToken cancellationToken);
 }

@@ -168,7 +168,8 @@ public sealed class OutboxDispatcher : IAsyncDisposable
                 .Select((it, i) => (i + 1, it.Position, history.Rewinds)).LastOrDefault();
     }
 
-    /// <summary>Cancels the calls in flight and records what was delivered, waiting about a second for each.</summary>
+    /// <summary>Lets the calls in flight finish and records what was delivered, waiting up to
+    /// <see cref="OutboxOptions.DrainTimeout"/> for each. Dispose the dispatcher before its engine.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync().ConfigureAwait(false);

@@ -14,13 +14,13 @@ internal sealed class OutboxEvents(string group, ILogger? logger)
     internal string? LastFailure => _lastFailure;
 
     /// <summary>An outage fails many calls, so only some are logged.</summary>
-    internal void Failed(string reason)
+    internal void Failed(string reason, Exception? error = null)
     {
         _lastFailure = reason;
         if (Environment.TickCount64 >= _quietUntil)
         {
             _quietUntil = Environment.TickCount64 + FailureIntervalMs;
-            Log(LogLevel.Warning, new(5100, "DeliveryFailed"), $"cannot deliver. {reason}");
+            Log(LogLevel.Warning, new(5100, "DeliveryFailed"), $"cannot deliver. {reason}", error);
         }
     }
 
@@ -42,13 +42,13 @@ internal sealed class OutboxEvents(string group, ILogger? logger)
     internal void Purging(string key, int count) => Log(
         LogLevel.Warning, new(5110, "PurgingKey"), $"is asked to purge {count} effects of {OutboxMonitor.Quote(key)}.");
 
-    private void Log(LogLevel level, EventId id, string text)
+    private void Log(LogLevel level, EventId id, string text, Exception? cause = null)
     {
         try
         {
             if (logger?.IsEnabled(level) == true)
             {
-                logger.Log(level, id, "The outbox of group '{Group}' {Text}", group, text);
+                logger.Log(level, id, cause, "The outbox of group '{Group}' {Text}", group, text);
             }
         }
         catch (Exception error)

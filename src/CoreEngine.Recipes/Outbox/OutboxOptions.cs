@@ -9,10 +9,15 @@ public sealed record OutboxOptions
     /// <summary>How long one call to the sink may take. The default is 30 seconds.</summary>
     public TimeSpan DeliveryTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>How long disposal waits for the calls in flight before it cancels them, and then for the group to
+    /// record their results. The default is 5 seconds.</summary>
+    public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromSeconds(5);
+
     /// <summary>The failed attempts under one leader after which an effect is parked. The default is 10.</summary>
     public int MaxAttempts { get; init; } = 10;
 
-    /// <summary>The delay before the first retry. It doubles each time. The default is 100 ms.</summary>
+    /// <summary>The delay before the first retry. It doubles each time, and jitter takes up to a quarter off. It also
+    /// spaces the calls for different keys while they fail. The default is 100 ms.</summary>
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The longest delay between retries. The default is 10 seconds.</summary>
@@ -48,6 +53,7 @@ public sealed record OutboxOptions
     internal void Validate()
     {
         RequireDuration(DeliveryTimeout, nameof(DeliveryTimeout));
+        RequireDuration(DrainTimeout, nameof(DrainTimeout));
         RequireDuration(RetryDelay, nameof(RetryDelay));
         RequireDuration(MaxRetryDelay, nameof(MaxRetryDelay));
         RequireDuration(ParkedRetryInterval, nameof(ParkedRetryInterval));

@@ -1,5 +1,7 @@
 using System;
+using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -13,11 +15,14 @@ internal sealed class SinkCaller
 
     private readonly IEffectSink _sink;
     private readonly OutboxOptions _options;
+    private readonly Queue<Task> _starting = new();
+    private int _idleThreads;
     private int _abandoned;
 
     internal SinkCaller(IEffectSink sink, OutboxOptions options)
     {
         (_sink, _options, BatchSize, Concurrency) = (sink, options, sink.MaxBatchSize, sink.MaxConcurrency);
+        UsesProofs = sink.UsesProofs;
         if (BatchSize is < 1 or > EffectBatch.EffectsMax || Concurrency is < 1 or > ConcurrencyMax)
         {
             throw new ArgumentException(
@@ -31,6 +36,8 @@ internal sealed class SinkCaller
 
     internal int Concurrency { get; }
 
+    internal bool UsesProofs { get; }
+
     /// <summary>Never throws, and returns at most the grace period after the timeout or cancellation.</summary>
     /// <returns>The result, and the call if it is still running.</returns>
     [SuppressMessage("Reliability", "CA2000", Justification = "no timer, and an abandoned call still uses the token")]
@@ -42,42 +49,79 @@ internal sealed class SinkCaller
             return (new(DeliveryStatus.Unavailable, $"{AbandonedMax} cancelled calls have not returned."), null);
         }
 
-        // A new thread, because a sink that blocks must not take the pool's threads from the engine's callers.
         var cancellation = new CancellationTokenSource();
-        Task<DeliveryResult> call = Task.Factory.StartNew(
-            () => InvokeAsync(batch, cancellation.Token),
-            CancellationToken.None,
-            TaskCreationOptions.LongRunning,
-            TaskScheduler.Default).Unwrap();
-        await EndOf(call.WaitAsync(_options.DeliveryTimeout, cancellationToken)).ConfigureAwait(false);
-        if (!call.IsCompleted)
-        {
-            // The sink's cancellation callbacks may block or throw too.
-            _ = EndOf(cancellation.CancelAsync());
-            await EndOf(call.WaitAsync(_options.Grace, CancellationToken.None)).ConfigureAwait(false);
-        }
-
+        Task<DeliveryResult> call = Start(new(() => InvokeAsync(batch, cancellation.Token)));
+        await EndOf(call.WaitAsync(_options.DeliveryTimeout, cancellationToken));
         if (call.IsCompleted)
         {
             return (await call.ConfigureAwait(false), null);
         }
 
+        // The sink's cancellation callbacks may block or throw too.
+        _ = cancellation.CancelAsync().ContinueWith(static task => task.Exception, TaskScheduler.Default);
+        await EndOf(call.WaitAsync(_options.Grace, CancellationToken.None));
+        string late = $"The sink did not finish within {_options.DeliveryTimeout}";
+        if (call.IsCompleted)
+        {
+            DeliveryResult result = await call.ConfigureAwait(false);
+            return (result with { Reason = $"{late}. {result.Reason}" }, null);
+        }
+
         _ = CountAbandonedAsync(call);
-        string reason = $"The sink did not return within {_options.DeliveryTimeout} and ignored its cancellation.";
-        return (new(DeliveryStatus.Failed, reason), call);
+        return (new(DeliveryStatus.Failed, $"{late} and ignored its cancellation."), call);
     }
 
-    private static async Task EndOf(Task task) => await task.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    private static ConfiguredTaskAwaitable EndOf(Task task) =>
+        task.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    /// <summary>Uses an idle thread or a new one, because a sink that blocks must not take the pool's threads from the
+    /// engine's callers.</summary>
+    private Task<DeliveryResult> Start(Task<Task<DeliveryResult>> call)
+    {
+        lock (_starting)
+        {
+            if (_starting.Count >= _idleThreads)
+            {
+                new Thread(Work) { IsBackground = true, Name = "Outbox sink" }.Start();
+                _idleThreads++;
+            }
+
+            _starting.Enqueue(call);
+            Monitor.Pulse(_starting);
+        }
+
+        return call.Unwrap();
+    }
+
+    private void Work()
+    {
+        for (int returned = 0; Take(returned) is { } call; returned = 1)
+        {
+            call.RunSynchronously(TaskScheduler.Default);
+        }
+    }
+
+    /// <summary>Null after five idle seconds. A new thread is already counted as idle.</summary>
+    private Task? Take(int returnedThreads)
+    {
+        lock (_starting)
+        {
+            _idleThreads += returnedThreads;
+            for (bool isWoken = true; isWoken && _starting.Count == 0;)
+            {
+                isWoken = Monitor.Wait(_starting, TimeSpan.FromSeconds(5));
+            }
+
+            _idleThreads--;
+            return _starting.TryDequeue(out Task? call) ? call : null;
+        }
+    }
 
     private async Task<DeliveryResult> InvokeAsync(EffectBatch batch, CancellationToken cancellationToken)
     {
         try
         {
             return await _sink.DeliverAsync(batch, cancellationToken).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            return new(DeliveryStatus.Failed, $"The sink did not finish within {_options.DeliveryTimeout}.");
         }
         catch (Exception error)
         {
@@ -89,7 +133,7 @@ internal sealed class SinkCaller
     private async Task CountAbandonedAsync(Task call)
     {
         _ = Interlocked.Increment(ref _abandoned);
-        await EndOf(call).ConfigureAwait(false);
+        await EndOf(call);
         _ = Interlocked.Decrement(ref _abandoned);
     }
 }

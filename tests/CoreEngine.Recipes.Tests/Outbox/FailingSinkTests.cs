@@ -151,46 +151,4 @@ public class FailingSinkTests
         _ = await cluster.DrainAsync();
         Assert.Equal(["a2", "b2"], started.Skip(3).Order());
     }
-
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void An_unavailable_sink_parks_an_effect_only_while_others_succeed(bool othersSucceed)
-    {
-        var log = new LocalLog();
-        var schedule = new DeliverySchedule(log.Backlog, Fast, 1);
-        log.Emit(["x1", .. Enumerable.Repeat("a1", 20)]);
-        schedule.Refresh("x", default);
-        schedule.Refresh("a", default);
-        for (int second = 0; second < 20; second++)
-        {
-            var now = TimeSpan.FromSeconds(second);
-            List<StoredEffect> batch = schedule.TakeBatch(now);
-            bool isUp = othersSucceed && batch[0].Key == "a";
-            schedule.Complete(batch, isUp ? DeliveryResult.Applied : new(DeliveryStatus.Unavailable), null, now);
-        }
-
-        IEnumerable<string> parked = schedule.Reports.Where(item => item.Report.Parking is not null).Select(i => i.Key);
-        Assert.Equal(othersSucceed ? "x" : "", string.Concat(parked));
-    }
-
-    [Fact]
-    public void Retries_back_off_and_honour_the_sinks_delay()
-    {
-        var log = new LocalLog();
-        log.Emit("a1");
-        var schedule = new DeliverySchedule(log.Backlog, new() { MaxRetryDelay = TimeSpan.FromMilliseconds(500) }, 1);
-        schedule.Refresh("a", default);
-        List<double> delays = [];
-        for (TimeSpan now = default; schedule.Reports.Count == 0; now = schedule.NextDue)
-        {
-            var failure = new DeliveryResult { RetryAfter = TimeSpan.FromSeconds(delays.Count == 4 ? 7 : 0) };
-            schedule.Complete([Assert.Single(schedule.TakeBatch(now))], failure, null, now);
-            Assert.Empty(schedule.TakeBatch(now));
-            delays.Add((schedule.NextDue - now).TotalMilliseconds);
-        }
-
-        Assert.Equal([100, 200, 400, 500, 7000, 500, 500, 500, 500], delays.SkipLast(1));
-        Assert.Equal(new Parking("The sink returned Failed.", false), schedule.Reports.Single().Report.Parking);
-    }
 }

@@ -116,6 +116,8 @@ internal sealed class DelegateSink(Func<EffectBatch, CancellationToken, ValueTas
 
     public int MaxConcurrency { get; init; } = 16;
 
+    public bool UsesProofs { get; init; } = true;
+
     public ValueTask<DeliveryResult> DeliverAsync(EffectBatch batch, CancellationToken cancellationToken) =>
         deliver(batch, cancellationToken);
 }

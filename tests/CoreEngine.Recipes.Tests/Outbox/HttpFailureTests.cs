@@ -1,0 +1,93 @@
+using System;
+using System.Collections.Generic;
+using System.IO.Pipelines;
+using System.Net;
+using System.Net.Http;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Recipes.Outbox;
+using Xunit;
+
+namespace CoreEngine.Recipes.Tests.Outbox;
+
+/// <summary>A message handler stands for the network.</summary>
+public sealed class HttpFailureTests : HttpMessageHandler
+{
+    private readonly List<string> _requested = [];
+    private Func<HttpResponseMessage> _respond = () => new(HttpStatusCode.OK);
+
+    [Theory]
+    [InlineData("/hook", false, "/hook")]
+    [InlineData("/{key}", false, "/a1 /a2 /b1")]
+    [InlineData("/hook", true, "/a /b")]
+    public async Task Retry_After_holds_the_address_that_sent_it_and_no_other(string path, bool routes, string expected)
+    {
+        using var client = new HttpClient(this, disposeHandler: false);
+        var sink = new HttpEffectSink(new Uri($"http://127.0.0.1{path}"), client)
+        {
+            Prepare = routes ? (post, effect) => post.RequestUri = new(post.RequestUri!, effect.Key[..1]) : null,
+        };
+        _respond = () => new(HttpStatusCode.TooManyRequests) { Headers = { RetryAfter = new(TimeSpan.FromDays(1)) } };
+
+        foreach (string key in (string[])["a1", "a2", "b1", "a1"])
+        {
+            DeliveryResult result = await PostAsync(sink, key);
+            Assert.Equal(DeliveryStatus.Unavailable, result.Status);
+            Assert.InRange(result.Hold.TotalMinutes, 50, 60);
+            Assert.Contains("429", result.Reason, StringComparison.Ordinal);
+        }
+
+        Assert.Equal(expected, string.Join(' ', _requested));
+    }
+
+    [Fact]
+    public async Task A_hold_ends()
+    {
+        using var client = new HttpClient(this, disposeHandler: false);
+        var sink = new HttpEffectSink(new Uri("http://127.0.0.1/"), client);
+        _respond = () => new((HttpStatusCode)503) { Headers = { RetryAfter = new(TimeSpan.FromMilliseconds(50)) } };
+        _ = await PostAsync(sink, "a");
+        _respond = () => new(HttpStatusCode.OK);
+
+        await UntilAsync(async () => (await PostAsync(sink, "b")).Status == DeliveryStatus.Applied);
+
+        Assert.Equal(2, _requested.Count);
+    }
+
+    [Theory]
+    [InlineData("no\r\nsuch\u001b[2J\u202Euser", "no  such [2J user", true)]
+    [InlineData("stalls", "stalls", false)]
+    [InlineData(null, null, false)]
+    public async Task A_reason_has_the_printable_start_of_the_body(string? body, string? expected, bool ends)
+    {
+        var pipe = new Pipe();
+        _ = await pipe.Writer.WriteAsync(System.Text.Encoding.UTF8.GetBytes(body ?? new string('x', 10_000)));
+        await (ends ? pipe.Writer.CompleteAsync() : default);
+        _respond = () => new(HttpStatusCode.BadRequest) { Content = new StreamContent(pipe.Reader.AsStream()) };
+        using var client = new HttpClient(this, disposeHandler: false);
+
+        DeliveryResult result = await PostAsync(new(new Uri("http://127.0.0.1/"), client), "a");
+
+        string reason = $"The endpoint returned 400 Bad Request. {expected ?? new string('x', 200)}";
+        Assert.Equal((DeliveryStatus.Rejected, reason), (result.Status, result.Reason));
+    }
+
+    [Fact]
+    public void The_sink_asks_for_proofs_only_if_Prepare_may_read_them()
+    {
+        var endpoint = new Uri("http://127.0.0.1/");
+        Assert.False(new HttpEffectSink(endpoint).UsesProofs);
+        Assert.True(new HttpEffectSink(endpoint) { Prepare = (_, _) => { } }.UsesProofs);
+        Assert.False(new HttpEffectSink(endpoint) { Prepare = (_, _) => { }, UsesProofs = false }.UsesProofs);
+    }
+
+    protected override Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request, CancellationToken cancellationToken)
+    {
+        _requested.Add(request.RequestUri!.AbsolutePath);
+        return Task.FromResult(_respond());
+    }
+
+    private static ValueTask<DeliveryResult> PostAsync(HttpEffectSink sink, string key) =>
+        sink.DeliverAsync(new([new(key, default, new(new(1, 2), new(1, 0, 1, 1), 0, 1))]), default);
+}

@@ -1,0 +1,205 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using CoreEngine.Model;
+using CoreEngine.Recipes.Outbox;
+using Xunit;
+
+namespace CoreEngine.Recipes.Tests.Outbox;
+
+/// <summary>The schedule in virtual time, with the default options. A key's first letter names its destination.
+/// </summary>
+public class ScheduleTests
+{
+    private static readonly (DeliveryResult, double) Success = (DeliveryResult.Applied, 0.005);
+
+    /// <summary>Of 10,000 keys, 60% are healthy, 5% slow, 0.5% hang, and the others get errors or refusals. Each
+    /// second, healthy keys get new effects.</summary>
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void Healthy_keys_flow_beside_slow_and_failing_ones_whose_requests_are_bounded(ulong seed)
+    {
+        var random = new Prng(seed);
+        string[] keys = [.. Enumerable.Range(0, 10_000).Select(i => random.Between(0, 1000) switch
+        {
+            < 600 => $"h{i}",
+            < 650 => $"s{i}",
+            < 655 => $"t{i}",
+            < 800 => $"e{i}",
+            _ => $"u{i}",
+        })];
+        string[] healthy = [.. keys.Where(key => key[0] == 'h')];
+        var run = new ScheduleRun(seed) { Sink = batch => Answer(batch[0].Key[0], random) };
+        run.Emit([.. keys, .. keys]);
+
+        // Untried keys look alike, and finding those that hang or are slow takes over 2,000 seconds of the slots' time.
+        for (int minute = 0; minute < 10; minute++)
+        {
+            int waiting = healthy.Count(run.IsPending);
+            run.Run(60);
+            Assert.InRange(healthy.Count(run.IsPending), 0, int.Max(0, waiting - 200));
+        }
+
+        Assert.DoesNotContain(healthy, run.IsPending);
+        for (int second = 0; second < 300; second++)
+        {
+            string[] some = [.. Enumerable.Range(0, 20).Select(_ => healthy[random.Between(0, healthy.Length)])];
+            run.Emit(some);
+            run.Run(1);
+            Assert.DoesNotContain(some, run.IsPending);
+        }
+
+        // A failing key gets a first attempt. Both queues for retries make ten calls a second.
+        double[] failed = [.. run.Calls.Where(call => !call.IsApplied).Select(call => call.At)];
+        Assert.InRange(failed.Count(at => at < 600), 1, keys.Count(key => key[0] is 't' or 'e' or 'u') + (2 * 6080));
+        Assert.InRange(failed.Count(at => at >= 600), 1, 2 * ((300 * 10) + 80));
+        Assert.DoesNotContain(keys.Where(key => key[0] == 's'), run.IsPending);
+
+        run.Sink = _ => Success;
+        run.Run(100);
+        Assert.Equal(0, run.Pending);
+    }
+
+    [Fact]
+    public void A_seed_decides_every_call()
+    {
+        Assert.Equal(Calls(1), Calls(1));
+        Assert.NotEqual(Calls(1), Calls(2));
+
+        static double[] Calls(ulong seed)
+        {
+            var run = new ScheduleRun(seed) { Sink = _ => (default, 0.01) };
+            run.Emit(Keys("e", 100));
+            run.Run(20);
+            return [.. run.Calls.Select(call => call.At)];
+        }
+    }
+
+    [Theory]
+    [InlineData(DeliveryStatus.Failed, 1, 16, 400)]
+    [InlineData(DeliveryStatus.Unavailable, 1, 16, 400)]
+    [InlineData(DeliveryStatus.Fenced, 1, 16, 400)]
+    [InlineData(DeliveryStatus.Failed, 256, 1, 50)]
+    [InlineData(DeliveryStatus.Unavailable, 256, 1, 50)]
+    public void A_sink_that_fails_for_all_keys_gets_few_calls_and_catches_up_afterwards(
+        DeliveryStatus status, int batchSize, int concurrency, int callsMax)
+    {
+        var run = new ScheduleRun(1, batchSize, concurrency) { Sink = _ => (new(status), 0.001) };
+        run.Emit(Keys("e", 10_000));
+        run.Run(10);
+        Assert.InRange(run.Calls.Count, 10, callsMax);
+
+        run.Sink = _ => Success;
+        run.Run(20);
+        Assert.Equal(0, run.Pending);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_key_that_is_new_or_was_healthy_does_not_wait_for_a_backlog_of_failing_ones(bool wasHealthy)
+    {
+        var run = new ScheduleRun(1) { Sink = batch => batch[0].Key == "h" ? Success : (default, 0.005) };
+        run.Emit(wasHealthy ? ["h"] : []);
+        run.Run(1);
+        run.Emit(Keys("e", 5000));
+        run.Run(2);
+
+        run.Emit([.. Enumerable.Repeat("h", 50), .. Keys("f", wasHealthy ? 5000 : 0)]);
+        run.Run(1);
+
+        Assert.False(run.IsPending("h"));
+    }
+
+    [Fact]
+    public void A_healthy_key_that_fails_once_is_retried_ahead_of_those_that_keep_failing()
+    {
+        int calls = 0;
+        var run = new ScheduleRun(1) { Sink = batch => batch[0].Key == "h" && ++calls != 5 ? Success : (default, 0) };
+        run.Emit(Keys("e", 2000));
+        run.Run(300);
+        run.Emit(Enumerable.Repeat("h", 10));
+        run.Run(1);
+        Assert.False(run.IsPending("h"));
+    }
+
+    [Fact]
+    public void A_key_continues_at_once_after_a_discard_although_many_others_await_a_retry()
+    {
+        var run = new ScheduleRun(1, options: new() { MaxAttempts = 1 }) { Sink = _ => (default, 0.005) };
+        run.Emit([.. Keys("e", 2000), "e1000"]);
+        run.Run(600);
+
+        run.Sink = batch => batch[0].Key == "e1000" ? Success : (default, 0.005);
+        run.DiscardHead("e1000");
+        run.Run(1);
+
+        Assert.False(run.IsPending("e1000"));
+    }
+
+    [Theory]
+    [InlineData(0.3)]
+    [InlineData(4)]
+    [InlineData(20)]
+    public void Batches_shrink_to_fit_the_timeout_and_grow_again(double secondsEach)
+    {
+        var run = new ScheduleRun(1, 256, 1) { Sink = batch => (DeliveryResult.Applied, batch.Count * secondsEach) };
+        run.Emit(Keys("s", 10_000));
+        run.Run(900);
+        Assert.InRange(10_000 - run.Pending, 0.7 * 900 / secondsEach, 10_000);
+
+        run.Sink = _ => Success;
+        run.Run(100);
+        Assert.Equal((0, 256), (run.Pending, run.Calls.Where(call => call.IsApplied).Max(call => call.Effects)));
+    }
+
+    [Theory]
+    [InlineData(DeliveryStatus.Unavailable)]
+    [InlineData(DeliveryStatus.Fenced)]
+    [InlineData(DeliveryStatus.Untrusted)]
+    public void An_outage_parks_an_effect_only_while_others_succeed(DeliveryStatus status)
+    {
+        var run = new ScheduleRun(1) { Sink = _ => (new(status), 0.005) };
+        run.Emit(["x", .. Enumerable.Repeat("a", 2000)]);
+        run.Run(600);
+        Assert.Empty(run.Parked);
+
+        run.Sink = batch => (batch[0].Key == "a" ? DeliveryResult.Applied : new(status), 0.1);
+        run.Run(200);
+        Assert.Equal(["x"], run.Parked);
+    }
+
+    [Fact]
+    public void Retries_back_off_with_jitter_and_honour_the_sinks_delay()
+    {
+        int calls = 0;
+        var run = new ScheduleRun(1, options: new() { MaxRetryDelay = TimeSpan.FromMilliseconds(500) })
+        {
+            Sink = _ => (new() { RetryAfter = TimeSpan.FromSeconds(++calls == 5 ? 7 : 0) }, 0),
+        };
+        run.Emit("a");
+        run.Run(30);
+
+        double[] delays = [.. run.Calls.Zip(run.Calls.Skip(1), (call, next) => Math.Round(next.At - call.At, 6))];
+        delays[4] -= 7;
+        double[] longest = [0.1, 0.2, 0.4, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5];
+        Assert.Equal(longest.Length, delays.Length);
+        Assert.All(delays.Zip(longest), pair => Assert.InRange(pair.First, 0.75 * pair.Second, pair.Second));
+        Assert.NotEqual(delays[^1], delays[^2]);
+        Assert.Equal(["a"], run.Parked);
+    }
+
+    private static IEnumerable<string> Keys(string prefix, int count) =>
+        Enumerable.Range(0, count).Select(i => $"{prefix}{i}");
+
+    private static (DeliveryResult, double) Answer(char destination, Prng random) => destination switch
+    {
+        'h' => (DeliveryResult.Applied, random.Between(1, 20) / 1000.0),
+        's' => (DeliveryResult.Applied, random.Between(500, 2000) / 1000.0),
+        't' => (DeliveryResult.Applied, double.PositiveInfinity),
+        'e' => (new(DeliveryStatus.Failed), 0.002),
+        _ => (new(DeliveryStatus.Unavailable), 0.002),
+    };
+}

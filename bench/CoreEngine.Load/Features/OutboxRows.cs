@@ -43,7 +43,7 @@ internal static class OutboxRows
         var endpoint = new Uri($"http://{address}/hook");
         var sink = new HttpEffectSink(endpoint);
         int keys = (int)run.Size;
-        Queue<GroupKeys> signers = new(Ed25519Keys.Generate(3));
+        Queue<GroupKeys> signers = new(Ed25519Keys.Generate(1, 2, 3));
         await using var unsigned = new LocalCluster();
         await using var signed = new LocalCluster { Configure = options => options with { Keys = signers.Dequeue() } };
         await unsigned.OpenAsync(static () => new Emitter());

@@ -2,6 +2,7 @@ using System;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
+using System.Net.Http;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
@@ -13,6 +14,7 @@ using Microsoft.Extensions.Logging;
 namespace CoreEngine.Hosting;
 
 /// <summary>Adds groups whose effects are delivered while the host runs.</summary>
+[SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
 public static class OutboxExtensions
 {
     private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;
@@ -67,6 +69,29 @@ public static class OutboxExtensions
         return builder.AddOutbox<TMachine>(name, _ => sink, options);
     }
 
+    /// <summary>Calls <see cref="AddOutbox"/> with an <see cref="HttpEffectSink"/> that has these properties.</summary>
+    /// <remarks><paramref name="client"/> runs for each request, as <see cref="IHttpClientFactory"/> expects. Null
+    /// stands for the shared client. The endpoint and the content type are checked when the host starts.</remarks>
+    public static CoreEngineBuilder AddHttpOutbox<[DynamicallyAccessedMembers(Constructors)] TMachine>(
+        this CoreEngineBuilder builder,
+        string name,
+        Uri endpoint,
+        Func<IServiceProvider, HttpClient>? client,
+        OutboxOptions? options = null,
+        string contentType = "application/json",
+        Action<HttpRequestMessage, CertifiedEffect>? prepare = null,
+        int maxConcurrency = 16)
+        where TMachine : class, IOutboxMachine => builder.AddOutbox<TMachine>(
+            name,
+            provider => new HttpEffectSink(endpoint)
+            {
+                GetClient = client is null ? null : () => client(provider),
+                ContentType = contentType,
+                Prepare = prepare,
+                MaxConcurrency = maxConcurrency,
+            },
+            options);
+
     /// <summary>Calls <see cref="AddOutbox"/> with a <see cref="SqlEffectSink"/> that accepts only this group, and that
     /// verifies proofs if the group has keys.</summary>
     /// <exception cref="ArgumentException">The name is empty, or has an outbox already.</exception>
@@ -80,15 +105,46 @@ public static class OutboxExtensions
     {
         ArgumentNullException.ThrowIfNull(connect);
         ArgumentNullException.ThrowIfNull(apply);
+        return builder.AddSqlOutbox<TMachine>(
+            name, _ => connect(), (_, effect, transaction, token) => apply(effect, transaction, token), options);
+    }
+
+    /// <summary>The same with services, and with the properties of the <see cref="SqlEffectSink"/>.</summary>
+    /// <remarks><paramref name="connect"/> gets the root provider, and <paramref name="apply"/> a new scope for each
+    /// effect. The scope ends before the transaction does.</remarks>
+    public static CoreEngineBuilder AddSqlOutbox<[DynamicallyAccessedMembers(Constructors)] TMachine>(
+        this CoreEngineBuilder builder,
+        string name,
+        Func<IServiceProvider, DbConnection> connect,
+        Func<IServiceProvider, CertifiedEffect, DbTransaction, CancellationToken, Task> apply,
+        OutboxOptions? options = null,
+        int maxBatchSize = 256,
+        bool createsTables = true)
+        where TMachine : class, IOutboxMachine
+    {
+        ArgumentNullException.ThrowIfNull(connect);
+        ArgumentNullException.ThrowIfNull(apply);
         return builder.AddOutbox<TMachine>(name, CreateSink, options);
 
         IEffectSink CreateSink(IServiceProvider provider)
         {
             GroupOptions group = provider.GetRequiredService<HostSettings>().Groups[name];
-            return new SqlEffectSink(provider.GetRequiredService<Engine>().Cluster, group.Group, connect, apply)
+            Engine engine = provider.GetRequiredService<Engine>();
+            return new SqlEffectSink(engine.Cluster, group.Group, () => connect(provider), ApplyAsync)
             {
                 Keys = group.Keys?.Trusted,
+                MaxBatchSize = maxBatchSize,
+                CreatesTables = createsTables,
             };
+
+            async Task ApplyAsync(CertifiedEffect effect, DbTransaction transaction, CancellationToken token)
+            {
+                AsyncServiceScope scope = provider.CreateAsyncScope();
+                await using (scope.ConfigureAwait(false))
+                {
+                    await apply(scope.ServiceProvider, effect, transaction, token).ConfigureAwait(false);
+                }
+            }
         }
     }
 

@@ -1,7 +1,10 @@
 using System;
+using System.Collections.Concurrent;
 using System.Data.Common;
 using System.IO;
 using System.Linq;
+using System.Net;
+using System.Net.Http;
 using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
@@ -45,6 +48,78 @@ public class OutboxHostingTests
         Assert.Equal("1,2,3,4", await select.ExecuteScalarAsync());
     }
 
+    [Fact]
+    public async Task The_SQL_handler_gets_a_scope_per_effect_and_the_sink_gets_its_options()
+    {
+        string? file = null;
+        ConcurrentQueue<Scoped> scopes = [];
+        await using var cluster = new HostCluster(1, engine =>
+        {
+            _ = engine.Services.AddScoped(_ => new Scoped());
+            _ = engine.AddSqlOutbox<Invoices>(
+                "shop",
+                _ => new SqliteConnection($"Data Source={file};Pooling=false"),
+                (services, effect, transaction, token) =>
+                {
+                    scopes.Enqueue(services.GetRequiredService<Scoped>());
+                    return InsertAsync(effect, transaction, token);
+                },
+                maxBatchSize: 7,
+                createsTables: false);
+        });
+        file = Path.Combine(cluster.Root, "invoices.db");
+        await cluster.StartAllAsync();
+        OutboxDispatcher outbox = await EmitTwoAsync(cluster);
+        await UntilAsync(() => outbox.LastFailure is not null);
+        Assert.Contains("no such table", outbox.LastFailure, StringComparison.Ordinal);
+
+        await using var connection = new SqliteConnection($"Data Source={file};Pooling=false");
+        await connection.OpenAsync();
+        await using var create = new SqliteCommand(SqlEffectSink.Schema, connection);
+        _ = await create.ExecuteNonQueryAsync();
+        await UntilAsync(async () => (await outbox.GetStatusAsync()).Value is { PendingEffects: 0 });
+
+        Assert.InRange(scopes.Count, 2, int.MaxValue);
+        Assert.Distinct(scopes);
+        Assert.All(scopes, scope => Assert.True(scope.IsDisposed));
+        Assert.Equal(7, cluster[1].GetRequiredKeyedService<IEffectSink>("shop").MaxBatchSize);
+    }
+
+    [Fact]
+    public async Task The_HTTP_sink_takes_a_client_from_the_factory_for_each_request()
+    {
+        ConcurrentQueue<string> requests = [];
+        int clients = 0;
+        await using var cluster = new HostCluster(1, engine =>
+        {
+            _ = engine.Services
+                .AddHttpClient("partner", client =>
+                    client.DefaultRequestHeaders.Add("Client", $"{Interlocked.Increment(ref clients)}"))
+                .ConfigurePrimaryHttpMessageHandler(() => new Recorder(requests));
+            _ = engine.AddHttpOutbox<Invoices>(
+                "shop",
+                new Uri("http://127.0.0.1/{key}"),
+                services => services.GetRequiredService<IHttpClientFactory>().CreateClient("partner"),
+                contentType: "text/plain",
+                prepare: (request, _) => request.Method = HttpMethod.Put,
+                maxConcurrency: 3);
+        });
+        await cluster.StartAllAsync();
+        _ = await EmitTwoAsync(cluster);
+
+        await UntilAsync(() => requests.Count >= 2);
+        Assert.Equal(["PUT /alice text/plain 1", "PUT /alice text/plain 2"], requests.Take(2));
+        Assert.Equal(3, cluster[1].GetRequiredKeyedService<IEffectSink>("shop").MaxConcurrency);
+    }
+
+    private static async Task<OutboxDispatcher> EmitTwoAsync(HostCluster cluster)
+    {
+        IGroup<Invoices> shop = cluster[1].GetRequiredService<IGroup<Invoices>>();
+        await Task.WhenAll(Enumerable.Range(0, 2).Select(
+            _ => HostCluster.CommitAsync(shop, new OutboxCommand<string>("alice"))));
+        return cluster[1].GetRequiredService<OutboxDispatcher>();
+    }
+
     private static async Task InsertAsync(CertifiedEffect effect, DbTransaction transaction, CancellationToken token)
     {
         await using DbCommand insert = transaction.Connection!.CreateCommand();
@@ -52,6 +127,24 @@ public class OutboxHostingTests
         insert.CommandText = "CREATE TABLE IF NOT EXISTS invoices (text TEXT); INSERT INTO invoices VALUES (@text)";
         _ = insert.Parameters.Add(new SqliteParameter("@text", effect.Text));
         _ = await insert.ExecuteNonQueryAsync(token);
+    }
+
+    private sealed class Scoped : IDisposable
+    {
+        internal bool IsDisposed { get; private set; }
+
+        public void Dispose() => IsDisposed = true;
+    }
+
+    private sealed class Recorder(ConcurrentQueue<string> requests) : HttpMessageHandler
+    {
+        protected override Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request, CancellationToken cancellationToken)
+        {
+            requests.Enqueue($"{request.Method} {request.RequestUri!.AbsolutePath} "
+                + $"{request.Content!.Headers.ContentType} {request.Headers.GetValues("Client").Single()}");
+            return Task.FromResult(new HttpResponseMessage(HttpStatusCode.OK));
+        }
     }
 }
 

@@ -72,6 +72,9 @@ public sealed class HttpEffectSink : IEffectSink
     /// <summary>Changes each request before it is sent, for example to sign it.</summary>
     public Action<HttpRequestMessage, CertifiedEffect>? Prepare { get; init; }
 
+    /// <summary>Supplies each request's client in place of the constructor's. The sink does not dispose it.</summary>
+    public Func<HttpClient>? GetClient { get; init; }
+
     /// <inheritdoc/>
     public int MaxConcurrency { get; init; } = 16;
 
@@ -201,7 +204,7 @@ public sealed class HttpEffectSink : IEffectSink
 
         try
         {
-            using HttpResponseMessage response = await _client
+            using HttpResponseMessage response = await (GetClient?.Invoke() ?? _client)
                 .SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken).ConfigureAwait(false);
             return request.Method != method
                 ? new(DeliveryStatus.Failed, "A redirect dropped the payload. Use the endpoint's final address.")

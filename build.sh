@@ -22,7 +22,7 @@
 #                               orders: takes the sample through releases, rollbacks, crashes and a restore; needs root
 #                               machines: grows, repairs, shrinks and restores a service with every kind of state
 #   ./build.sh postgres [--effects N] [--leader-changes N] [--database-kills N]
-#                               runs the tests that need PostgreSQL, then an outbox under faults, on a private server
+#                               runs the tests that need PostgreSQL or MariaDB, then an outbox under faults
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of each release to this build, one replica at a time
 #   ./build.sh platforms [aot] [arm64] [musl] [windows]
 #                               tests the packages with NativeAOT, qemu, musl and Wine; needs Debian on x64

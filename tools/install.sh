@@ -136,3 +136,27 @@ need_postgres() {
     COREENGINE_POSTGRES=$(echo "$postgres_files"/usr/lib/postgresql/*/bin)
     export COREENGINE_POSTGRES
 }
+
+# Sets COREENGINE_MARIADB to the prefix of a MariaDB, unless the caller has. Unpacks Debian's under out/, because
+# installing the package would start a service.
+need_mariadb() {
+    [ -z "${COREENGINE_MARIADB:-}" ] || return 0
+    local files=$root/out/mariadb package libraries
+    local packages=(mariadb-server-core mariadb-server mariadb-client-core mariadb-client)
+    export COREENGINE_MARIADB=$files/usr
+    if [ ! -e "$files/unpacked" ]; then
+        mkdir -p "$files"
+        (cd "$files" && { apt-get -qq download "${packages[@]}" \
+            || { apt update && apt-get -qq download "${packages[@]}"; }; }) \
+            || stop "MariaDB could not be downloaded; install it, and set COREENGINE_MARIADB to its prefix"
+        for package in "$files"/*.deb; do
+            dpkg-deb -x "$package" "$files"
+            rm "$package"
+        done
+        touch "$files/unpacked"
+    fi
+    if ldd "$files/usr/sbin/mariadbd" | grep 'not found' >/dev/null; then
+        mapfile -t libraries < <(apt-cache depends "${packages[0]}" | sed -n 's/^ *Depends: \(lib.*\)$/\1/p')
+        install --no-upgrade "${libraries[@]}" || stop "MariaDB needs these packages: ${libraries[*]}"
+    fi
+}

@@ -178,9 +178,11 @@ test_command() {
 test_postgres() {
     local tests=CoreEngine.Recipes.Tests
     need_postgres
+    need_mariadb
     build_project tests/CoreEngine.Postgres
     build_project "tests/$tests"
-    dotnet test "$root/tests/$tests/bin/$configuration/$framework/$tests.dll" --nologo --filter Category=Postgres
+    dotnet test "$root/tests/$tests/bin/$configuration/$framework/$tests.dll" --nologo \
+        --filter 'Category=Postgres|Category=MariaDB'
     "$root/tests/CoreEngine.Postgres/bin/$configuration/$framework/CoreEngine.Postgres" "$@"
 }
 

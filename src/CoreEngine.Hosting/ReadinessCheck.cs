@@ -3,7 +3,10 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Feed;
 using CoreEngine.Recipes;
+using CoreEngine.Recipes.Locks;
+using CoreEngine.Recipes.Outbox;
 using CoreEngine.Recipes.Sharding;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -51,6 +54,17 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
 
     internal static string MapOf(ShardedStore store) => $"{store.Name}@map";
 
+    /// <summary>The problems of a group, and of its outbox, locks and feed. None keeps it from serving.</summary>
+    internal static IEnumerable<string> ProblemsOf(Group group, IServiceProvider? services)
+    {
+        IEnumerable<string> problems = group.Problems
+            .Concat(services?.GetKeyedService<OutboxDispatcher>(group.Name)?.Problems ?? [])
+            .Concat(services?.GetKeyedService<LockProvider>(group.Name)?.Problems ?? []);
+        return group.Runtime.Feed?.Measure().Consumers >= GroupFeed.ConsumersMax
+            ? problems.Append("the change feed refuses further consumers. Dispose some, or use other replicas")
+            : problems;
+    }
+
     private static HealthCheckResult Summarize(Engine engine, Finding[] findings)
     {
         (IReadOnlyList<ReplicaStatus> peers, int? tolerance) = (engine.Peers, engine.FaultTolerance);
@@ -65,7 +79,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
             data: new Dictionary<string, object> { ["peers"] = peers, ["faultTolerance"] = tolerance ?? -1 });
     }
 
-    private static async Task<Finding> CheckAsync(string owner, Group group, CancellationToken timeout)
+    private async Task<Finding> CheckAsync(string owner, Group group, CancellationToken timeout)
     {
         if (group.Members.IsRemoved)
         {
@@ -87,7 +101,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
 
         ProgressReport progress = group.ExplainProgress();
         string? stall = progress.Failing == ProgressCondition.None ? refusal : progress.Statement;
-        string causes = string.Join("; ", group.Problems.Prepend(stall).OfType<string>().Distinct());
+        string causes = string.Join("; ", ProblemsOf(group, services).Prepend(stall).OfType<string>().Distinct());
         bool needsPeers = progress.Failing is ProgressCondition.Quorum or ProgressCondition.Authority
             || (progress.Failing == ProgressCondition.None && group.Status.Leader == 0);
         return new(owner, refusal is null, causes.Length == 0 ? null : $"{group.Name}: {causes}", needsPeers);
@@ -103,7 +117,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
     }
 
     /// <summary>A range's group that has not formed belongs to a move in progress, and holds no keys yet.</summary>
-    private static IEnumerable<Task<Finding>> Check(
+    private IEnumerable<Task<Finding>> Check(
         Engine engine, ShardedStore store, uint[] up, CancellationToken timeout) =>
         engine.Groups.Where(group => group.Name.StartsWith($"{store.Name}@", StringComparison.Ordinal)
                 && (group.Name == MapOf(store) || group.Members is { Epoch: > 0, IsRemoved: false }))

@@ -44,8 +44,9 @@ internal sealed class AdminCommand(
 
     internal async Task ShowAsync(string name)
     {
-        DashboardStatus status =
-            await DashboardStatus.ReadAsync(engine, QueryCollection.Empty, [], int.MaxValue).ConfigureAwait(false);
+        DashboardStatus status = await DashboardStatus.ReadAsync(
+            engine, response.HttpContext.RequestServices, QueryCollection.Empty, [], int.MaxValue)
+            .ConfigureAwait(false);
         JsonNode page = JsonSerializer.SerializeToNode(status, DashboardJson.Default.DashboardStatus)!;
         JsonObject result = page["engine"]!.DeepClone().AsObject();
         result["groups"] = page["groups"]!["rows"]!.DeepClone();

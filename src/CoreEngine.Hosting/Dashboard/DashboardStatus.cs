@@ -26,22 +26,31 @@ internal sealed record DashboardStatus(
     /// <summary>The data groups of sharded stores on this page of groups.</summary>
     public RangeRow[] Ranges { get; init; } = [];
 
+    /// <summary>One for each group on this page of groups.</summary>
+    public RecipeRow[] Recipes { get; init; } = [];
+
     internal static async Task WriteAsync(HttpContext context, Engine engine, ChartHistory history)
     {
-        DashboardStatus status = await ReadAsync(engine, context.Request.Query, history.Points).ConfigureAwait(false);
-        ShardedStore[] stores = context.RequestServices.GetService<EngineService>()?.Stores ?? [];
-        status = status with { Ranges = [.. RangesOf(stores, status.Groups)] };
+        IServiceProvider services = context.RequestServices;
+        DashboardStatus status =
+            await ReadAsync(engine, services, context.Request.Query, history.Points).ConfigureAwait(false);
+        ShardedStore[] stores = services.GetService<EngineService>()?.Stores ?? [];
+        using var timeout = new CancellationTokenSource(ShardTimeout);
+        RecipeRow[] recipes = await Task.WhenAll(
+            status.Groups.Rows.Select(row => RecipeRow.ReadAsync(row.Group, services, timeout.Token)))
+            .ConfigureAwait(false);
+        status = status with { Ranges = [.. RangesOf(stores, status.Groups)], Recipes = recipes };
         await context.Response.WriteAsJsonAsync(status, DashboardJson.Default.DashboardStatus).ConfigureAwait(false);
     }
 
     internal static async Task<DashboardStatus> ReadAsync(
-        Engine engine, IQueryCollection query, ChartPoint[] history, int pageSize = PageSize)
+        Engine engine, IServiceProvider services, IQueryCollection query, ChartPoint[] history, int pageSize = PageSize)
     {
         GroupRow[] all =
         [
             .. engine.Host.Shards.ToArray().SelectMany(static shard => shard.ObservedGroups)
                 .Where(static runtime => runtime.Fault is not { IsOrderly: true })
-                .Select(static runtime => new GroupRow(new Group(runtime)))
+                .Select(runtime => new GroupRow(new Group(runtime), services))
                 .OrderBy(static row => row.Health).ThenBy(static row => row.Name, StringComparer.OrdinalIgnoreCase),
         ];
         var summary = new EngineSummary(

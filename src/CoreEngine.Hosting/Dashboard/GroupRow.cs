@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Model;
@@ -21,8 +22,8 @@ internal sealed class GroupRow
     private readonly IReadOnlyList<string> _problems;
 
     /// <summary>Not public, or the JSON generator would include every type that a group refers to.</summary>
-    internal GroupRow(Group source) =>
-        (Group, _status, _progress, _problems) = (source, source.Status, source.ExplainProgress(), source.Problems);
+    internal GroupRow(Group source, IServiceProvider? services = null) => (Group, _status, _progress, _problems) =
+        (source, source.Status, source.ExplainProgress(), [.. ReadinessCheck.ProblemsOf(source, services)]);
 
     internal Group Group { get; }
 

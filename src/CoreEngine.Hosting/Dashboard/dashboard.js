@@ -91,6 +91,28 @@ function showRanges({ ranges }) {
     earlier = { time, ranges };
 }
 
+// Each row starts with its class and its name. Names are users' text, so each is isolated from its neighbours.
+function showRows(id, rows) {
+    $(id).parentElement.hidden = rows.length === 0;
+    fillTable($(id), Array($(id).tHead.rows[0].cells.length).fill("bdi"), rows, ([kind, ...texts], cells) =>
+        texts.forEach((text, i) => set(cells[i], text, i === 0 ? kind : "")));
+}
+
+function showRecipes({ recipes }) {
+    const age = seconds => duration(Math.floor(seconds));
+    showRows("outboxes", recipes.filter(it => it.outbox).flatMap(({ name, outbox, keys, age: oldest }) => [
+        ["total", name, exact(outbox.parkedEffects), exact(outbox.pendingEffects), short(outbox.pendingBytes),
+            outbox.pendingEffects ? age(oldest) : "–", `${Math.min(100, Math.floor(100 * outbox.usage))}%`],
+        ...keys.map(it => ["item", it.key, it.parked ?? "", exact(it.effects), short(it.bytes), age(it.age), ""]),
+    ]));
+    showRows("locks", recipes.flatMap(({ name, locks }) => locks?.map(it => [
+        it.name === null ? "total" : "item", it.name ?? name, it.replicas.map(id => id || "?").join(", "),
+        exact(it.holders), exact(it.waiters),
+    ]) ?? [["total", name, "Unknown: the group does not answer", "–", "–"]]));
+    showRows("feeds", recipes.filter(it => it.consumers)
+        .map(it => ["total", it.name, exact(it.consumers), exact(it.lag)]));
+}
+
 function connectionOf(peer, engine) {
     if (!peer) return ["Unknown", "badge"];
     if (!peer.isConnected) return ["Disconnected", "badge bad"];
@@ -198,6 +220,7 @@ async function refresh() {
     showGroups(status);
     showDetail(status);
     showRanges(status);
+    showRecipes(status);
     drawCharts();
 }
 

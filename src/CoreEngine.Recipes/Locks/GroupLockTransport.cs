@@ -27,6 +27,8 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
 
     internal Group Group => group;
 
+    internal int Requests => Peek(static table => table.Requests);
+
     public bool WasReleased(SessionKey session, ulong request) => Peek(table => table.WasReleased(session, request));
 
     public async ValueTask<LockReply> SendAsync(LockCommand command, CancellationToken cancellationToken)

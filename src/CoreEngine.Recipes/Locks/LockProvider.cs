@@ -42,6 +42,11 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
     internal LockProvider(ILockTransport transport, LockOptions options) =>
         (_transport, _options) = (transport, options);
 
+    /// <summary>What needs an operator's attention: a group that is near its limit of holders and waiters.</summary>
+    public IReadOnlyList<string> Problems => Local?.Requests >= 0.9 * LockLimits.RequestsMax
+        ? ["the lock table is nearly full. Find handles that are not disposed with ListAsync, or use several groups"]
+        : [];
+
     /// <summary>Null only for the command-line tool, which reaches its table over the network.</summary>
     private GroupLockTransport? Local => _transport as GroupLockTransport;
 

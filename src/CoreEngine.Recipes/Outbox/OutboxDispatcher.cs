@@ -86,12 +86,7 @@ public sealed class OutboxDispatcher : IAsyncDisposable
     public IReadOnlyList<PendingEffect> GetLargestKeys(int limit = 10) => _monitor.GetLargestKeys(CheckLimit(limit));
 
     /// <summary>Lists a key's pending effects in the order of delivery, linearizably.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="afterId">The last ID of the previous page, or null to start.</param>
-    /// <param name="limit">The size of the page, from 1 to 10,000.</param>
-    /// <param name="cancellationToken">Stops the wait.</param>
-    /// <exception cref="ArgumentException">The limit is out of range, or the ID is not from this group.</exception>
-    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    /// <inheritdoc cref="ListParkedAsync"/>
     public ValueTask<QueryResult<IReadOnlyList<PendingEffect>>> ListPendingAsync(
         string key, string? afterId = null, int limit = 100, CancellationToken cancellationToken = default)
     {

@@ -44,8 +44,8 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
         source.IdOf(effect.Position), effect.Key, effect.Effect.Payload, effect.Age, effect.Parking?.Reason,
         pending.QueueOf(effect.Key)!.Count, pending.QueueOf(effect.Key)!.Bytes);
 
-    internal string[] FindProblems(TimeSpan overdueAfter, string? failure) => Backlog.Read<string[]>(
-        (pending, _) => [.. Problems(pending, Backlog.Limits, overdueAfter, failure)]);
+    internal string[] FindProblems(TimeSpan overdueAfter, string? failure) =>
+        Backlog.Read((pending, _) => Problems(pending, Backlog.Limits, overdueAfter, failure).ToArray());
 
     internal Meter Publish()
     {

@@ -158,6 +158,22 @@ public sealed class BrowserTests : IAsyncLifetime
         await UsePhoneAsync();
     }
 
+    [ToolFact("chromium")]
+    public Task Outboxes_locks_and_feeds_are_shown_and_markup_in_their_names_stays_text() =>
+        RecipeMonitoringTests.WithLoadAsync(Markup, async cluster =>
+        {
+            await _page.GoToAsync($"{cluster.UrlOf(1)}coreengine");
+            await ShowsAsync("#outboxes tbody tr", @"^mail14.*40%$");
+            await ShowsAsync("#outboxes .item", Markup);
+            await ShowsAsync("#locks .item", Markup);
+            await ShowsAsync("#feeds tbody", "^mail1[1-9]");
+            await ShowsAsync("#problem", "parked key");
+            Assert.True(await IsAsync("!window.ran && !document.querySelector('img')"));
+            await ScreenshotAsync("recipes");
+            await UsePhoneAsync();
+            await ScreenshotAsync("recipes-phone");
+        });
+
     private static async Task LoadAsync(Group[] groups, int seconds)
     {
         for (var clock = Stopwatch.StartNew(); clock.Elapsed.TotalSeconds < seconds; await Task.Delay(20))

@@ -32,6 +32,10 @@ public sealed partial class Group
         }
     }
 
+    /// <summary>Whether this replica was a member and has been removed. Unlike <see cref="Membership.IsRemoved"/>, it
+    /// is false while a new replica catches up.</summary>
+    public bool HasLeft => _runtime.Context.HasLeft;
+
     /// <summary>The group's feature level. It rises only if all members support the new level, and never
     /// falls.</summary>
     public int FeatureLevel => _runtime.Configuration.Level;

@@ -23,7 +23,7 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
     /// <summary>Set by the first query. It is then read directly, because queries complete on the pool.</summary>
     private volatile LockTable? _table;
 
-    public bool HasEnded => group.Stopped.IsCompleted || group.Members.IsRemoved;
+    public bool HasEnded => group.Stopped.IsCompleted || group.HasLeft;
 
     internal Group Group => group;
 
@@ -108,7 +108,7 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
     {
         string? cause = group.Stopped is { IsCompleted: true, Result: { } fault } ? fault.Reason
             : group.Stopped.IsCompleted || refusal.Code == RefusalCode.Closing ? "the group or its engine was closed"
-            : group.Members.IsRemoved ? "the replica was removed from the group; use a member"
+            : group.HasLeft || refusal.Code == RefusalCode.Removed ? "the replica was removed from it; use a member"
             : refusal.Code == RefusalCode.None || refusal.IsTransient ? null
             : $"{refusal}";
         return cause is null

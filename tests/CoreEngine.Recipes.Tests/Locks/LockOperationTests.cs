@@ -106,7 +106,7 @@ public sealed class LockOperationTests
             "removed" => UntilAsync(async () =>
             {
                 _ = await cluster.Groups[1].RemoveAsync(3);
-                return cluster.Groups[3].Members.IsRemoved;
+                return cluster.Groups[3].HasLeft;
             }),
             "group" => cluster.Engines[3].CloseGroupAsync(cluster.Groups[3].Number),
             _ => cluster.Engines[3].DisposeAsync().AsTask(),

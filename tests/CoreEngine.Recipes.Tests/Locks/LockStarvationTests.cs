@@ -22,6 +22,7 @@ public sealed class LockStarvationTests
 
         await WithoutPoolAsync(() =>
         {
+            using LockHandle bystander = cluster[1].CreateLock("b").Acquire(LockCluster.Limit);
             LockHandle held = cluster[1].CreateLock("a").Acquire(LockCluster.Limit);
             ReplicatedLock other = cluster[2].CreateLock("a");
             Assert.Null(other.TryAcquire());
@@ -37,11 +38,11 @@ public sealed class LockStarvationTests
             {
                 Assert.InRange(renewal, 0, 200);
                 cluster.Clocks[1].Advance(0.2);
-                Until(() => held.TimeToStop == ManualClock.Lease * 0.85);
+                Until(() => bystander.TimeToStop == ManualClock.Lease * 0.85);
             }
 
             Assert.All([next.Result, heir.Result], handle => Assert.True(handle.FencingToken > held.FencingToken));
-            Assert.True(heir.Result.IsHeld);
+            Assert.True(heir.Result.IsHeld && bystander.IsHeld);
         });
     }
 

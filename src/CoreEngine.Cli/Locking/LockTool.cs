@@ -78,11 +78,12 @@ internal static class LockTool
             addresses,
             (address, stop) => AdminConnection.OpenAsync(parsed, address, stop),
             TimeSpan.FromSeconds(double.Min(lease.TotalSeconds / 8, 0.5)));
-        await using var provider = new LockProvider(transport, new LockOptions { LeaseDuration = lease });
+        var provider = new LockProvider(transport, new LockOptions { LeaseDuration = lease });
         string name = parsed.GetRequiredValue(Name);
+        LockHandle? handle = null;
         try
         {
-            await using LockHandle? handle = await provider.CreateSemaphore(name, parsed.GetValue(Count))
+            handle = await provider.CreateSemaphore(name, parsed.GetValue(Count))
                 .TryAcquireAsync(timeout, signals.Cancelled);
             return handle is null
                 ? Fail(TimedOut, $"lock '{name}' was still taken after {timeout.TotalSeconds} s (--timeout)")
@@ -95,6 +96,16 @@ internal static class LockTool
         catch (OperationCanceledException) when (signals.Cancelled.IsCancellationRequested)
         {
             return 128 + signals.Signal;
+        }
+        finally
+        {
+            await signals.LimitAsync(ReleaseAsync());
+        }
+
+        async Task ReleaseAsync()
+        {
+            await (handle?.DisposeAsync() ?? default);
+            await provider.DisposeAsync();
         }
     }
 

@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Runtime.InteropServices;
 using System.Threading;
+using System.Threading.Tasks;
 
 namespace CoreEngine.Cli.Locking;
 
@@ -17,6 +18,7 @@ internal sealed class SignalRelay : IDisposable
 
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _cancelled = new();
+    private readonly TaskCompletionSource _stopping = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly PosixSignalRegistration[] _registrations;
     private readonly PosixSignalRegistration _suspension;
     private volatile ProcessTree? _program;
@@ -54,9 +56,17 @@ internal sealed class SignalRelay : IDisposable
         }
     }
 
+    /// <summary>Waits for a task, but only briefly once a signal has come: its server may never answer.</summary>
+    internal async Task LimitAsync(Task task)
+    {
+        _ = await Task.WhenAny(task, _stopping.Task);
+        await await Task.WhenAny(task, Task.Delay(TimeSpan.FromSeconds(3)));
+    }
+
     private void Relay(PosixSignalContext context, int signal)
     {
         context.Cancel = true;
+        _ = signal != WindowChanged && _stopping.TrySetResult();
         lock (_gate)
         {
             if (_program is not null)

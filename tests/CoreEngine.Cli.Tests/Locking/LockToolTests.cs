@@ -164,6 +164,21 @@ public sealed class LockToolTests
         Assert.Equal("a.b=e 1 Limit\n777", output);
     }
 
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_signalled_holder_does_not_wait_for_a_server_that_has_stopped_answering()
+    {
+        await using ServedReplica replica = await ServedReplica.StartAsync();
+        using var proxy = new TcpProxy(replica.Endpoint);
+        using var holder = new LockProcess($"a --connect {proxy.Endpoint} --lease 3600", "sh", "-c", "echo up; read x");
+        Assert.Equal("up", await holder.ReadLineAsync());
+
+        proxy.Block();
+        holder.Signal(Posix.Terminate);
+
+        await holder.ExpectAsync(128 + Posix.Terminate);
+    }
+
     [RootFact]
     [Trait("Category", "Long")]
     public async Task A_descendant_that_may_not_be_killed_is_named_and_not_awaited()

@@ -32,7 +32,7 @@
 #   ./build.sh mutants [args]   builds, then checks that the simulator detects each mutant; --search, --only Name
 #   ./build.sh test-mutants     builds, then checks that ordinary tests detect the mutants that name them; [Name...]
 #   ./build.sh fuzz [targets]   fuzzes decoders and whole replicas; --seconds S, --seed N, --corpus DIR, --keep
-#   ./build.sh lint             checks the C# formatting and the shell scripts; the analyzers run in the build
+#   ./build.sh lint             checks the C# formatting, shell scripts and JavaScript; the analyzers run in the build
 #   ./build.sh check            lint, then build
 # Missing tools are installed through apt-get when that is allowed; only the .NET SDK is required.
 set -euo pipefail
@@ -151,6 +151,10 @@ lint() {
     dotnet format whitespace --folder --verify-no-changes --exclude out '**/obj' '**/bin' \
         || stop "the formatting differs; run: dotnet format whitespace CoreEngine.sln"
     shellcheck build.sh .ci/* tools/*.sh bench/*.sh src/samples/*/*.sh tests/*/*.sh || stop "shellcheck failed"
+    want "the JavaScript cannot be checked" node:nodejs npm:npm
+    install_npm tools/eslint || stop "npm could not install ESLint"
+    out/eslint/node_modules/.bin/eslint -c out/eslint/eslint.config.mjs tests/redis-clients tools/eslint \
+        bench/CoreEngine.CrdtBench/npm src/CoreEngine.Hosting/Dashboard || stop "ESLint failed"
 }
 
 run_nemesis() {
@@ -253,6 +257,7 @@ main() {
         test) test_command "$@" ;;
         test-long)
             want_test_tools
+            want_redis_clients
             build
             # A simulator seed must give the same run in a Debug build.
             configuration=Debug build_project src/CoreEngine.Cli

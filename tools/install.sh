@@ -84,6 +84,26 @@ want_test_tools() {
     want_fuzzer
 }
 
+# Copies a folder with a package.json to out/, under the same name, and installs its packages there.
+install_npm() {
+    local target
+    target=$root/out/$(basename "$1")
+    mkdir -p "$target"
+    cp "$root/$1"/* "$target"
+    cmp -s "$target"/{package.json,installed.json} && return 0
+    npm install --prefix "$target" --ignore-scripts --no-audit --no-fund --loglevel=error >&2 \
+        && cp "$target"/{package.json,installed.json}
+}
+
+want_redis_clients() {
+    want "the Redis client libraries are not tested" /usr/lib/python3/dist-packages/redis:python3-redis \
+        node:nodejs npm:npm
+    if [ -d /usr/lib/python3/dist-packages/redis ] && has npm; then
+        install_npm tests/redis-clients || stop "npm could not install redis and ioredis"
+        export COREENGINE_REDIS_CLIENTS=$root/out/redis-clients
+    fi
+}
+
 want_fuzzer() {
     local archives=(/usr/lib/llvm-*/lib/clang/*/lib/linux/libclang_rt.fuzzer_no_main-"$(uname -m)".a)
     want "the fuzzer cannot run" c++:g++ "${COREENGINE_LIBFUZZER:-${archives[0]}}:libclang-rt-dev"

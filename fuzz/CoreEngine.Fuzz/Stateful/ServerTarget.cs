@@ -32,6 +32,9 @@ internal sealed class ServerTarget
         "hello 2\nclient setname a\nconfig get save\ncommand info get\nselect 0\necho \"a\\r\\n\"\ninfo\nquit\n",
         "ce.admin status\nce.admin members\nce.admin documents\nce.admin transfer %1 %9\nce.admin remove %2\n",
         "ce.admin snapshot\nce.admin force-recover accept-data-loss\n",
+        "multi\nset k ~1 px %9\nincr k\nmget k j\nexists k\nttl k\ndbsize\nping\nincrby k x\nexec\nmulti\ndiscard\n",
+        "session resume @ %2\nsession repeat %1\nmulti\nget k\nexec\nwatch k\nmulti\ninfo\nexec\nunwatch\n",
+        "hello 3\nget j\nconfig get save\nc.hgetall h\nmulti\nget j\nexec\nPUT / HTTP/1.1\n",
     ];
 
     private LiveServer? _server;
@@ -56,7 +59,8 @@ internal sealed class ServerTarget
         var writer = new RespWriter(request);
         int count = 0;
         CommandCode? code = null;
-        while (code != CommandCode.Quit && reader.Read(ref input) == RespReadStatus.Command)
+        RespReadStatus status = default;
+        while (code != CommandCode.Quit && (status = reader.Read(ref input)) == RespReadStatus.Command)
         {
             code = CommandTable.Find(reader.Argument(0))?.Code;
 
@@ -75,6 +79,13 @@ internal sealed class ServerTarget
             }
         }
 
+        if (status == RespReadStatus.ProtocolError)
+        {
+            // The request line gets an error, and nothing after it gets a reply.
+            request.Write("PUT / HTTP/1.1\r\nHost: localhost\r\n\r\nPING\r\n"u8);
+            count++;
+        }
+
         return count;
     }
 
@@ -91,8 +102,8 @@ internal sealed class ServerTarget
         int end = replies.IndexOfAny("\r\n"u8);
         Invariant.Holds(end > 0 && replies[end..].StartsWith("\r\n"u8));
         char type = (char)replies[0];
-        Invariant.Holds("+-:$*".Contains(type, StringComparison.Ordinal));
-        long number = type is '+' or '-' ? 0 : long.Parse(replies[1..end], provider: null);
+        Invariant.Holds("+-:$*_%".Contains(type, StringComparison.Ordinal));
+        long number = type is '+' or '-' or '_' ? 0 : long.Parse(replies[1..end], provider: null);
         replies = replies[(end + 2)..];
         if (type == '$' && number >= 0)
         {
@@ -100,7 +111,7 @@ internal sealed class ServerTarget
             replies = replies[((int)number + 2)..];
         }
 
-        for (int i = 0; type == '*' && i < number; i++)
+        for (int i = 0; i < (type == '*' ? number : type == '%' ? 2 * number : 0); i++)
         {
             SkipReply(ref replies);
         }

@@ -13,6 +13,8 @@ namespace CoreEngine.Fuzz.Targets;
 /// <summary>What clients, operators and recorded files give to the tool.</summary>
 internal static class ToolTargets
 {
+    private static readonly KeyValueStore Store = new(new KeyValueStoreOptions { KeysExpected = 16 });
+
     internal static IReadOnlyList<Target> List { get; } =
     [
         new("resp", Resp,
@@ -20,6 +22,14 @@ internal static class ToolTargets
             Text("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n*1\r\n$4\r\nPING\r\n"), Text("get \"a b\" 'c'\r\n"),
         ]),
         new("commands", Commands, [Command()]),
+        new("transactions", Transaction,
+        [
+            [33, 5, 1, 1, 107, 1, 49, 2, 34, 107, 5, 6, 1, 107, 1, 50, 3, 5, 1, 107, 2, 34, 107, 2, 35, 107, 1, 36],
+        ])
+        {
+            // The store allocates a slab of 4 MiB for its first key.
+            IsStateful = true,
+        },
         new("replies", static bytes => KeyValueReply.TryRead(bytes, out _), [[1], [2], [3, 1, 0, 0, 0, 0, 0, 0, 0]]),
         new("settings", Settings,
         [
@@ -97,6 +107,29 @@ internal static class ToolTargets
         }
 
         Invariant.Holds(parts.IsAtEnd);
+        return true;
+    }
+
+    /// <summary>A valid transaction gets a valid reply for each part, with no more values than predicted.</summary>
+    private static bool Transaction(ReadOnlySpan<byte> bytes)
+    {
+        if (!KeyValueTransaction.TryRead(bytes, out KeyValueParts parts, out int spareBytes))
+        {
+            return false;
+        }
+
+        Store.Clear();
+        long valueBytes = KeyValueTransaction.ValueBytesOf(Store, parts, []);
+        byte[] buffer = new byte[KeyValueTransaction.BufferBytes];
+        var replies = new KeyValueParts(buffer.AsSpan(1..KeyValueTransaction.Apply(Store, parts, spareBytes, buffer)));
+        while (parts.TryRead(out _))
+        {
+            Invariant.Holds(replies.TryRead(out ReadOnlySpan<byte> part));
+            Invariant.Holds(KeyValueReply.TryRead(part, out KeyValueReply reply));
+            valueBytes -= reply.Bulk.Length;
+        }
+
+        Invariant.Holds(replies.IsAtEnd && valueBytes >= 0);
         return true;
     }
 

@@ -18,7 +18,7 @@ using CoreEngine.Simulation.Tracing;
 namespace CoreEngine.Cli.Commands;
 
 /// <summary>
-/// <c>coreengine run --config replica.json</c>: one replica, served over RESP2 until a signal ends it.
+/// <c>coreengine run --config replica.json</c>: one replica, served over RESP until a signal ends it.
 /// </summary>
 internal static class RunCommand
 {
@@ -51,7 +51,7 @@ internal static class RunCommand
         };
         var command = new Command(
             "run",
-            "Runs one replica of the key-value store and serves it over RESP2. READLEVEL and SESSION control how a "
+            "Runs one replica of the key-value store and serves it over RESP. READLEVEL and SESSION control how a "
             + "connection reads and writes.")
         {
             config, trace, join, withParent, equivocate,
@@ -118,7 +118,7 @@ internal static class RunCommand
         var security = new ClientSecurity(config, console.Log);
         await RuntimeWarmup.RunAsync();
         await using Engine engine = await Engine.OpenAsync(options, stop);
-        var machine = new KeyValueMachine(new KeyValueStoreOptions()) { SortsSnapshots = config.IsHotStuff };
+        var machine = new KeyValueMachine(new KeyValueStoreOptions()) { IsByzantine = config.IsHotStuff };
         GroupOptions protocol = keys is null ? GroupOptions.Raft()
             : config.ToHotStuffOptions() is { } hotStuff ? GroupOptions.HotStuff(keys.Keys, hotStuff)
             : GroupOptions.Raft(keys.Keys);

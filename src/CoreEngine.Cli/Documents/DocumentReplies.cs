@@ -74,7 +74,7 @@ internal static class DocumentReplies
 
     internal static void Write(RespWriter output, IReadOnlyDictionary<string, byte[]> fields)
     {
-        output.Array(2 * fields.Count);
+        output.Map(fields.Count);
         foreach ((string name, byte[] value) in fields)
         {
             output.Bulk(Encoding.UTF8.GetBytes(name));

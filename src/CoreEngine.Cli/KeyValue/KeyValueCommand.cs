@@ -52,6 +52,18 @@ internal enum KeyValueOperation : byte
 
     /// <summary>The rest of the entry is a command of the lock table, not of the store.</summary>
     Lock = 32,
+
+    /// <summary>command...: see <see cref="KeyValueTransaction"/>. Needs feature level 5.</summary>
+    Transaction = 33,
+
+    /// <summary>This and the other reads occur only in a transaction. The rest of the part is the key.</summary>
+    Get = 34,
+
+    /// <summary>Reply: milliseconds of log time; -1 without a deadline; -2 if the key is absent.</summary>
+    TimeToLive = 35,
+
+    /// <summary>Has no key. Reply: the number of keys.</summary>
+    Count = 36,
 }
 
 /// <summary>A command as the log holds it, taken apart in place.</summary>

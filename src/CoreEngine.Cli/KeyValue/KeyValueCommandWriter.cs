@@ -31,18 +31,29 @@ internal ref struct KeyValueCommandWriter
             return false;
         }
 
-        int rest = part.Length;
-        while (rest >= 0x80)
-        {
-            _target[Written] = (byte)(0x80 | (rest & 0x7F));
-            Written++;
-            rest >>= 7;
-        }
-
-        _target[Written] = (byte)rest;
-        Written++;
+        Written += WriteLength(_target[Written..], part.Length);
         part.CopyTo(_target[Written..]);
         Written += part.Length;
         return true;
+    }
+
+    /// <summary>Makes a part of the bytes that were built <see cref="KeyValueParts.LengthBytesMax"/> bytes into the
+    /// room, and returns its size.</summary>
+    internal static int Frame(Span<byte> room, int length)
+    {
+        room.Slice(KeyValueParts.LengthBytesMax, length).CopyTo(room[WriteLength(room, length)..]);
+        return SizeOf(length);
+    }
+
+    private static int WriteLength(Span<byte> target, int length)
+    {
+        int written = 0;
+        for (; length >= 0x80; length >>= 7)
+        {
+            target[written++] = (byte)(0x80 | (length & 0x7F));
+        }
+
+        target[written] = (byte)length;
+        return written + 1;
     }
 }

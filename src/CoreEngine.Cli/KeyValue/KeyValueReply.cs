@@ -43,6 +43,9 @@ internal enum KeyValueError : byte
 
     /// <summary>The state would exceed the store's bound on memory.</summary>
     OutOfMemory = 5,
+
+    /// <summary>A value that a transaction reads does not fit its reply.</summary>
+    ReplyTooLarge = 6,
 }
 
 /// <summary>
@@ -50,7 +53,7 @@ internal enum KeyValueError : byte
 /// </summary>
 internal readonly ref struct KeyValueReply
 {
-    /// <summary>Bytes of the longest reply to a command; only a query returns a Bulk.</summary>
+    /// <summary>Bytes of the longest reply to a command; only a read returns a Bulk.</summary>
     internal const int CommandReplyBytesMax = 9;
 
     private KeyValueReply(KeyValueReplyType type, long integer, KeyValueError error, ReadOnlySpan<byte> bulk)
@@ -110,7 +113,7 @@ internal readonly ref struct KeyValueReply
         }
     }
 
-    private static bool IsError(byte code) => code is > (byte)KeyValueError.None and <= (byte)KeyValueError.OutOfMemory;
+    private static bool IsError(byte code) => (KeyValueError)code is > 0 and <= KeyValueError.ReplyTooLarge;
 
     /// <summary>What a RESP client is told of an error, without the leading dash.</summary>
     internal static ReadOnlySpan<byte> TextOf(KeyValueError error) => error switch
@@ -120,6 +123,7 @@ internal readonly ref struct KeyValueReply
         KeyValueError.Overflow => "ERR increment or decrement would overflow"u8,
         KeyValueError.ValueTooLarge => "ERR string exceeds maximum allowed size"u8,
         KeyValueError.OutOfMemory => "OOM command not allowed when used memory > 'maxmemory'."u8,
+        KeyValueError.ReplyTooLarge => "ERR the value grew during EXEC and does not fit the 64 KiB of replies"u8,
         _ => "ERR unknown error"u8,
     };
 

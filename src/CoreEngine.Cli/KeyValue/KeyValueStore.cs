@@ -29,7 +29,7 @@ internal sealed class KeyValueStore
     private const int SlotCharge = 48;
 
     /// <summary>Digits of a 64-bit decimal, sign included.</summary>
-    private const int DigitsMax = 20;
+    internal const int DigitsMax = 20;
 
     /// <summary>More than a command can add, so that expired keys do not accumulate under load.</summary>
     private const int RemovalsPerCommand = 2;

@@ -1,4 +1,5 @@
 using System;
+using System.Text;
 
 namespace CoreEngine.Cli.Resp;
 
@@ -17,6 +18,17 @@ internal enum RespInlineResult
 /// </remarks>
 internal static class RespInline
 {
+    /// <summary>Whether a line is an HTTP request line, or starts with one of the words that Redis takes for HTTP.
+    /// </summary>
+    /// <remarks>Other programs can be made to send HTTP to a local port, with commands in the body.</remarks>
+    internal static bool IsHttp(ReadOnlySpan<byte> line)
+    {
+        ReadOnlySpan<byte> start = line[..int.Min(line.Length, 5)];
+        int version = line.LastIndexOf(" HTTP/"u8);
+        return Ascii.EqualsIgnoreCase(start, "POST "u8) || Ascii.EqualsIgnoreCase(start, "Host:"u8)
+            || (version > 0 && line[(version + 6)..] is [_, (byte)'.', _] && line[..version].ContainsAny("/*"u8));
+    }
+
     /// <summary>Adds the arguments of a line without its end.</summary>
     internal static RespInlineResult Split(ReadOnlySpan<byte> line, RespArguments arguments, int argumentsMax)
     {

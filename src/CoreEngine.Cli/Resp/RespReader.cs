@@ -205,6 +205,11 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
     {
         _stage = Stage.Start;
         line = line.EndsWith("\r"u8) ? line[..^1] : line;
+        if (RespInline.IsHttp(line))
+        {
+            return Break("this port serves the Redis protocol, not HTTP"u8);
+        }
+
         switch (RespInline.Split(line, _arguments, limits.ArgumentsMax))
         {
             case RespInlineResult.Unbalanced:

@@ -5,11 +5,23 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Resp;
 
-/// <summary>Writes RESP2 replies to a buffer of the caller, who flushes it. Allocates nothing of its own.</summary>
+/// <summary>Writes RESP replies to a buffer of the caller, who flushes it. Allocates nothing of its own.</summary>
 internal readonly struct RespWriter(IBufferWriter<byte> output)
 {
     /// <summary>Bytes of a type, a 64-bit number and a line end.</summary>
     private const int NumberLineBytesMax = 1 + 20 + 2;
+
+    internal bool IsResp3 { get; init; }
+
+    /// <summary>A writer of the same protocol version for another buffer.</summary>
+    internal RespWriter To(IBufferWriter<byte> other) => new(other) { IsResp3 = IsResp3 };
+
+    /// <summary>Writes the error, or OK if it is empty.</summary>
+    internal void Status(ReadOnlySpan<byte> error) =>
+        Line(error.IsEmpty ? (byte)'+' : (byte)'-', error.IsEmpty ? "OK"u8 : error);
+
+    /// <summary>Writes replies that another writer has encoded.</summary>
+    internal void Encoded(ReadOnlySpan<byte> replies) => output.Write(replies);
 
     /// <summary>Writes <c>+text</c>. Control characters become spaces.</summary>
     internal void SimpleString(ReadOnlySpan<byte> text) => Line((byte)'+', text);
@@ -25,8 +37,10 @@ internal readonly struct RespWriter(IBufferWriter<byte> output)
     /// <summary>Writes the head of an array; its elements follow, each by its own call.</summary>
     internal void Array(int count) => NumberLine((byte)'*', count);
 
-    /// <summary>Writes the null bulk string.</summary>
-    internal void Null() => output.Write("$-1\r\n"u8);
+    /// <summary>Writes the head of a map, which in RESP2 is an array. Keys and values follow alternately.</summary>
+    internal void Map(int pairs) => NumberLine(IsResp3 ? (byte)'%' : (byte)'*', IsResp3 ? pairs : 2 * pairs);
+
+    internal void Null() => output.Write(IsResp3 ? "_\r\n"u8 : "$-1\r\n"u8);
 
     /// <summary>Writes a bulk string: any bytes.</summary>
     internal void Bulk(ReadOnlySpan<byte> bytes)

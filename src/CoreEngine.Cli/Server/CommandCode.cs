@@ -68,6 +68,11 @@ internal enum CommandCode : byte
     PTtl,
     Auth,
     Lock,
+    Multi,
+    Exec,
+    Discard,
+    Watch,
+    Unwatch,
 }
 
 /// <summary>What a command needs, and so what it may run beside.</summary>
@@ -96,4 +101,7 @@ internal enum CommandKind : byte
 
     /// <summary>The document as it is here.</summary>
     DocumentRead,
+
+    /// <summary>Starts or ends a transaction.</summary>
+    Transaction,
 }

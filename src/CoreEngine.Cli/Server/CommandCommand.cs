@@ -4,7 +4,7 @@ using CoreEngine.Cli.Resp;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>COMMAND: tells clients what there is, as far as RESP2 clients ask.</summary>
+/// <summary>COMMAND: tells clients what there is, as far as stock clients ask.</summary>
 internal static class CommandCommand
 {
     internal static void Answer(RespReader reader, RespWriter output)
@@ -21,7 +21,7 @@ internal static class CommandCommand
         else if (Ascii.EqualsIgnoreCase(action, "DOCS"u8))
         {
             // No documentation on the wire: clients then go without hints.
-            output.Array(0);
+            output.Map(0);
         }
         else if (Ascii.EqualsIgnoreCase(action, "LIST"u8))
         {

@@ -31,6 +31,14 @@ internal sealed record CommandEntry(CommandCode Code, CommandKind Kind, string N
 
     internal bool HasPairs => Code is CommandCode.MSet or CommandCode.MSetNx;
 
+    /// <summary>Whether the command can be part of a transaction.</summary>
+    internal bool MayBeQueued => Kind is CommandKind.Write or CommandKind.Read
+        || Code is CommandCode.Ping or CommandCode.Echo or CommandCode.Select or CommandCode.Unwatch;
+
+    /// <summary>Whether the command runs at once even after MULTI.</summary>
+    internal bool BypassesQueue =>
+        Code == CommandCode.Quit || (Kind == CommandKind.Transaction && Code != CommandCode.Unwatch);
+
     internal bool Takes(int count) => count >= Least && (Most == 0 || count <= Most) && (!HasPairs || count % 2 == 1);
 }
 
@@ -104,6 +112,11 @@ internal static class CommandTable
         new(CommandCode.Ttl, CommandKind.Read, "ttl", 2, 2),
         new(CommandCode.PTtl, CommandKind.Read, "pttl", 2, 2),
         new(CommandCode.Auth, CommandKind.Local, "auth", 2, 3),
+        new(CommandCode.Multi, CommandKind.Transaction, "multi", 1, 1),
+        new(CommandCode.Exec, CommandKind.Transaction, "exec", 1, 1),
+        new(CommandCode.Discard, CommandKind.Transaction, "discard", 1, 1),
+        new(CommandCode.Watch, CommandKind.Transaction, "watch", 2, 0),
+        new(CommandCode.Unwatch, CommandKind.Transaction, "unwatch", 1, 1),
     ];
 
     internal static ReadOnlySpan<CommandEntry> All => Entries;

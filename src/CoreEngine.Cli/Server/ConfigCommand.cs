@@ -25,7 +25,7 @@ internal static class ConfigCommand
 
         List<(string Name, string Value)> found = Settings(server);
         found.RemoveAll(setting => !MatchesAny(reader, setting.Name));
-        output.Array(found.Count * 2);
+        output.Map(found.Count);
         foreach ((string name, string value) in found)
         {
             output.Bulk(Encoding.UTF8.GetBytes(name));

@@ -28,7 +28,7 @@ internal static class ExpiryTicker
         {
             try
             {
-                await WatchAsync(server.Group, server.Engine.Host.Replica, stop);
+                await WatchAsync(server.Group, server.Machine.Store, server.Engine.Host.Replica, stop);
             }
             catch (OperationCanceledException)
             {
@@ -42,10 +42,9 @@ internal static class ExpiryTicker
         }
     }
 
-    private static async Task WatchAsync(Group group, uint replica, CancellationToken stop)
+    private static async Task WatchAsync(Group group, KeyValueStore store, uint replica, CancellationToken stop)
     {
         using var timer = new PeriodicTimer(Period);
-        KeyValueStore store = ((KeyValueMachine)group.Runtime.Machine).Store;
         (long LogMs, long SeenAtMs) last = default;
         while (await timer.WaitForNextTickAsync(stop))
         {

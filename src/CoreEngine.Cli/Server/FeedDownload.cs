@@ -108,7 +108,7 @@ internal sealed class FeedDownload(ServerState server) : IDisposable
     {
         try
         {
-            using var lines = new FeedLines(pipe);
+            using var lines = new FeedLines(pipe, !server.Machine.IsByzantine);
             await using IAsyncEnumerator<FeedItem> items = feed.GetAsyncEnumerator(stop);
             while (await MoveNextAsync(items, pipe))
             {

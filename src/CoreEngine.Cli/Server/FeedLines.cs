@@ -10,7 +10,7 @@ namespace CoreEngine.Cli.Server;
 
 /// <summary>Writes the store's change feed as lines of JSON. Only lines after which a reader can resume have a
 /// position.</summary>
-internal sealed class FeedLines(IBufferWriter<byte> output) : IDisposable
+internal sealed class FeedLines(IBufferWriter<byte> output, bool hasTransactions) : IDisposable
 {
     private readonly Utf8JsonWriter _json = new(output);
 
@@ -19,10 +19,18 @@ internal sealed class FeedLines(IBufferWriter<byte> output) : IDisposable
     internal void Command(in FeedItem item)
     {
         Begin("command", item, isResumable: true);
-        if (KeyValueCommand.TryRead(item.Command.Span, out KeyValueCommand command))
+        long nowMs = item.Timestamp.ToUnixTimeMilliseconds();
+        if (item.Command.Span.SequenceEqual(UpgradeGate.LevelRequest))
         {
-            _json.WriteString("op", NameOf(command.Operation));
-            WriteArguments(command, item.Timestamp.ToUnixTimeMilliseconds());
+            _json.WriteString("op", NameOf(KeyValueOperation.Tick));
+        }
+        else if (KeyValueCommand.TryRead(item.Command.Span, out KeyValueCommand command))
+        {
+            WriteCommand(command, nowMs);
+        }
+        else if (hasTransactions && KeyValueTransaction.TryRead(item.Command.Span, out KeyValueParts parts, out _))
+        {
+            WriteTransaction(parts, nowMs);
         }
         else if (item.Command.Span is [(byte)KeyValueOperation.Lock, ..])
         {
@@ -105,8 +113,26 @@ internal sealed class FeedLines(IBufferWriter<byte> output) : IDisposable
         output.Write("\n"u8);
     }
 
-    private void WriteArguments(in KeyValueCommand command, long nowMs)
+    private void WriteTransaction(KeyValueParts parts, long nowMs)
     {
+        _json.WriteString("op", "multi");
+        _json.WriteStartArray("commands");
+        while (parts.TryRead(out ReadOnlySpan<byte> part))
+        {
+            if (KeyValueCommand.TryRead(part, out KeyValueCommand write))
+            {
+                _json.WriteStartObject();
+                WriteCommand(write, nowMs);
+                _json.WriteEndObject();
+            }
+        }
+
+        _json.WriteEndArray();
+    }
+
+    private void WriteCommand(in KeyValueCommand command, long nowMs)
+    {
+        _json.WriteString("op", NameOf(command.Operation));
         switch (command.Operation)
         {
             case KeyValueOperation.Tick:

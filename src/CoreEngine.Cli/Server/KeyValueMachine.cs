@@ -11,6 +11,8 @@ namespace CoreEngine.Cli.Server;
 /// <summary>The key-value store as a machine behind a Line history.</summary>
 internal sealed class KeyValueMachine : ILockHost
 {
+    private readonly byte[] _transactionReply = new byte[KeyValueTransaction.BufferBytes];
+
     internal KeyValueMachine(KeyValueStoreOptions options) => Store = new KeyValueStore(options);
 
     /// <summary>The state. Touched by applied commands and by queries only.</summary>
@@ -25,8 +27,12 @@ internal sealed class KeyValueMachine : ILockHost
     /// <summary>Like <see cref="Index"/>, but without expiry ticks and lock commands since the last restore.</summary>
     internal ulong LastWrite { get; private set; }
 
-    /// <summary>Makes snapshots identical on all replicas, so that a quorum can certify them.</summary>
-    internal bool SortsSnapshots { get; init; }
+    /// <summary>Makes snapshots identical on all replicas, so that a quorum can certify them. Also makes transactions
+    /// invalid, as they are in 0.2.0: HotStuff has no feature level that could keep that release out.</summary>
+    internal bool IsByzantine { get; init; }
+
+    /// <summary>Called when <see cref="UpgradeGate.LevelRequest"/> is applied. Must not block.</summary>
+    internal Action? LevelRequested { get; set; }
 
     /// <summary>Commands touch memory only, and a bounded amount of it.</summary>
     public bool InlineSafe => true;
@@ -36,7 +42,7 @@ internal sealed class KeyValueMachine : ILockHost
 
     /// <inheritdoc/>
     public ISnapshot? Capture() =>
-        new KeyValueSnapshot(Store.Capture(), Index, Store.Digest, SortsSnapshots ? Store.Count : null)
+        new KeyValueSnapshot(Store.Capture(), Index, Store.Digest, IsByzantine ? Store.Count : null)
         {
             Deadlines = Store.Deadlines.Capture(),
             NowMs = Store.NowMs,
@@ -64,8 +70,20 @@ internal sealed class KeyValueMachine : ILockHost
                 continue;
             }
 
-            int length = Store.Apply(entry.Command, reply);
             LastWrite = entry.Command is [(byte)KeyValueOperation.Tick] ? LastWrite : Index;
+            if (!IsByzantine && KeyValueTransaction.TryRead(entry.Command, out KeyValueParts parts, out int spareBytes))
+            {
+                int written = KeyValueTransaction.Apply(Store, parts, spareBytes, _transactionReply);
+                replies.Reply(entry, _transactionReply.AsSpan(0, written));
+                continue;
+            }
+
+            if (entry.Command.SequenceEqual(UpgradeGate.LevelRequest))
+            {
+                LevelRequested?.Invoke();
+            }
+
+            int length = Store.Apply(entry.Command, reply);
             if (replies.IsWanted)
             {
                 replies.Reply(entry, reply[..length]);

@@ -9,22 +9,12 @@ internal static class LocalCommands
 {
     /// <summary>Answers one command. False when the connection shall end after the reply.</summary>
     internal static bool Answer(
-        CommandCode code, RespReader reader, RespWriter output, ServerState server, ClientLogin login)
+        CommandCode code, RespReader reader, ref RespWriter output, ServerState server, ClientLogin login)
     {
         switch (code)
         {
-            case CommandCode.Ping when reader.Count == 1:
-                output.SimpleString("PONG"u8);
-                break;
-            case CommandCode.Ping:
-            case CommandCode.Echo:
-                output.Bulk(reader.Argument(1));
-                break;
-            case CommandCode.Select when reader.Argument(1).SequenceEqual("0"u8):
-                output.SimpleString("OK"u8);
-                break;
-            case CommandCode.Select:
-                output.Error("ERR DB index is out of range: there is one database, 0"u8);
+            case CommandCode.Ping or CommandCode.Echo or CommandCode.Select:
+                AnswerConstant(code, reader, output);
                 break;
             case CommandCode.Config:
                 ConfigCommand.Answer(reader, output, server);
@@ -36,7 +26,7 @@ internal static class LocalCommands
                 AnswerClient(reader, output);
                 break;
             case CommandCode.Hello:
-                AnswerHello(reader, output, login);
+                AnswerHello(reader, ref output, login);
                 break;
             case CommandCode.Auth:
                 AnswerAuth(reader, output, login);
@@ -50,6 +40,24 @@ internal static class LocalCommands
         }
 
         return !login.HasFailedTooOften;
+    }
+
+    /// <summary>Answers PING, ECHO, SELECT or a queued UNWATCH, which depend only on their arguments.</summary>
+    internal static void AnswerConstant(CommandCode code, RespReader reader, RespWriter output)
+    {
+        if (reader.Count == 1)
+        {
+            output.SimpleString(code == CommandCode.Ping ? "PONG"u8 : "OK"u8);
+        }
+        else if (code == CommandCode.Select)
+        {
+            output.Status(
+                Is(reader.Argument(1), "0"u8) ? default : "ERR DB index is out of range: there is one database, 0"u8);
+        }
+        else
+        {
+            output.Bulk(reader.Argument(1));
+        }
     }
 
     private static void AnswerAuth(RespReader reader, RespWriter output, ClientLogin login)
@@ -101,11 +109,11 @@ internal static class LocalCommands
         output.Error("ERR unknown subcommand or wrong arguments for 'client'; use SETNAME, SETINFO or GETNAME"u8);
     }
 
-    private static void AnswerHello(RespReader reader, RespWriter output, ClientLogin login)
+    private static void AnswerHello(RespReader reader, ref RespWriter output, ClientLogin login)
     {
-        if (reader.Count > 1 && !reader.Argument(1).SequenceEqual("2"u8))
+        if (reader.Count > 1 && reader.Argument(1) is not [(byte)'2' or (byte)'3'])
         {
-            output.Error("NOPROTO unsupported protocol version: this server speaks RESP2"u8);
+            output.Error("NOPROTO unsupported protocol version: this server speaks RESP2 and RESP3"u8);
             return;
         }
 
@@ -115,13 +123,14 @@ internal static class LocalCommands
             return;
         }
 
-        output.Array(8);
+        output = reader.Count > 1 ? output with { IsResp3 = Is(reader.Argument(1), "3"u8) } : output;
+        output.Map(4);
         output.Bulk("server"u8);
         output.Bulk("coreengine"u8);
         output.Bulk("version"u8);
         output.Bulk(Encoding.ASCII.GetBytes(ServerState.Version));
         output.Bulk("proto"u8);
-        output.Integer(2);
+        output.Integer(output.IsResp3 ? 3 : 2);
         output.Bulk("mode"u8);
         output.Bulk("replicated"u8);
     }

@@ -37,6 +37,7 @@ internal sealed class MemoryBudget
     /// <summary>Bytes of admitted writes that are still in flight.</summary>
     private long _reserved;
     private long _nextCollectionMs;
+    private long _inputBytes;
 
     /// <summary>The store may grow to this size before the heap is measured again.</summary>
     private long _measuredUpTo;
@@ -67,6 +68,25 @@ internal sealed class MemoryBudget
 
     /// <summary>Limits the connections that buffer a large command or reply at the same time.</summary>
     internal SemaphoreSlim LargeTransfers { get; }
+
+    /// <summary>The input that all connections together may read ahead.</summary>
+    internal long InputBytesMax => long.Min(_heapBytes / 16, 256 * MiB);
+
+    internal bool IsInputFull => Volatile.Read(ref _inputBytes) >= InputBytesMax;
+
+    /// <summary>Sets how many bytes a connection has read ahead.</summary>
+    internal void HoldInput(long bytes, ref long held)
+    {
+        if (bytes != held)
+        {
+            Interlocked.Add(ref _inputBytes, bytes - held);
+            held = bytes;
+        }
+    }
+
+    /// <summary>Also checks the store's own limit, which would otherwise refuse only some of the writes.</summary>
+    internal bool TryReserveTransaction(int bytes, ref long held) =>
+        bytes == 0 || (_store.HasRoom(bytes) && TryReserve(bytes, ref held));
 
     /// <summary>Reserves space for a write, if there is any.</summary>
     /// <param name="bytes">The size of the command's arguments.</param>

@@ -1,6 +1,5 @@
 using System;
 using System.Buffers;
-using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using System.Threading.Tasks;
 using CoreEngine.Cli.KeyValue;
@@ -30,6 +29,7 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
 
     /// <summary>The connection's permit, while its reads are being answered.</summary>
     private TransferPermit? _permit;
+    private bool _isResp3;
 
     /// <summary>Reads that wait.</summary>
     internal int Count { get; private set; }
@@ -67,20 +67,24 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
     /// Waits for a read point, reads, and writes the replies in order; in several rounds when they are many bytes.
     /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    internal async ValueTask SettleAsync(PipeWriter pipe, RespWriter output, TransferPermit permit)
+    internal async ValueTask SettleAsync(ClientPipe pipe, RespWriter output, TransferPermit permit)
     {
         Invariant.Holds(Count > 0);
-        _permit = permit;
+        (_permit, _isResp3) = (permit, output.IsResp3);
         _done = 0;
         _mayTick = connection.Level.Level == Read.Linearizable.Level;
         while (_done < Count)
         {
+            int answered = _done;
             QueryResult<bool> result = await group.QueryAsync(
                 static (KeyValueMachine machine, PendingReads reads) => reads.Run(machine.Store), this,
                 connection.Level);
             connection.Seen(result.Point);
             if (!result.Point.IsGranted)
             {
+                // A stale read is checked again after it has run, so there may be replies to take back.
+                _done = answered;
+                _replies.ResetWrittenCount();
                 Refuse(output, result.Point.Refusal);
                 break;
             }
@@ -92,11 +96,11 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
                 continue;
             }
 
-            pipe.Write(_replies.WrittenSpan);
+            output.Encoded(_replies.WrittenSpan);
             _replies.ResetWrittenCount();
             if (_done < Count)
             {
-                await permit.WatchAsync(pipe.FlushAsync());
+                await pipe.FlushAsync();
                 await permit.AcquireAsync();
             }
         }
@@ -134,7 +138,7 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
             return false;
         }
 
-        var output = new RespWriter(_replies);
+        var output = new RespWriter(_replies) { IsResp3 = _isResp3 };
         while (_done < Count && _replies.WrittenCount < ServerLimits.OutputBytesMax)
         {
             Entry entry = _entries[_done++];

@@ -24,7 +24,7 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
 
     /// <summary>Room for every write's reply. Replaced only while no write is pending.</summary>
     private byte[] _replies = new byte[FirstCapacity * KeyValueReply.CommandReplyBytesMax];
-    private bool[] _repliesWithFlag = new bool[FirstCapacity];
+    private CommandCode[] _codes = new CommandCode[FirstCapacity];
     private byte[] _command = ArrayPool<byte>.Shared.Rent(1024);
     private int _bytes;
     private int _committed;
@@ -38,26 +38,21 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
     internal bool IsFull => Count == _receipts.Length || _bytes >= ServerLimits.PendingBytesMax
         || (connection.HasSession && Count >= ConnectionState.SessionWritesMax);
 
-    /// <summary>Room to build a command of up to so many bytes in, for the next <see cref="Propose"/>.</summary>
-    internal Span<byte> Room(int bytes)
-    {
-        if (_command.Length < bytes)
-        {
-            ArrayPool<byte>.Shared.Return(_command);
-            _command = ArrayPool<byte>.Shared.Rent(bytes);
-        }
-
-        return _command;
-    }
-
-    /// <summary>Proposes what was built in the room.</summary>
-    /// <param name="repliesWithFlag">Replies with 1 and 0 instead of OK and nil.</param>
+    /// <summary>Proposes a write in which no problem was found.</summary>
     [SuppressMessage(
         "Reliability", "CA2012", Justification = "Each one is kept until it is awaited once, in SettleAsync.")]
-    internal void Propose(int length, bool repliesWithFlag)
+    internal void Propose(CommandCode code, in ParsedWrite write, RespReader reader)
     {
         Invariant.Holds(!IsFull);
-        _repliesWithFlag[Count] = repliesWithFlag;
+        int size = WriteCommands.SizeMax(reader);
+        if (_command.Length < size)
+        {
+            ArrayPool<byte>.Shared.Return(_command);
+            _command = ArrayPool<byte>.Shared.Rent(size);
+        }
+
+        int length = WriteCommands.Encode(write, reader, _command);
+        _codes[Count] = code;
         Memory<byte> reply =
             _replies.AsMemory(Count * KeyValueReply.CommandReplyBytesMax, KeyValueReply.CommandReplyBytesMax);
         _receipts[Count++] = connection.Propose(group, _command.AsSpan(0, length), reply);
@@ -80,8 +75,19 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
         }
 
         Answer(output, latest, last);
-        counters.AddWrites(_committed, _refused, _unknown);
         Reset();
+    }
+
+    /// <summary>Proposes an entry while no write is pending, and waits for it.</summary>
+    /// <returns>The length of its reply; 0 if there is none, and an error has been written.</returns>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    internal async ValueTask<int> RunAloneAsync(ReadOnlyMemory<byte> entry, Memory<byte> reply, RespWriter output)
+    {
+        Invariant.Holds(Count == 0);
+        Receipt receipt = await connection.Propose(group, entry.Span, reply);
+        bool hasReply = Record(output, receipt);
+        Reset();
+        return hasReply ? receipt.ReplyLength : 0;
     }
 
     internal void Dispose()
@@ -93,6 +99,7 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
 
     private void Reset()
     {
+        counters.AddWrites(_committed, _refused, _unknown);
         bool wasFull = Count == _receipts.Length;
         Array.Clear(_receipts, 0, Count);
         Count = 0;
@@ -104,7 +111,7 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
         {
             int capacity = _receipts.Length * 2;
             _receipts = new ValueTask<Receipt>[capacity];
-            _repliesWithFlag = new bool[capacity];
+            _codes = new CommandCode[capacity];
             _replies = new byte[capacity * KeyValueReply.CommandReplyBytesMax];
         }
 
@@ -115,36 +122,48 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
         }
     }
 
-    private void Answer(RespWriter output, in Receipt receipt, int place)
+    private void Answer(RespWriter output, in Receipt receipt, int slot)
+    {
+        if (Record(output, receipt))
+        {
+            int length = int.Min(receipt.ReplyLength, KeyValueReply.CommandReplyBytesMax);
+            WriteReply(output, _replies.AsSpan(slot * KeyValueReply.CommandReplyBytesMax, length), _codes[slot]);
+        }
+    }
+
+    /// <summary>Counts an outcome. Returns true if it has a reply, and otherwise writes the error.</summary>
+    private bool Record(RespWriter output, in Receipt receipt)
     {
         switch (receipt.Outcome)
         {
+            case Outcome.Committed when receipt.IsReplyEvicted:
+                _committed++;
+                connection.Wrote(receipt.Token);
+                output.Error("APPLIED this sequence took effect earlier, and its reply is no longer cached"u8);
+                return false;
             case Outcome.Committed:
                 _committed++;
                 connection.Wrote(receipt.Token);
                 connection.LastWrite = receipt.Token.Index;
-                int start = place * KeyValueReply.CommandReplyBytesMax;
-                int length = int.Min(receipt.ReplyLength, KeyValueReply.CommandReplyBytesMax);
-                WriteReply(output, _replies.AsSpan(start, length), _repliesWithFlag[place]);
-                break;
+                return true;
             case Outcome.Refused:
                 _refused++;
                 RefusalReply.Write(output, receipt.Refusal);
-                break;
+                return false;
             default:
                 _unknown++;
                 output.Error(connection.TextOfUnknown(receipt));
-                break;
+                return false;
         }
     }
 
-    private static void WriteReply(RespWriter output, ReadOnlySpan<byte> bytes, bool isFlag)
+    internal static void WriteReply(RespWriter output, ReadOnlySpan<byte> bytes, CommandCode code)
     {
         bool read = KeyValueReply.TryRead(bytes, out KeyValueReply reply);
         Invariant.Holds(read);
         switch (reply.Type)
         {
-            case KeyValueReplyType.Ok or KeyValueReplyType.Nil when isFlag:
+            case KeyValueReplyType.Ok or KeyValueReplyType.Nil when code is CommandCode.SetNx or CommandCode.MSetNx:
                 output.Integer(reply.Type == KeyValueReplyType.Ok ? 1 : 0);
                 break;
             case KeyValueReplyType.Ok:
@@ -155,6 +174,9 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
                 break;
             case KeyValueReplyType.Integer:
                 output.Integer(reply.Integer);
+                break;
+            case KeyValueReplyType.Bulk:
+                output.Bulk(reply.Bulk);
                 break;
             default:
                 Invariant.Holds(reply.Type == KeyValueReplyType.Error);
@@ -170,11 +192,9 @@ internal static class RefusalReply
     /// <summary>
     /// NOLEADER is a word of its own, so that a client knows to wait or to go elsewhere. Allocates: refusals are rare.
     /// </summary>
-    internal static void Write(RespWriter output, Refusal refusal)
-    {
-        string text = refusal.Code is RefusalCode.NoLeader
-            ? $"NOLEADER {refusal.Statement}"
-            : $"ERR refused {refusal}";
-        output.Error(Encoding.UTF8.GetBytes(text));
-    }
+    internal static string TextOf(Refusal refusal) =>
+        refusal.Code is RefusalCode.NoLeader ? $"NOLEADER {refusal.Statement}" : $"ERR refused {refusal}";
+
+    internal static void Write(RespWriter output, Refusal refusal) =>
+        output.Error(Encoding.UTF8.GetBytes(TextOf(refusal)));
 }

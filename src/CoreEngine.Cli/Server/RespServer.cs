@@ -9,7 +9,7 @@ using CoreEngine.IO.Pools;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>Serves a group over RESP2: accepts connections up to a bound and runs a session for each.</summary>
+/// <summary>Serves a group over RESP: accepts connections up to a bound and runs a session for each.</summary>
 internal sealed class RespServer : IAsyncDisposable
 {
     /// <summary>At shutdown, how long commands that have arrived are still started.</summary>

@@ -2,11 +2,9 @@ using System;
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
-using System.IO.Pipelines;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using System.Text;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.KeyValue;
@@ -32,18 +30,13 @@ internal sealed class RespSession : IDisposable
     private const string ShuttingDown =
         "ERR refused Closing: the server is shutting down and did not run this command; retry on another replica";
 
-    /// <summary>A closing connection discards input until it pauses this long, but no longer than the total.</summary>
-    private const int LingerPauseMs = 100;
-    private const int LingerTotalMs = 2000;
-
     private readonly ServerState _server;
     private readonly Socket _socket;
     private readonly ColdPool<SessionParts> _pool;
     private readonly SessionParts _parts;
     private readonly RespReader _reader;
-    private readonly PipeReader _input;
-    private readonly PipeWriter _output;
-    private readonly RespWriter _replies;
+    private readonly ClientPipe _pipe;
+    private readonly ClientTransaction _transaction;
     private readonly PendingWrites _writes;
     private readonly PendingReads _reads;
     private readonly DocumentSession _documents;
@@ -52,6 +45,7 @@ internal sealed class RespSession : IDisposable
     private readonly ClientLogin _login;
     private readonly BackupDownload _backup;
     private readonly FeedDownload _feed;
+    private RespWriter _replies;
     private long _commands;
 
     /// <summary>The current command, if it is a write.</summary>
@@ -79,12 +73,9 @@ internal sealed class RespSession : IDisposable
         _login = new ClientLogin(socket, server);
         _backup = new BackupDownload(server);
         _feed = new FeedDownload(server);
-        Stream stream = _login.Stream;
-        _input = PipeReader.Create(
-            stream, new StreamPipeReaderOptions(bufferSize: ServerLimits.InputBytes, leaveOpen: true));
-        _output = PipeWriter.Create(stream, new StreamPipeWriterOptions(leaveOpen: true));
-        _replies = new RespWriter(_output);
         _permit = new TransferPermit(server.Memory.LargeTransfers, Abort);
+        _pipe = new ClientPipe(socket, _login, _permit, server.Memory);
+        _replies = new RespWriter(_pipe.Output);
         _pool = pool;
         _parts = pool.Rent();
         _reader = _parts.Reader;
@@ -92,6 +83,7 @@ internal sealed class RespSession : IDisposable
         _writes = _parts.Writes;
         _reads = _parts.Reads;
         _documents = _parts.Documents;
+        _transaction = _parts.Transaction;
     }
 
     private bool IsSettled => _writes.Count == 0 && _reads.Count == 0 && _documents.Count == 0;
@@ -113,16 +105,14 @@ internal sealed class RespSession : IDisposable
         }
 
         _permit.Release();
-        await LingerAsync();
-        await _input.CompleteAsync();
-        await _output.CompleteAsync();
+        await _pipe.CloseAsync();
     }
 
     /// <summary>Any thread: the commands received so far are answered, then the session ends.</summary>
     internal void Stop()
     {
         _isStopping = true;
-        _input.CancelPendingRead();
+        _pipe.CancelRead();
         if (_login.IsHandshaking)
         {
             Abort();
@@ -142,6 +132,7 @@ internal sealed class RespSession : IDisposable
         _backup.Dispose();
         _feed.Dispose();
         _permit.Dispose();
+        _pipe.Release();
         _server.Memory.Release(ref _reservedBytes);
         _pool.Return(_parts);
     }
@@ -150,9 +141,8 @@ internal sealed class RespSession : IDisposable
     {
         while (!_isEnding)
         {
-            System.IO.Pipelines.ReadResult read = await _permit.WatchAsync(_input.ReadAsync());
-            ReadOnlySequence<byte> rest = read.Buffer;
-            while (!_isEnding)
+            ReadOnlySequence<byte> rest = await _pipe.ReadAsync();
+            while (!_isEnding && !_pipe.IsOverrun)
             {
                 RespReadStatus status = _reader.Read(ref rest);
                 if (status == RespReadStatus.NeedMore)
@@ -163,13 +153,12 @@ internal sealed class RespSession : IDisposable
                 await TakeAsync(status);
             }
 
-            _input.AdvanceTo(rest.End);
             _reader.Trim();
             await SettleAsync();
             _server.Memory.Release(ref _reservedBytes);
 
             // Decided before the replies leave, or a client that reacts to each would keep the session alive.
-            _isEnding |= read.IsCompleted || (_isStopping && _socket.Available == 0);
+            _isEnding |= _pipe.IsAtEnd || (_isStopping && !_pipe.HasInput);
             if (_login.Access == Access.None && _reader.ArgumentBytes > ServerLimits.LargeCommandBytes)
             {
                 // Permits are scarce, so only authenticated clients get them.
@@ -178,7 +167,8 @@ internal sealed class RespSession : IDisposable
             }
 
             await SendAsync();
-            if (_reader.ArgumentBytes > ServerLimits.LargeCommandBytes && !_isEnding)
+            _isEnding |= _pipe.IsOverrun;
+            if (_reader.ArgumentBytes + _transaction.Bytes > ServerLimits.LargeCommandBytes && !_isEnding)
             {
                 await _permit.AcquireAsync();
             }
@@ -187,29 +177,14 @@ internal sealed class RespSession : IDisposable
                 _permit.Release();
             }
         }
-    }
 
-    /// <summary>Closing a socket with unread input resets it, which discards the replies not yet delivered.</summary>
-    private async Task LingerAsync()
-    {
-        await _login.CloseTlsAsync();
-        _socket.Shutdown(SocketShutdown.Send);
-        using var total = new CancellationTokenSource(LingerTotalMs);
-        using var pause = CancellationTokenSource.CreateLinkedTokenSource(total.Token);
-        try
+        if (_pipe.IsOverrun)
         {
-            System.IO.Pipelines.ReadResult read;
-            do
-            {
-                pause.CancelAfter(LingerPauseMs);
-                read = await _input.ReadAsync(pause.Token);
-                _input.AdvanceTo(read.Buffer.End);
-            }
-            while (!read.IsCompleted);
-        }
-        catch (OperationCanceledException)
-        {
-            // The client keeps its side open; the kernel delivers the rest after the close.
+            string problem = $"pipelines whose replies are not read exceed {_server.Memory.InputBytesMax >> 20} MiB";
+            _server.Log("pipeline", $"closing client {_socket.RemoteEndPoint}: {problem}");
+            _replies.Error(Encoding.UTF8.GetBytes(
+                $"ERR {problem}; this command and the later ones were not run: send fewer before you read"));
+            await SendAsync();
         }
     }
 
@@ -239,20 +214,16 @@ internal sealed class RespSession : IDisposable
         if (problem is not null)
         {
             _replies.Error(Encoding.UTF8.GetBytes(problem));
+            _transaction.Refused(entry?.Code);
             _isEnding = status == RespReadStatus.ProtocolError;
             _server.Counters.AddProtocolErrors(status == RespReadStatus.ProtocolError ? 1 : 0);
         }
-        else if (kind is CommandKind.Connection or CommandKind.DocumentRead or CommandKind.DocumentEdit
-            or CommandKind.Inquiry)
+        else if (!TryAccept(entry!))
         {
             await RunAloneAsync(entry!);
         }
-        else
-        {
-            Accept(entry!);
-        }
 
-        if (_output.UnflushedBytes >= ServerLimits.OutputBytesMax)
+        if (_pipe.Output.UnflushedBytes >= ServerLimits.OutputBytesMax)
         {
             await SendAsync();
         }
@@ -262,9 +233,11 @@ internal sealed class RespSession : IDisposable
     private ValueTask<string?> CheckAsync(CommandEntry? entry)
     {
         string? problem = _refusal ?? _login.Deny(entry) ?? FindProblem(entry) ?? Admit(entry!);
-        bool isGated = problem is null && entry!.Kind == CommandKind.Write
-            && _write.Operation >= KeyValueOperation.IncrementBy && !_server.Upgrade.IsOpen;
-        return isGated ? _server.Upgrade.WaitAsync() : new(problem);
+        return problem is not null ? new(problem)
+            : entry!.Code == CommandCode.Exec && _transaction.IsReady ? _server.Upgrade.EnableTransactionsAsync()
+            : entry.Kind == CommandKind.Write && _write.Operation >= KeyValueOperation.IncrementBy
+                && !_server.Upgrade.IsOpen && !_transaction.IsOpen ? _server.Upgrade.WaitAsync()
+            : default;
     }
 
     /// <summary>Runs a command while no other is pending.</summary>
@@ -275,6 +248,7 @@ internal sealed class RespSession : IDisposable
         {
             await (entry.Kind switch
             {
+                CommandKind.Transaction => _transaction.RunAsync(entry.Code, _replies),
                 CommandKind.Connection =>
                     ConnectionCommands.AnswerAsync(entry.Code, Words(), _server.Group, _connection, _replies),
                 CommandKind.DocumentRead =>
@@ -302,7 +276,10 @@ internal sealed class RespSession : IDisposable
         bool fits = entry.Code is CommandCode.Del or CommandCode.DocumentDel or CommandCode.DocumentRemove
             or CommandCode.DocumentRemoveFields || entry.Kind switch
             {
-                CommandKind.Write => _connection.IsRepeating
+                CommandKind.Transaction when entry.Code == CommandCode.Exec && _transaction.IsReady =>
+                    _connection.IsRepeating
+                    || _server.Memory.TryReserveTransaction(_transaction.Growth, ref _reservedBytes),
+                CommandKind.Write => _connection.IsRepeating || _transaction.IsOpen
                     || _server.Memory.TryReserve(WriteCommands.BytesOf(_write, _reader), ref _reservedBytes),
                 CommandKind.DocumentWrite or CommandKind.DocumentEdit => _server.Memory.CanGrowDocument(),
                 _ => true,
@@ -325,13 +302,17 @@ internal sealed class RespSession : IDisposable
         _ => IsSettled,
     };
 
-    private void Accept(CommandEntry entry)
+    /// <returns>False if the command must run alone.</returns>
+    private bool TryAccept(CommandEntry entry)
     {
         switch (entry.Kind)
         {
+            case var _ when _transaction.IsOpen && !entry.BypassesQueue:
+                _transaction.Queue(entry, _write, _reader, _replies);
+                return true;
             case CommandKind.Write:
-                WriteCommands.Propose(entry.Code, _write, _reader, _writes);
-                break;
+                _writes.Propose(entry.Code, _write, _reader);
+                return true;
             case CommandKind.Read:
                 _reads.Add(entry.Code);
                 for (int i = 1; i < _reader.Count; i++)
@@ -339,13 +320,15 @@ internal sealed class RespSession : IDisposable
                     _reads.AddKey(_reader.Argument(i));
                 }
 
-                break;
+                return true;
             case CommandKind.DocumentWrite:
                 _documents.Commit(entry.Code, _server.Documents!.Document!);
-                break;
+                return true;
+            case CommandKind.Local:
+                _isEnding = !LocalCommands.Answer(entry.Code, _reader, ref _replies, _server, _login);
+                return true;
             default:
-                _isEnding = !LocalCommands.Answer(entry.Code, _reader, _replies, _server, _login);
-                break;
+                return false;
         }
     }
 
@@ -372,7 +355,7 @@ internal sealed class RespSession : IDisposable
     private string? ParseWrite(CommandCode code)
     {
         _write = WriteSyntax.Parse(code, _reader);
-        return WriteCommands.FindProblem(_write, _reader);
+        return _transaction.IsOpen && _write.Problem is not null ? null : WriteCommands.FindProblem(_write, _reader);
     }
 
     private string? FindDocumentProblem(CommandEntry entry) =>
@@ -446,7 +429,7 @@ internal sealed class RespSession : IDisposable
     private ValueTask SettleAsync() =>
         _writes.Count > 0 ? _writes.SettleAsync(_replies)
         : _documents.Count > 0 ? _documents.SettleAsync(_replies)
-        : _reads.Count > 0 ? _reads.SettleAsync(_output, _replies, _permit)
+        : _reads.Count > 0 ? _reads.SettleAsync(_pipe, _replies, _permit)
         : default;
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
@@ -454,9 +437,9 @@ internal sealed class RespSession : IDisposable
     {
         _server.Counters.AddCommands(_commands);
         _commands = 0;
-        if (_output.UnflushedBytes > 0)
+        if (_pipe.Output.UnflushedBytes > 0)
         {
-            await _permit.WatchAsync(_output.FlushAsync());
+            await _pipe.FlushAsync();
         }
     }
 }

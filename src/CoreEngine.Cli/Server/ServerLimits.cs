@@ -1,3 +1,5 @@
+using System;
+
 namespace CoreEngine.Cli.Server;
 
 /// <summary>What bounds one connection.</summary>
@@ -23,4 +25,7 @@ internal static class ServerLimits
 
     /// <summary>Buffers larger than this are given back once they are not needed.</summary>
     internal const int KeptBytesMax = 64 * 1024;
+
+    /// <summary>How long a client may stall while something that it needs or holds has run out.</summary>
+    internal static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(5);
 }

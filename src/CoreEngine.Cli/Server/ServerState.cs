@@ -34,6 +34,8 @@ internal sealed class ServerState(
     /// <summary>The free places for change feeds.</summary>
     internal SemaphoreSlim Feeds { get; } = new(FeedDownload.ConcurrentMax);
 
+    internal KeyValueMachine Machine => (KeyValueMachine)Group.Runtime.Machine;
+
     internal MemoryBudget Memory { get; } = memory;
 
     internal int ConnectionsMax { get; } = int.Min(connectionsMax, memory.ConnectionsMax);

@@ -13,6 +13,7 @@ internal sealed class SessionParts : IDisposable
     {
         Writes = new PendingWrites(group, counters, Connection);
         Reads = new PendingReads(group, counters, Connection);
+        Transaction = new ClientTransaction(group, Connection, Writes);
     }
 
     internal RespReader Reader { get; } = new(new RespLimits());
@@ -23,6 +24,8 @@ internal sealed class SessionParts : IDisposable
 
     internal PendingReads Reads { get; }
 
+    internal ClientTransaction Transaction { get; }
+
     internal DocumentSession Documents { get; } = new();
 
     /// <summary>Forgets the client.</summary>
@@ -32,6 +35,7 @@ internal sealed class SessionParts : IDisposable
     {
         Connection.Reset();
         Documents.Reset();
+        Transaction.Reset();
         return Reader.IsBetweenCommands && Writes.Count == 0 && Reads.Count == 0
             && Documents.Count == 0;
     }

@@ -10,8 +10,6 @@ namespace CoreEngine.Cli.Server;
 /// <param name="abort">Closes the connection if its client stalls while no permit is left for others.</param>
 internal sealed class TransferPermit(SemaphoreSlim permits, Action abort) : IDisposable
 {
-    private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(5);
-
     private Timer? _timer;
 
     internal bool IsHeld { get; private set; }
@@ -50,7 +48,7 @@ internal sealed class TransferPermit(SemaphoreSlim permits, Action abort) : IDis
     private async ValueTask<T> WatchPendingAsync<T>(ValueTask<T> operation)
     {
         _timer ??= new Timer(OnStall);
-        _timer.Change(StallTimeout, StallTimeout);
+        _timer.Change(ServerLimits.StallTimeout, ServerLimits.StallTimeout);
         T result = await operation;
         _timer.Change(Timeout.Infinite, Timeout.Infinite);
         return result;

@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.KeyValue;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Raft;
@@ -8,24 +9,37 @@ using CoreEngine.Shards;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>Holds back the log entries that a 0.1.0 replica would apply differently, until no member is one.</summary>
-/// <remarks>Every server that supports feature level 4 knows them, and the level keeps older builds out.</remarks>
+/// <summary>Holds back the log entries that an older release would apply differently, until no member runs it.
+/// </summary>
+/// <remarks>The feature level keeps older builds out. Level 4 excludes 0.1.0, and is requested at start. Level 5
+/// excludes 0.2.0, and is requested only by a transaction, so that other clusters can still roll back.</remarks>
 internal sealed class UpgradeGate
 {
     private const int GraceMs = 5000;
+    private const int TransactionGraceMs = 3000;
     private const int PollMs = 10;
 
+    private readonly Engine _engine;
     private readonly Group _group;
+    private readonly KeyValueMachine _machine;
     private long _graceEndsMs;
 
     internal UpgradeGate(Engine engine, Group group)
     {
-        _group = group;
-        foreach (EngineShard shard in engine.Host.Shards)
-        {
-            shard.Loop.Post(() => RequestLevel(shard.Loop));
-        }
+        (_engine, _group, _machine) = (engine, group, (KeyValueMachine)group.Runtime.Machine);
+        _machine.LevelRequested = () => RequestLevel(FeatureLevels.Releases);
+        RequestLevel(FeatureLevels.KeyExpiry);
     }
+
+    /// <summary>Asks every replica, and so the leader, for level 5. To the store of any release since 0.2.0 this is an
+    /// EXPIRE with both NX and XX, which changes nothing and which no client can send.</summary>
+    internal static ReadOnlySpan<byte> LevelRequest =>
+    [
+        (byte)KeyValueOperation.Expire, 0, Expiry.Bytes, (byte)(ExpiryOptions.IfAbsent | ExpiryOptions.IfPresent),
+        0, 0, 0, 0, 0, 0, 0, 0,
+    ];
+
+    private bool AllowsTransactions => _group.FeatureLevel >= FeatureLevels.Releases;
 
     internal bool IsOpen => _group.FeatureLevel >= FeatureLevels.KeyExpiry;
 
@@ -45,12 +59,46 @@ internal sealed class UpgradeGate
                 + "finish the upgrade, or remove the members that are down";
     }
 
-    private void RequestLevel(EngineLoop loop)
+    /// <returns>The error reply, or null if a transaction may be proposed.</returns>
+    internal ValueTask<string?> EnableTransactionsAsync() =>
+        _machine.IsByzantine ? new("EXECABORT a HotStuff server has no transactions; send the commands without MULTI")
+        : AllowsTransactions ? default
+        : RequestTransactionsAsync();
+
+    private async ValueTask<string?> RequestTransactionsAsync()
+    {
+        if (await WaitAsync() is { } problem)
+        {
+            return problem;
+        }
+
+        Receipt receipt = await _group.ProposeAsync(LevelRequest);
+        long endMs = Environment.TickCount64 + TransactionGraceMs;
+        while (receipt.Outcome == Outcome.Committed && !AllowsTransactions && Environment.TickCount64 < endMs)
+        {
+            await Task.Delay(PollMs);
+        }
+
+        return AllowsTransactions ? null
+            : receipt.Outcome == Outcome.Refused ? RefusalReply.TextOf(receipt.Refusal)
+            : "UPGRADING transactions are enabled once the leader has seen every member run 0.3.0 or later; "
+                + "finish the upgrade, or start or remove the members that are down";
+    }
+
+    private void RequestLevel(int level)
+    {
+        foreach (EngineShard shard in _engine.Host.Shards)
+        {
+            shard.Loop.Post(() => RequestLevel(shard.Loop, level));
+        }
+    }
+
+    private void RequestLevel(EngineLoop loop, int level)
     {
         if (loop.Find(_group.Number) is { Fault: null, Driver: RaftDriver driver } runtime)
         {
             loop.Activate(runtime);
-            driver.Core.RequestLevel(FeatureLevels.KeyExpiry);
+            driver.Core.RequestLevel(level);
         }
     }
 }

@@ -42,11 +42,14 @@ internal static class WriteCommands
             _ => 0,
         };
 
-    /// <summary>Proposes a write in which no problem was found.</summary>
-    internal static void Propose(CommandCode code, in ParsedWrite write, RespReader reader, PendingWrites writes)
+    /// <summary>Enough bytes for <see cref="Encode"/>.</summary>
+    internal static int SizeMax(RespReader reader) =>
+        reader.ArgumentBytes + (reader.Count * KeyValueParts.LengthBytesMax) + Expiry.Bytes;
+
+    /// <summary>Encodes a write in which no problem was found, and returns its length.</summary>
+    internal static int Encode(in ParsedWrite write, RespReader reader, Span<byte> target)
     {
-        int size = reader.ArgumentBytes + (reader.Count * KeyValueParts.LengthBytesMax) + Expiry.Bytes;
-        scoped var writer = new KeyValueCommandWriter(writes.Room(size), write.Operation);
+        scoped var writer = new KeyValueCommandWriter(target, write.Operation);
         bool fits = true;
         for (int i = 0; i < write.Parts; i++)
         {
@@ -66,7 +69,7 @@ internal static class WriteCommands
 
         fits &= length == 0 || writer.TryAdd(operand[..length]);
         Invariant.Holds(fits);
-        writes.Propose(writer.Written, repliesWithFlag: code is CommandCode.SetNx or CommandCode.MSetNx);
+        return writer.Written;
     }
 
     private static ReadOnlySpan<byte> Part(in ParsedWrite write, RespReader reader, int index) =>

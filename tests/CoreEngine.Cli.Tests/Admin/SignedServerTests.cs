@@ -65,6 +65,17 @@ public sealed class SignedServerTests : IDisposable
         Assert.False(audit.Report(TextWriter.Null));
     }
 
+    [Fact]
+    public async Task HotStuff_refuses_a_transaction_and_applies_none_of_it()
+    {
+        using ServerProcess replica = FormatSingle(hotStuff: true);
+        await replica.StartAsync();
+        await UntilAsync(async () => await CallAsync(replica, "SET", "a", "1") == "OK");
+        using var wire = new Server.RespWire(replica.Client);
+        Server.StringCommandTests.Run(
+            wire, "MULTI > +OK | INCR a > +QUEUED | EXEC > -EXECABORT a HotStuff | GET a > 1");
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -146,7 +146,7 @@ public sealed class KeyValueCodecTests
     [InlineData(new byte[] { 3, 1, 2, 3, 4, 5, 6, 7, 8, 9 })]
     [InlineData(new byte[] { 4 })]
     [InlineData(new byte[] { 4, 0 })]
-    [InlineData(new byte[] { 4, 6 })]
+    [InlineData(new byte[] { 4, 7 })]
     [InlineData(new byte[] { 6 })]
     public void SenselessReplies_AreRefused(byte[] bytes) => Assert.False(KeyValueReply.TryRead(bytes, out _));
 }

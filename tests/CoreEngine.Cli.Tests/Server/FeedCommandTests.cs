@@ -21,10 +21,12 @@ public sealed class FeedCommandTests
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();
         using RespWire wire = replica.Connect();
+        await TransactionTests.EnableAsync(wire);
         Run(wire, """
             SET a 1 NX > +OK | SET a 2 XX > +OK | INCR a > :3 | DECRBY a 5 > :-2 | APPEND a x > :3 | CAS a p q > :0
             MSET b 1 c 2 > +OK | MSETNX d 3 > :1 | DEL b c > :2 | SET a 1 PXAT 9000000000000 > +OK
             SET a 2 KEEPTTL > +OK | PEXPIREAT a 9000000000001 GT > :1 | PERSIST a > :1
+            MULTI > +OK | SET t 1 > +QUEUED | GET t > +QUEUED | DEL t u > +QUEUED | EXEC > [+OK 1 :1]
             """);
         wire.SendBytes("*3\r\n$3\r\nSET\r\n$14\r\n\"\\\n\0\u001b\u2028é😀\r\n$0\r\n\r\n"u8);
         Assert.Equal("+OK", wire.Read());
@@ -49,12 +51,13 @@ public sealed class FeedCommandTests
             {"op":"set","key":"a","value":"2","keepTtl":true}
             {"op":"expire","key":"a","expiresAtMs":9000000000001,"gt":true}
             {"op":"persist","key":"a"}
+            {"op":"multi","commands":[{"op":"set","key":"t","value":"1"},{"op":"del","keys":["t","u"]}]}
             {"op":"set","key":"\u0022\\\n\u0000\u001B\u2028\u00E9\uD83D\uDE00","value":""}
             {"op":"set","key":{"base64":"/wA="},"value":{"base64":"7aCA"}}
             {"op":"unknown","base64":"YwE="}
             """.Split('\n'),
             text.Split('\n').Select(static line => "{" + line[line.IndexOf("\"op\"", StringComparison.Ordinal)..])
-                .Where(static line => line != """{"op":"tick"}"""));
+                .Where(static line => line is not ("""{"op":"tick"}""" or """{"op":"multi","commands":[]}""")));
     }
 
     [Fact]

@@ -15,6 +15,7 @@ internal sealed class UpgradeRun
 {
     /// <summary>More than the log that a leader keeps for a lagging member.</summary>
     private const long LagBytes = 80 << 20;
+    private const int TransactionAttemptsMax = 10;
 
     private readonly Stage _stage;
     private readonly OverwriteLoad _overwrites;
@@ -57,6 +58,7 @@ internal sealed class UpgradeRun
             await replica.StartAsync();
             await Cluster.CaughtUpAsync(replica);
             say($"replica {replica.Replica} runs this build");
+            await CheckTransactionAsync(replica);
             foreach (ServerProcess leader in Cluster.Replicas)
             {
                 ServerProcess follower = Cluster.Replicas[(int)leader.Replica % Cluster.Replicas.Count];
@@ -101,6 +103,29 @@ internal sealed class UpgradeRun
         if (!reply.IsError("UPGRADING"u8) && !reply.IsError("NOLEADER"u8))
         {
             throw new ClusterException($"a mixed cluster answered SET with EX: {reply.String}");
+        }
+    }
+
+    /// <summary>No release knows transactions, so they must be refused until the last replica is upgraded.</summary>
+    private async Task CheckTransactionAsync(ServerProcess upgraded)
+    {
+        bool isLast = upgraded == Cluster.Replicas[^1];
+        for (int attempt = 1; ; attempt++)
+        {
+            using RespConnection connection = await Cluster.ConnectAsync(upgraded);
+            await connection.CallAsync("MULTI");
+            await connection.CallAsync("SET", "in-transaction", "1");
+            RespReply reply = await connection.CallAsync("EXEC");
+            bool isApplied = reply.Type == RespReplyType.Array;
+            if (isLast ? isApplied : reply.IsError("UPGRADING"u8))
+            {
+                return;
+            }
+
+            if (isApplied || attempt == TransactionAttemptsMax)
+            {
+                throw new ClusterException($"replica {upgraded.Replica} answered EXEC: {reply.Type} {reply.String}");
+            }
         }
     }
 

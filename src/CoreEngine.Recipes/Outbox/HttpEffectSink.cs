@@ -82,6 +82,9 @@ public sealed class HttpEffectSink : IEffectSink
     /// otherwise. The default is true if Prepare is set. False makes a group with keys deliver far faster.</summary>
     public bool UsesProofs { get => _usesProofs ?? Prepare is not null; init => _usesProofs = value; }
 
+    /// <summary>Otherwise a call cannot block, and needs no thread of its own.</summary>
+    internal bool RunsApplicationCode => Prepare is not null || _client != SharedClient;
+
     private bool HasKey => _template.Contains(Placeholder, StringComparison.Ordinal);
 
     /// <inheritdoc/>

@@ -50,7 +50,9 @@ internal sealed class SinkCaller
         }
 
         var cancellation = new CancellationTokenSource();
-        Task<DeliveryResult> call = Start(new(() => InvokeAsync(batch, cancellation.Token)));
+        Task<DeliveryResult> call = _sink is HttpEffectSink { RunsApplicationCode: false }
+            ? InvokeAsync(batch, cancellation.Token)
+            : Start(new(() => InvokeAsync(batch, cancellation.Token)));
         await EndOf(call.WaitAsync(_options.DeliveryTimeout, cancellationToken));
         if (call.IsCompleted)
         {

@@ -83,7 +83,7 @@ public sealed class HttpEffectSink : IEffectSink
     public bool UsesProofs { get => _usesProofs ?? Prepare is not null; init => _usesProofs = value; }
 
     /// <summary>Otherwise a call cannot block, and needs no thread of its own.</summary>
-    internal bool RunsApplicationCode => Prepare is not null || _client != SharedClient;
+    internal bool RunsApplicationCode => Prepare is not null || GetClient is not null || _client != SharedClient;
 
     private bool HasKey => _template.Contains(Placeholder, StringComparison.Ordinal);
 

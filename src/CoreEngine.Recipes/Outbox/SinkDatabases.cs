@@ -47,8 +47,12 @@ internal sealed class SinkDatabases(EffectBacklog backlog, OutboxOptions options
         // Every batch carries the latest horizon, so that it reaches every database. Each uses it once.
         var batch = new EffectBatch(effects.Select(certify)) { Databases = this, Horizon = _horizon };
         (DeliveryResult result, Task? abandoned) = await call(batch).ConfigureAwait(false);
-        if (result is { RestoredTo: not null, Database: { } database, SinkCount: long count }
-            && CountOf(database) is null
+        if (result is { RestoredTo: not null, Database: { } known } && CountOf(known) is not null)
+        {
+            // A concurrent call may have identified the database after it was compared with another one's count.
+            (result, abandoned) = await call(batch).ConfigureAwait(false);
+        }
+        else if (result is { RestoredTo: not null, Database: { } database, SinkCount: long count }
             && Latest().Concat(backlog.Read(static (_, all) => all.Retained.ToArray())).ToList() is [_, ..] delivered)
         {
             // If the application refuses a probe, the database counts as restored. That only repeats deliveries.

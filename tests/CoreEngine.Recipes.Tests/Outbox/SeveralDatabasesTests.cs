@@ -44,6 +44,34 @@ public sealed class SeveralDatabasesTests : IDisposable
         Assert.Equal(0UL, Restores);
     }
 
+    [Fact]
+    public async Task A_database_that_a_concurrent_call_has_identified_is_not_taken_for_restored()
+    {
+        _log.Emit("a1", "a2", "a3");
+        await _log.LeadUntilAsync(CreateRouter(), Compacting);
+        _log.TakeOver();
+        _log.Emit("b1", "d1");
+        DelegateSink router = CreateRouter();
+        var compared = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        // The answer for "b1" comes from before the second database was known, and arrives after "d1" was delivered.
+        var delaying = new DelegateSink(async (batch, token) =>
+        {
+            await (batch is [{ Key: "d" }] ? compared.Task : Task.CompletedTask);
+            DeliveryResult result = await router.DeliverAsync(batch, token);
+            if (batch is [{ Key: "b" }] && compared.TrySetResult())
+            {
+                await UntilAsync(() => _log.Pending == 1);
+            }
+
+            return result;
+        });
+        await _log.LeadUntilAsync(delaying, Compacting, () => _log.Pending == 0 || Restores > 0);
+
+        Assert.Equal(0UL, Restores);
+        AssertApplied(["a1", "a2", "a3", "b1", "d1"]);
+    }
+
     /// <summary>The first database has the higher count, and receives the empty batches.</summary>
     [Theory]
     [InlineData(true, true)]

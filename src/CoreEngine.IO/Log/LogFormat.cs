@@ -72,13 +72,24 @@ internal static class LogFormat
     /// <summary>The log may hold a tombstone. An older build would reopen that group without its votes.</summary>
     internal const uint DeletedGroups = 256;
 
+    /// <summary>
+    /// A snapshot may have a release section or over 512 MiB of sessions. An older build would take it for corrupt,
+    /// record a state loss and discard the entries after it.
+    /// </summary>
+    internal const uint ExtendedSnapshots = 512;
+
     /// <summary>The features that are marked only once they are used.</summary>
-    internal const uint IncompatibleOnUse = ReclaimedSpace | TimedDocuments | HotStuffGroups | DeletedGroups;
+    internal const uint IncompatibleOnUse =
+        ReclaimedSpace | TimedDocuments | HotStuffGroups | DeletedGroups | ExtendedSnapshots;
 
     private const string SegmentPrefix = "seg-";
 
     /// <summary>Set in a header page's tag, so that it cannot be mistaken for a stream page.</summary>
     private const ulong HeaderMark = 1UL << 63;
+
+    /// <summary>The features that must be durable before a snapshot gets its final name.</summary>
+    internal static uint FeaturesOfSnapshot(bool hasReleases, long sessionsBytes) =>
+        hasReleases || sessionsBytes > 512 * 1024 * 1024 ? ExtendedSnapshots : 0;
 
     /// <summary>The LSN field in the tag of a segment's header pages.</summary>
     internal static ulong HeaderLsn(ulong segment) => HeaderMark | segment;

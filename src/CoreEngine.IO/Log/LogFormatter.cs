@@ -32,7 +32,8 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
             options.SegmentBytes,
             LogFormat.FirstSegment,
             LogFormat.FirstSegment,
-            LogFormat.FirstLsn);
+            LogFormat.FirstLsn,
+            LogFormat.IncompatibleKnown | options.Features);
         int result = CreateSegment(LogFormat.FirstSegment, out int file);
         if (result >= 0)
         {

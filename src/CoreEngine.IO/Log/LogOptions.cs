@@ -21,6 +21,9 @@ internal sealed record LogOptions
     /// <summary>The number of shards; fixed at formatting.</summary>
     internal uint Shards { get; init; } = 1;
 
+    /// <summary>The feature bits that files already in the directory need. Used only to format.</summary>
+    internal uint Features { get; init; }
+
     /// <summary>
     /// The batch size in stream bytes. A larger append gets its own batch, up to <see cref="Limits.BatchBytesMax"/>.
     /// </summary>

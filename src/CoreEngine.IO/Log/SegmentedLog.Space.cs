@@ -63,4 +63,17 @@ internal sealed partial class SegmentedLog
 
     /// <summary>Requests a feature bit in the superblock. It is durable before a later trim deletes a file.</summary>
     internal void RequireFeature(uint feature) => _superblockWriter.Require(feature);
+
+    /// <summary>Requests feature bits, and returns true once they are durable. Call again after a completion.</summary>
+    internal bool TryUseFeatures(uint features)
+    {
+        RequireFeature(features);
+        bool isDurable = (_superblockWriter.DurableFeatures & features) == features;
+        if (!isDurable && Fault is null && !_isClosed)
+        {
+            _superblockWriter.Pump();
+        }
+
+        return isDurable;
+    }
 }

@@ -61,11 +61,10 @@ internal sealed partial class SegmentedLog
     /// <returns>False if it must be tried again later.</returns>
     internal bool TryAppendTombstone(uint group)
     {
-        RequireFeature(LogFormat.DeletedGroups);
         System.Span<byte> record = stackalloc byte[RecordHeader.Bytes];
         RecordHeader.Seal(record, 0, RecordType.Tombstone, 0, group, 0, 0);
         RequestTrim();
-        return (_superblockWriter.DurableFeatures & LogFormat.DeletedGroups) != 0 && TryAppend(record);
+        return TryUseFeatures(LogFormat.DeletedGroups) && TryAppend(record);
     }
 
     /// <summary>Keeps all segments until <see cref="Unpin"/>, so that another thread can read the durable log.

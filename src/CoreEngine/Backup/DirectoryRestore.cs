@@ -65,7 +65,8 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
             }
 
             snapshots.Publish();
-            ShardStorage.FormatLocked(options.Directory, identity, options.SegmentBytes, options.Shards);
+            ShardStorage.FormatLocked(
+                options.Directory, identity, options.SegmentBytes, options.Shards, snapshots.Features);
             Warn(info.Warnings);
             return info;
         }

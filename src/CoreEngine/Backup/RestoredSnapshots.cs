@@ -1,5 +1,6 @@
 using System;
 using System.IO;
+using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
@@ -20,6 +21,9 @@ internal sealed class RestoredSnapshots(string directory, ulong backup, ulong in
 
     /// <summary>Turns HotStuff groups into signed Raft groups, which a test can run on one replica.</summary>
     internal bool IsForTest { get; init; }
+
+    /// <summary>The superblock's feature bits that the snapshots need.</summary>
+    internal uint Features { get; private set; }
 
     public void Dispose() => _file?.Dispose();
 
@@ -60,6 +64,7 @@ internal sealed class RestoredSnapshots(string directory, ulong backup, ulong in
             SessionsBytes = _manifest.SessionsBytes + (section == SnapshotSection.Sessions ? raw : 0),
             MachineBytes = _manifest.MachineBytes + (section == SnapshotSection.Machine ? raw : 0),
         };
+        Features |= LogFormat.FeaturesOfSnapshot(section == SnapshotSection.Releases, _manifest.SessionsBytes);
     }
 
     /// <summary>Makes the current file, if there is one, durable under its final name.</summary>

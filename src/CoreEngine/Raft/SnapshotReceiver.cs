@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Context;
+using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
 using CoreEngine.Protocol;
@@ -34,6 +35,7 @@ internal sealed class SnapshotReceiver(
     private uint _leader;
     private ulong _term;
     private bool _isReplyOwed;
+    private bool _hasReleases;
 
     internal SnapshotIdentity Identity { get; } = identity;
 
@@ -77,6 +79,7 @@ internal sealed class SnapshotReceiver(
         _queue.Enqueue(bytes.ToArray());
         _expected += bytes.Length;
         _ordinal++;
+        _hasReleases |= chunk.Section == SnapshotSection.Releases;
         _content = chunk.ChainTo(_content);
     }
 
@@ -96,7 +99,8 @@ internal sealed class SnapshotReceiver(
         bool isComplete = _sink.State == SinkState.Writing
             && _queue.Count == 0
             && _ordinal == _manifest.Chunks
-            && _sink.IsOpen;
+            && _sink.IsOpen
+            && _shard.Log.TryUseFeatures(LogFormat.FeaturesOfSnapshot(_hasReleases, _manifest.SessionsBytes));
         if (isComplete)
         {
             Complete();

@@ -87,7 +87,8 @@ internal sealed class ShardStorage : IDisposable
         new(cluster, replica, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)) | 1);
 
     /// <summary>Creates the logs in a directory that the caller has locked.</summary>
-    internal static void FormatLocked(string directory, LogIdentity identity, long segmentBytes, int shards)
+    internal static void FormatLocked(
+        string directory, LogIdentity identity, long segmentBytes, int shards, uint features = 0)
     {
         for (int shard = shards - 1; shard >= 0; shard--)
         {
@@ -95,8 +96,8 @@ internal sealed class ShardStorage : IDisposable
             Directory.CreateDirectory(home);
             _ = DataVolume.Prepare(home);
             using PortableIoRing ring = PortableIoRing.Open(home);
-            LogOptions options =
-                OptionsOf(segmentBytes, shard, shards) with { Seed = identity.Incarnation + (uint)shard };
+            ulong seed = identity.Incarnation + (uint)shard;
+            LogOptions options = OptionsOf(segmentBytes, shard, shards) with { Seed = seed, Features = features };
             LogOpenResult result = SegmentedLog.Format(ring, identity, options);
             if (result.Status != LogOpenStatus.Formatted)
             {

@@ -4,6 +4,7 @@ using System.Threading;
 using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.IO;
+using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
@@ -257,7 +258,14 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         if (length == 0)
         {
             long fileBytes = sink.Offset - Trailer.Length;
-            sink.Finish(_encoder.Manifest(_index, _term, _timestamp, _proof, _producer.Digest, fileBytes), Trailer);
+            SnapshotManifest manifest =
+                _encoder.Manifest(_index, _term, _timestamp, _proof, _producer.Digest, fileBytes);
+            if (!_shard.Log.TryUseFeatures(LogFormat.FeaturesOfSnapshot(!_releases.IsEmpty, manifest.SessionsBytes)))
+            {
+                return false;
+            }
+
+            sink.Finish(manifest, Trailer);
             return true;
         }
 

@@ -5,6 +5,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Tests.Support;
 using Xunit;
@@ -113,6 +114,40 @@ public class MembershipTests
         Assert.Equal(RefusalCode.ConfigurationChanged, (await group.ChangeMembersAsync(stale)).Refusal.Code);
         Assert.Equal(RefusalCode.QuorumStands, (await group.ForceRecoverAsync(acceptDataLoss: true)).Refusal.Code);
         await Assert.ThrowsAsync<ArgumentException>(() => group.ForceRecoverAsync(acceptDataLoss: false));
+    }
+
+    /// <summary>Regression: the removed directory was added again, so its successor never became a member.</summary>
+    [Fact]
+    public async Task A_removed_replica_that_has_disconnected_is_not_added_in_place_of_its_successor()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        await cluster.LeaderAsync();
+        cluster.Options = static options => options with { Join = true };
+        Group group = cluster.Group(1);
+        for (ulong round = 1; round <= 2; round++)
+        {
+            MembershipOutcome early = await group.AddLearnerAsync(2, cluster.Address(2));
+            Assert.Equal(RefusalCode.AnotherIncarnation, early.Refusal.Code);
+
+            cluster.Format(2);
+            await cluster.StartAsync(2);
+            await Documents.DocumentSteps.AddAsync(group, cluster, 2, default);
+            Receipt last = await cluster.CommitAsync(round);
+            await cluster.Group(2).WaitAsync(Frontier.Applied, last.Coordinate.Index).WaitAsync(Cluster.Patience);
+
+            await Documents.DocumentSteps.ChangeAsync(stop => group.RemoveAsync(2, stop), default);
+            await cluster.StopAsync(2);
+            Directory.Delete(cluster.Directory(2), recursive: true);
+            await Polling.UntilAsync(IsDisconnectedAsync);
+        }
+
+        Task<bool> IsDisconnectedAsync()
+        {
+            var done = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+            EngineLoop loop = cluster.Engine(1).Host.Loop;
+            loop.Post(() => done.SetResult(!loop.Peers.IsLinked(2)));
+            return done.Task;
+        }
     }
 
     [Fact]

@@ -31,6 +31,7 @@ internal sealed class PeerIncarnations
     private readonly ConcurrentDictionary<uint, ulong> _seen = new();
     private readonly ConcurrentDictionary<uint, ulong> _refused = new();
     private readonly Dictionary<uint, ulong> _linked = [];
+    private readonly Dictionary<uint, ulong> _removed = [];
     private readonly HashSet<uint> _silenced = [];
     private readonly Queue<(uint Replica, ulong Incarnation)> _unwritten = new();
     private volatile bool _hasRefused;
@@ -108,9 +109,11 @@ internal sealed class PeerIncarnations
     /// </summary>
     internal ulong LastSeen(uint replica) => _seen.GetValueOrDefault(replica);
 
-    /// <summary>Keeps a removed incarnation from being the default for a new member, unless it is connected.</summary>
+    /// <summary>Keeps a removed incarnation from being the default for a new member, except while it is connected.
+    /// </summary>
     internal void Forget(uint replica, ulong incarnation)
     {
+        _removed[replica] = incarnation;
         if (!_linked.ContainsKey(replica))
         {
             _ = _seen.TryRemove(new KeyValuePair<uint, ulong>(replica, incarnation));
@@ -120,6 +123,7 @@ internal sealed class PeerIncarnations
     /// <summary>Makes this the replica's accepted incarnation, because a configuration contains it.</summary>
     internal void Readmit(uint replica, ulong incarnation)
     {
+        _ = _removed.Remove(replica);
         if (_accepted.TryGetValue(replica, out ulong known) && known == incarnation)
         {
             return;
@@ -168,6 +172,11 @@ internal sealed class PeerIncarnations
         if (!change.Connected)
         {
             _ = _linked.Remove(change.Peer);
+            if (_removed.TryGetValue(change.Peer, out ulong removed))
+            {
+                Forget(change.Peer, removed);
+            }
+
             return true;
         }
 

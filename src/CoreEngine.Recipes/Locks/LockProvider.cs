@@ -90,16 +90,25 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
     /// <summary>Lists the holders and waiters of all providers of the group, by a linearizable read.</summary>
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>The requests by name. For each name, the holders come first and then the queue in order.</returns>
-    /// <exception cref="LockRefusedException">The group is unavailable.</exception>
+    /// <exception cref="LockRefusedException">The group has stopped, or refused for ten seconds.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<IReadOnlyList<LockRequest>> ListAsync(CancellationToken cancellationToken = default)
     {
-        ThrowIfStopped(cancellationToken);
-        QueryResult<LockRequest[]> list = await Local!.Group
-            .QueryAsync(static (ILockHost host, int _) => host.Locks.List(), 0, default, cancellationToken)
-            .ConfigureAwait(false);
-        return list.Value ?? throw new LockRefusedException(
-            new LockReply(LockStatus.Unavailable, Detail: $"Cannot list the locks: {list.Point.Refusal}"));
+        TimeSpan deadline = _options.Clock() + _options.AnswerTimeout;
+        while (true)
+        {
+            ThrowIfStopped(cancellationToken);
+            QueryResult<LockRequest[]> list = await Local!.Group
+                .QueryAsync(static (ILockHost host, int _) => host.Locks.List(), 0, default, cancellationToken)
+                .ConfigureAwait(false);
+            if (!list.Point.Refusal.IsTransient || Local.HasEnded || _options.Clock() >= deadline)
+            {
+                return list.Value ?? throw new LockRefusedException(
+                    new LockReply(LockStatus.Unavailable, Detail: $"Cannot list the locks: {list.Point.Refusal}"));
+            }
+
+            await Task.Delay(LockRetries.Delay, cancellationToken).ConfigureAwait(false);
+        }
     }
 
     /// <summary>Takes a lock from its holder, and grants it at once to the next waiter.</summary>
@@ -140,9 +149,9 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
     /// when the lease expires.</param>
     public async Task StopAsync(CancellationToken cancellationToken = default)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(StopWaitMax);
-        await CloseAsync(patience.Token).ConfigureAwait(false);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(StopWaitMax);
+        await CloseAsync(timeout.Token).ConfigureAwait(false);
     }
 
     /// <summary>Ends all waits and closes the session. Handles that are still held are lost: their tokens are cancelled
@@ -231,7 +240,7 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
         }
     }
 
-    private async Task CloseAsync(CancellationToken patience)
+    private async Task CloseAsync(CancellationToken holdersTimeout)
     {
         await _disposed.CancelAsync().ConfigureAwait(false);
         Task<LockSession>? last;
@@ -242,7 +251,7 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
 
         await Task.WhenAny(last ?? Task.CompletedTask).ConfigureAwait(false);
         Task closing = last is { IsCompletedSuccessfully: true }
-            ? (await last.ConfigureAwait(false)).CloseAsync(patience)
+            ? (await last.ConfigureAwait(false)).CloseAsync(holdersTimeout)
             : Task.CompletedTask;
         await Task.WhenAll(closing, _expiry).ConfigureAwait(false);
     }

@@ -142,14 +142,14 @@ internal sealed class LockSession
     }
 
     /// <summary>Ends the session, and closes it once its holders have released or had their time to stop.</summary>
-    /// <param name="patience">Ends the wait for the holders. The session is then left to expire.</param>
-    internal async Task CloseAsync(CancellationToken patience)
+    /// <param name="holdersTimeout">Ends the wait for the holders. The session is then left to expire.</param>
+    internal async Task CloseAsync(CancellationToken holdersTimeout)
     {
         End();
         TimeSpan stopAt = _options.Clock() + (_options.LeaseDuration / 10);
         while (HasHolders() && _options.Clock() < stopAt)
         {
-            if (patience.IsCancellationRequested || _transport.HasEnded)
+            if (holdersTimeout.IsCancellationRequested || _transport.HasEnded)
             {
                 return;
             }

@@ -39,6 +39,22 @@ public sealed class LockOperationTests
     }
 
     [Fact]
+    public async Task Listing_waits_through_an_outage_until_its_timeout()
+    {
+        await using LockCluster cluster = await LockCluster.StartAsync();
+        cluster.Engines.Partition(3);
+        Task expired = cluster[3].ListAsync().AsTask();
+        cluster.Clocks[3].Advance(LockCluster.Limit / ManualClock.Lease);
+        Task<IReadOnlyList<LockRequest>> listing = cluster[3].ListAsync().AsTask();
+
+        await Assert.ThrowsAsync<LockRefusedException>(() => expired.WaitAsync(LockCluster.Limit));
+        Assert.False((await cluster.Groups[3].ReadAsync(Read.Linearizable)).IsGranted);
+        cluster.Engines.Heal();
+
+        Assert.Empty(await listing.WaitAsync(LockCluster.Limit));
+    }
+
+    [Fact]
     public async Task A_holder_that_would_not_notice_is_not_forced_out()
     {
         await using LockCluster cluster = await LockCluster.StartAsync();

@@ -95,11 +95,13 @@ public sealed class RecipeMonitoringTests
         await UntilAsync(async () =>
         {
             json = await http.GetStringAsync(new Uri(cluster.UrlOf(1), "coreengine?format=json"));
-            return (status = JsonNode.Parse(json))!["recipes"]![1]!["locks"] is not null;
+            status = JsonNode.Parse(json)!;
+
+            // Both depend on reads with a short timeout.
+            return status["recipes"]![1]!["locks"] is not null && (string?)status["selected"]!["health"] == "Degraded";
         });
 
         (JsonNode mail, JsonNode locks) = (status!["recipes"]![0]!, status["recipes"]![1]!["locks"]!);
-        Assert.Equal("Degraded", (string?)status["selected"]!["health"]);
         Assert.Equal("4 1 0.4", Join(mail["outbox"]!, "pendingEffects", "parkedEffects", "usage"));
         Assert.Equal("bad<b> 3 No such address: bad<b>", Join(mail["keys"]![0]!, "key", "effects", "parked"));
         Assert.Equal(1, (int)mail["consumers"]!);

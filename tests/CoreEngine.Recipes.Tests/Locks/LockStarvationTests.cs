@@ -37,13 +37,24 @@ public sealed class LockStarvationTests
             for (int renewal = 0; renewal < 8 || !heir.IsCompleted; renewal++)
             {
                 Assert.InRange(renewal, 0, 200);
-                cluster.Clocks[1].Advance(0.2);
-                Until(() => bystander.TimeToStop == ManualClock.Lease * 0.85);
+                Renew(cluster.Clocks[1], bystander);
             }
 
             Assert.All([next.Result, heir.Result], handle => Assert.True(handle.FencingToken > held.FencingToken));
             Assert.True(heir.Result.IsHeld && bystander.IsHeld);
         });
+    }
+
+    /// <summary>A renewal that meets an election is repeated only if the clock moves on by the retry delay.</summary>
+    private static void Renew(ManualClock clock, LockHandle handle)
+    {
+        clock.Advance(0.2);
+        TimeSpan stopAt = clock.Now() + (ManualClock.Lease * 0.85);
+        for (int seconds = 0; !SpinWait.SpinUntil(() => clock.Now() + handle.TimeToStop >= stopAt, 1000); seconds++)
+        {
+            Assert.InRange(seconds, 0, LockCluster.Limit.TotalSeconds);
+            clock.Advance(LockRetries.Delay / ManualClock.Lease);
+        }
     }
 
     private static void Until(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, LockCluster.Limit));

@@ -218,7 +218,7 @@ public class OperationTests
         using var listener = new MeterListener();
         listener.InstrumentPublished = static (instrument, self) =>
         {
-            if (instrument.Name.StartsWith(Prefix, StringComparison.Ordinal))
+            if (instrument.Meter.Tags?.Contains(new("outbox", "gauged")) == true)
             {
                 self.EnableMeasurementEvents(instrument);
             }

@@ -125,8 +125,10 @@ internal static class Quiescence
     {
         if (state.Role == Role.Leader)
         {
-            bool isReply = header.Type is MessageType.AppendReply or MessageType.Quiesce;
-            if (!isReply || (state.IsQuiescent && member >= 0 && state.Peers[member].Match != state.LastIndex))
+            // A non-member may request pre-votes forever, and gets no heartbeats that would stop it.
+            bool isPassive = header.Type is MessageType.AppendReply or MessageType.Quiesce
+                || (member < 0 && header.Type == MessageType.PreVoteRequest);
+            if (!isPassive || (state.IsQuiescent && member >= 0 && state.Peers[member].Match != state.LastIndex))
             {
                 Touch(state);
             }

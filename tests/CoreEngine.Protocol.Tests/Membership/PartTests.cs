@@ -68,6 +68,36 @@ public sealed class PartTests
     }
 
     [Fact]
+    public void Raft_S32_ALearnerWhoseAdditionWasLostDoesNotKeepTheGroupAwake()
+    {
+        var first = new Configuration(Configuration.FirstEpoch, [Change.Voter(1), Change.Voter(2), Change.Voter(3)]);
+        var cluster = new Cluster(4, change: options => options with
+        {
+            First = options.Replica <= 3 ? first : Configuration.None,
+            QuiesceAfterNs = 100_000_000,
+        });
+        cluster.Elect(1);
+        cluster.Isolate(2);
+        cluster.Isolate(3);
+        Assert.Equal(RefusalCode.None, cluster[1].Change(Change.Learn(4)).Refusal.Code);
+        cluster.Run(100);
+        Assert.True(cluster[4].State.Self >= 0);
+        cluster[1].Crash();
+        cluster.Heal();
+        cluster.Run(2000);
+        cluster[1].Restart();
+        cluster.Run(2000);
+
+        Node leader = cluster.Nodes.Single(n => n.Role == Role.Leader);
+        Assert.Null(leader.State.Configuration.Find(4));
+        for (int step = 0; step < 100; step++)
+        {
+            cluster.Run(10);
+            Assert.True(leader.Core.IsQuiescent);
+        }
+    }
+
+    [Fact]
     public void Raft_S32_ALearnerCountsInNoQuorum()
     {
         Cluster cluster = Change.Of(3, 4);

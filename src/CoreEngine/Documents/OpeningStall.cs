@@ -23,6 +23,15 @@ internal static class OpeningStall
                 + "(Engine.ChangeReplicasAsync) at another replica.";
         }
 
+        bool isLeftOut = control.Members.IsRemoved
+            || loop.Shard.Roster?.InitialMembers.Contains(loop.Shard.Replica) == false;
+        if (control.Runtime.Configuration.Epoch == 0 && isLeftOut)
+        {
+            return $"Replica {loop.Shard.Replica} is not a member of the control group, which forms from the cluster's "
+                + "voters, without learners. Open a document at every voter, then add this replica there with "
+                + "Document.Control.AddLearnerAsync or ChangeMembersAsync.";
+        }
+
         uint[] peers = members.Length > 0
             ? [.. members.Where(member => member != loop.Shard.Replica)]
             : [.. loop.Shard.Options.Peers.Select(static peer => peer.Replica)];

@@ -61,6 +61,7 @@ public sealed class WaitEndTests
         await using var cluster = await InMemoryCluster.StartAsync();
         (Group leader, Group group) = await WithLearnerAsync(await OpenAsync(cluster));
         await CommitAsync(group, 1);
+        await AssertAppliedAsync(group, 1);
         Member self = leader.Members.Members.Single(static member => member.Replica == 3);
         await RemoveAsync(leader);
         await Assert.ThrowsAsync<InvalidOperationException>(group.WaitAsync(Frontier.Applied, Far).Soon);
@@ -76,6 +77,28 @@ public sealed class WaitEndTests
         await CommitAsync(leader, 2);
         Assert.Equal(2, await read.Soon());
         await group.WaitAsync(Frontier.Applied, leader.Frontiers.Applied).Soon();
+    }
+
+    [Fact]
+    public async Task A_learner_that_opens_the_first_document_is_told_how_to_join()
+    {
+        await using var cluster = await InMemoryCluster.StartAsync();
+        (Group voter, _) = await WithLearnerAsync(await OpenAsync(cluster));
+        await UntilAsync(() => cluster[1].Host.Roster.Voters.Length + cluster[2].Host.Roster.Voters.Length
+            + cluster[3].Host.Roster.Voters.Length == 6);
+        var options = new DocumentOptions { Number = 7, OpenTimeout = Cluster.Patience };
+        Document[] documents = await Task.WhenAll(OpenNotesAsync(1, options), OpenNotesAsync(2, options));
+
+        EngineOpenException error = await Assert.ThrowsAsync<EngineOpenException>(
+            () => OpenNotesAsync(3, options with { OpenTimeout = TimeSpan.FromMilliseconds(250) }));
+        Assert.Contains("Replica 3 is not a member of the control group", error.Message, StringComparison.Ordinal);
+
+        Member learner = voter.Members.Members.Single(static member => member.Replica == 3);
+        await ChangeAsync(documents[0].Control, new() { Set = [learner] }, static members => members.Count == 3);
+        Assert.Equal(3, (await OpenNotesAsync(3, options)).Control.Members.Members.Count);
+
+        Task<Document> OpenNotesAsync(uint replica, DocumentOptions wanted) =>
+            cluster[replica].OpenDocumentAsync("notes", wanted).AsTask();
     }
 
     private static IEnumerable<Row> Start(Group group, Document? document, Ending ending, string code)
@@ -125,8 +148,8 @@ public sealed class WaitEndTests
             groups[1],
             new() { Set = [new Member { Replica = 3, Kind = MemberKind.Learner }] },
             static members => members.Any(static member => member.Kind == MemberKind.Learner));
-        await UntilAsync(() => groups[3].Members is { IsJoint: false } known && known.Epoch == groups[1].Members.Epoch
-            && groups[3].Status.Role == "Follower");
+        await UntilAsync(() => groups[3].Status.Role == "Follower" && groups.Values.All(
+            static group => group.Members is { IsJoint: false, Members: [_, _, { Kind: MemberKind.Learner }] }));
         return (groups[1], groups[3]);
     }
 

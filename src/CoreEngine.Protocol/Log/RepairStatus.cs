@@ -40,7 +40,8 @@ internal readonly record struct RepairStatus(
             CultureInfo.InvariantCulture, $"entries {First}..{Last} of term {Term} are corrupt here; {peers}");
         string limits =
             (PossibleLoss & StateLoss.Vote) != 0
-            ? "does not vote, lead or follow until every member has reported its term"
+            ? "does not vote, lead or follow until every member has reported its term. If that does not end although "
+                + "the others have a leader, replace this replica"
             : PossibleLoss != StateLoss.None ? "does not vote or lead until a leader has confirmed the end of the log"
             : "votes as if its log were intact and cannot lead";
         return $"{lost}; this replica {limits}";

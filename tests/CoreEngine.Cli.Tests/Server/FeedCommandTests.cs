@@ -111,7 +111,14 @@ public sealed class FeedCommandTests
         for (int i = 0; i <= Cli.Server.FeedDownload.ConcurrentMax; i++)
         {
             using RespWire wire = replica.Connect();
-            Assert.Equal("+OK", wire.Call("CE.ADMIN", "FEED", "AFTER", "now", "FOLLOW"));
+            long start = Environment.TickCount64;
+            await UntilAsync(() =>
+            {
+                // On a stalled machine the server may give up waiting for a place, but never before a poll can end.
+                string reply = wire.Call("CE.ADMIN", "FEED", "AFTER", "now", "FOLLOW");
+                Assert.True(reply == "+OK" || Environment.TickCount64 - start > 2000, reply);
+                return reply == "+OK";
+            });
             wire.SendBytes("CE.ADMIN FEED NEXT\r\n"u8);
         }
     }

@@ -115,6 +115,7 @@ public sealed partial class Engine : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(options);
         Limits.Verify();
+        Protocol.Crdt.CrdtLimits.Verify();
         options = DurationLimits.Apply(options);
         OptionsCheck.Verify(options);
         EngineHost host = await EngineStartup.OpenAsync(options, cancellationToken).ConfigureAwait(false);

@@ -33,7 +33,7 @@ internal static class CrdtLimits
     /// <summary>Bytes of an interval on the wire and in the log: a transaction always fits.</summary>
     internal const int IntervalBytesMax = Limits.EntryBytesMax - 64;
 
-    /// <summary>Asserts the relations between the limits. Called once when a document opens.</summary>
+    /// <summary>Asserts the relations between the limits. Called when an engine opens.</summary>
     internal static void Verify()
     {
         Invariant.Holds(ElementBytesMax + StoredValueBytesMax + (DepthMax * (NameBytesMax + 4)) < EventBytesMax);

@@ -69,15 +69,6 @@ internal sealed class AntiEntropy
         }
     }
 
-    /// <summary>Releases the views held for peers, when the document closes or this instance is replaced.</summary>
-    internal void Close()
-    {
-        foreach (SyncPeer peer in _sync.Peers)
-        {
-            StateServing.Forget(_sync, peer);
-        }
-    }
-
     internal void LinkChanged(uint peer, bool isUp)
     {
         if (Find(_sync, peer) is { } changed && changed.IsUp != isUp)

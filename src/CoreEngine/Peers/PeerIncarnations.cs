@@ -107,18 +107,15 @@ internal sealed class PeerIncarnations
     /// The incarnation with which a replica last came, accepted or not; 0 if it never did. Adding a member by ID alone
     /// means this incarnation.
     /// </summary>
-    internal ulong LastSeen(uint replica) => _seen.GetValueOrDefault(replica);
+    internal ulong LastSeen(uint replica)
+    {
+        ulong seen = _seen.GetValueOrDefault(replica);
+        return seen == _removed.GetValueOrDefault(replica) && seen != LinkedIncarnation(replica) ? 0 : seen;
+    }
 
     /// <summary>Keeps a removed incarnation from being the default for a new member, except while it is connected.
     /// </summary>
-    internal void Forget(uint replica, ulong incarnation)
-    {
-        _removed[replica] = incarnation;
-        if (!_linked.ContainsKey(replica))
-        {
-            _ = _seen.TryRemove(new KeyValuePair<uint, ulong>(replica, incarnation));
-        }
-    }
+    internal void Forget(uint replica, ulong incarnation) => _removed[replica] = incarnation;
 
     /// <summary>Makes this the replica's accepted incarnation, because a configuration contains it.</summary>
     internal void Readmit(uint replica, ulong incarnation)
@@ -172,11 +169,6 @@ internal sealed class PeerIncarnations
         if (!change.Connected)
         {
             _ = _linked.Remove(change.Peer);
-            if (_removed.TryGetValue(change.Peer, out ulong removed))
-            {
-                Forget(change.Peer, removed);
-            }
-
             return true;
         }
 

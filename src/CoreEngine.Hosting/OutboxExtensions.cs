@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Concurrent;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
@@ -8,6 +9,7 @@ using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.Recipes.Outbox;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
@@ -55,6 +57,7 @@ public static class OutboxExtensions
             provider.GetRequiredKeyedService<Group>(name),
             provider.GetRequiredKeyedService<IEffectSink>(name),
             options with { Logger = options.Logger ?? provider.GetService<ILogger<OutboxDispatcher>>() }));
+        builder.Services.TryAddSingleton(static _ => new StartedDispatchers());
         builder.Services.AddSingleton<IHostedService>(provider => new DispatcherService(provider, name));
         return builder;
     }
@@ -80,15 +83,16 @@ public static class OutboxExtensions
         OutboxOptions? options = null,
         string contentType = "application/json",
         Action<HttpRequestMessage, CertifiedEffect>? prepare = null,
-        int maxConcurrency = 16)
+        int? maxConcurrency = null)
         where TMachine : class, IOutboxMachine => builder.AddOutbox<TMachine>(
             name,
-            provider => new HttpEffectSink(endpoint)
+            provider =>
             {
-                GetClient = client is null ? null : () => client(provider),
-                ContentType = contentType,
-                Prepare = prepare,
-                MaxConcurrency = maxConcurrency,
+                Func<HttpClient>? get = client is null ? null : () => client(provider);
+                return maxConcurrency is { } max
+                    ? new HttpEffectSink(endpoint)
+                    { GetClient = get, ContentType = contentType, Prepare = prepare, MaxConcurrency = max }
+                    : new HttpEffectSink(endpoint) { GetClient = get, ContentType = contentType, Prepare = prepare };
             },
             options);
 
@@ -148,18 +152,21 @@ public static class OutboxExtensions
         }
     }
 
-    /// <summary>Hosted services stop before the engine does, so the dispatcher can record its last deliveries.
-    /// </summary>
+    private sealed class StartedDispatchers : ConcurrentQueue<OutboxDispatcher>;
+
+    /// <summary>Hosted services stop before the engine does, so the dispatcher can record its last deliveries. They
+    /// stop one after another, so the first drains all outboxes.</summary>
     private sealed class DispatcherService(IServiceProvider services, string name) : IHostedService
     {
-        private Func<ValueTask>? _stop;
+        private readonly StartedDispatchers _started = services.GetRequiredService<StartedDispatchers>();
 
         public Task StartAsync(CancellationToken cancellationToken)
         {
-            _stop = services.GetRequiredKeyedService<OutboxDispatcher>(name).DisposeAsync;
+            _started.Enqueue(services.GetRequiredKeyedService<OutboxDispatcher>(name));
             return Task.CompletedTask;
         }
 
-        public Task StopAsync(CancellationToken cancellationToken) => _stop?.Invoke().AsTask() ?? Task.CompletedTask;
+        public Task StopAsync(CancellationToken cancellationToken) =>
+            Task.WhenAll(_started.Select(static dispatcher => dispatcher.DisposeAsync().AsTask()));
     }
 }

@@ -112,6 +112,34 @@ public class OutboxHostingTests
         Assert.Equal(3, cluster[1].GetRequiredKeyedService<IEffectSink>("shop").MaxConcurrency);
     }
 
+    /// <summary>The first outbox's drain ends at once, and only its cancellation lets the second one's call end.
+    /// </summary>
+    [Fact]
+    public async Task The_host_drains_all_outboxes_at_once()
+    {
+        var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var patient = new OutboxOptions { DeliveryTimeout = TimeSpan.FromDays(1), DrainTimeout = TimeSpan.FromDays(1) };
+        var first = new WaitingSink(token =>
+        {
+            _ = token.Register(cancelled.SetResult);
+            return cancelled.Task;
+        });
+        var second = new WaitingSink(_ => cancelled.Task);
+        await using var cluster = new HostCluster(1, engine => engine
+            .AddOutbox<Invoices>("first", _ => first, patient with { DrainTimeout = TimeSpan.FromMilliseconds(1) })
+            .AddOutbox<Invoices>("second", _ => second, patient));
+        await cluster.StartAllAsync();
+        foreach (string name in (string[])["first", "second"])
+        {
+            IGroup<Invoices> group = cluster[1].GetRequiredKeyedService<IGroup<Invoices>>(name);
+            await HostCluster.CommitAsync(group, new OutboxCommand<string>("alice"));
+        }
+
+        await UntilAsync(() => first.IsCalled && second.IsCalled);
+        await cluster.StopAsync(1).WaitAsync(TimeSpan.FromMinutes(2));
+        Assert.True(cancelled.Task.IsCompleted);
+    }
+
     private static async Task<OutboxDispatcher> EmitTwoAsync(HostCluster cluster)
     {
         IGroup<Invoices> shop = cluster[1].GetRequiredService<IGroup<Invoices>>();
@@ -127,6 +155,19 @@ public class OutboxHostingTests
         insert.CommandText = "CREATE TABLE IF NOT EXISTS invoices (text TEXT); INSERT INTO invoices VALUES (@text)";
         _ = insert.Parameters.Add(new SqliteParameter("@text", effect.Text));
         _ = await insert.ExecuteNonQueryAsync(token);
+    }
+
+    private sealed class WaitingSink(Func<CancellationToken, Task> wait) : IEffectSink
+    {
+        internal bool IsCalled { get; private set; }
+
+        public async ValueTask<DeliveryResult> DeliverAsync(EffectBatch batch, CancellationToken cancellationToken)
+        {
+            Task call = wait(cancellationToken);
+            IsCalled = true;
+            await call;
+            return DeliveryResult.Applied;
+        }
     }
 
     private sealed class Scoped : IDisposable

@@ -22,7 +22,7 @@ internal sealed class DeliveryLoop(
     private readonly DispatcherEpoch _epoch = new(term, backlog.Read(static (_, history) => history.Rewinds));
     private readonly SinkDatabases _databases = new(backlog, options, term);
     private readonly DeliverySchedule _schedule =
-        new(backlog, options, sink.BatchSize, sink.Concurrency, new((ulong)Stopwatch.GetTimestamp()));
+        new(backlog, options, sink.BatchSize, sink.Concurrency, sink.CallsMax, new((ulong)Stopwatch.GetTimestamp()));
     private readonly SemaphoreSlim _wake = new(0);
     private readonly List<Call> _calls = [];
     private readonly long _started = Stopwatch.GetTimestamp();
@@ -97,7 +97,7 @@ internal sealed class DeliveryLoop(
 
     private TimeSpan Idle(bool drains)
     {
-        TimeSpan due = !drains && _calls.Count < sink.Concurrency ? _schedule.NextDue(Now) : TimeSpan.MaxValue;
+        TimeSpan due = !drains && _calls.Count < sink.CallsMax ? _schedule.NextDue(Now) : TimeSpan.MaxValue;
         due = _recording is null && _schedule.Reports.Count > 0 && _nextReport < due ? _nextReport : due;
         return TimeSpan.FromMilliseconds(
             double.Clamp(double.Ceiling((due - Now).TotalMilliseconds), 1, options.MaxRetryDelay.TotalMilliseconds));
@@ -161,7 +161,7 @@ internal sealed class DeliveryLoop(
 
     private void StartCalls(CancellationToken cancellationToken)
     {
-        while (_calls.Count < sink.Concurrency && _schedule.TakeBatch(Now) is { Count: > 0 } effects)
+        while (_calls.Count < sink.CallsMax && _schedule.TakeBatch(Now) is { Count: > 0 } effects)
         {
             Start(effects, cancellationToken);
         }

@@ -12,9 +12,11 @@ internal sealed class DeliveryQueue<T>(OutboxOptions options, int batchSizeMax, 
     private const int TokensPerSuccess = 5;
 
     private readonly TimeSpan _token = options.Backoff(1);
-    private readonly int _batchSizeMax = batchSizeMax;
     private TimeSpan _troubledUntil;
     private bool _takesNewest;
+
+    /// <summary>The shortest call since the latest one with a single effect: at least a call's fixed cost.</summary>
+    private TimeSpan _shortest;
 
     internal LinkedList<T> Keys { get; } = new();
 
@@ -22,7 +24,7 @@ internal sealed class DeliveryQueue<T>(OutboxOptions options, int batchSizeMax, 
     /// failing ones.</summary>
     internal LinkedListNode<T>? Next => _takesNewest ? Keys.Last : Keys.First;
 
-    internal int BatchSize { get; private set; } = batchSizeMax;
+    internal int BatchSize { get; private set; } = 1;
 
     internal int Calls { get; private set; }
 
@@ -43,13 +45,20 @@ internal sealed class DeliveryQueue<T>(OutboxOptions options, int batchSizeMax, 
         Calls++;
     }
 
-    /// <summary>Grows the batch towards what takes half of the timeout.</summary>
+    /// <summary>Sizes the batch, by at most doubling it, to take half of a drain or of the timeout. It may take twice
+    /// as long as a single effect, so that a sink with a high cost per call still gets batches.</summary>
     internal void Succeed(int effects, TimeSpan elapsed)
     {
         Calls--;
         OpensAt -= _token * TokensPerSuccess;
-        double fitting = effects * double.Min(2, options.DeliveryTimeout / 2 / elapsed);
-        BatchSize = int.Clamp((int)fitting, BatchSize, _batchSizeMax);
+        _shortest = effects == 1 || elapsed < _shortest ? elapsed : _shortest;
+        double timeout = options.DeliveryTimeout.TotalSeconds;
+        double target = double.Clamp(
+            2 * _shortest.TotalSeconds, double.Min(options.DrainTimeout.TotalSeconds, timeout) / 2, timeout * 0.75);
+
+        // Rounding up a little lets a batch of one grow although its calls vary.
+        double fitting = (effects * target / elapsed.TotalSeconds) + 0.25;
+        BatchSize = int.Clamp((int)double.Min(fitting, int.Max(BatchSize, 2 * effects)), 1, batchSizeMax);
     }
 
     /// <param name="weight">The share of a pause that the failure costs.</param>

@@ -12,7 +12,7 @@ namespace CoreEngine.Recipes.Outbox;
 /// previous one, without waiting for that acknowledgement to commit. The schedule cannot see where a sink sends a key,
 /// so it sorts keys by their <see cref="Standing"/>, and limits the failures of each standing separately.</remarks>
 internal sealed class DeliverySchedule(
-    EffectBacklog backlog, OutboxOptions options, int batchSize, int concurrency, Prng random)
+    EffectBacklog backlog, OutboxOptions options, int batchSize, int concurrency, int callsMax, Prng random)
 {
     private const int BatchBytesMax = 4 * 1024 * 1024;
     private const int AbandonedPerKeyMax = 2;
@@ -27,7 +27,7 @@ internal sealed class DeliverySchedule(
 
     /// <summary>Keys that were healthy when they ran out of effects.</summary>
     private readonly HashSet<string> _remembered = new(StringComparer.Ordinal);
-    private int _calls;
+    private readonly CallSlots _slots = new(concurrency, callsMax);
     private int _turn;
     private long _successes;
 
@@ -61,9 +61,12 @@ internal sealed class DeliverySchedule(
     internal TimeSpan NextDue(TimeSpan now)
     {
         TimeSpan next = _timers.TryPeek(out _, out TimeSpan due) ? due : TimeSpan.MaxValue;
-        foreach (DeliveryQueue<Lane> queue in _queues)
+        for (int index = 0; index < _queues.Length; index++)
         {
-            next = queue.OpensAt < next && CanCall(queue, now) ? queue.OpensAt : next;
+            TimeSpan opens = CanCall((Standing)index, now) ? _queues[index].OpensAt
+                : _queues[index].Keys.Count > 0 ? _slots.At(now).NextFree
+                : TimeSpan.MaxValue;
+            next = opens < next ? opens : next;
         }
 
         return next > now ? next : now;
@@ -125,7 +128,7 @@ internal sealed class DeliverySchedule(
             if (Fill(queue, now) is { Count: > 0 } batch)
             {
                 queue.Start(now);
-                _calls++;
+                _slots.Add(now, queue == _queues[(int)Standing.Healthy]);
                 return batch;
             }
         }
@@ -154,6 +157,7 @@ internal sealed class DeliverySchedule(
             {
                 lane.Delivered = run.Last().Position;
                 lane.Standing = elapsed > options.DeliveryTimeout / 100 ? Standing.Slow : Standing.Healthy;
+                _slots.KeepsReserve |= lane.Standing == Standing.Healthy;
                 Reports.Enqueue((lane.Key, new(lane.Delivered, result.SinkCount)));
                 Release(lane.Key, now);
             }
@@ -166,8 +170,26 @@ internal sealed class DeliverySchedule(
 
     private double Jitter() => 1 - (random.Between(0, 256) / 1024.0);
 
-    private bool CanCall(DeliveryQueue<Lane> queue, TimeSpan now) =>
-        queue.Keys.Count > 0 && (queue == _queues[(int)Standing.Healthy] || queue.HasSlot(_calls, now));
+    private bool CanCall(Standing standing, TimeSpan now)
+    {
+        DeliveryQueue<Lane> queue = _queues[(int)standing];
+        if (queue.Keys.Count == 0 || queue.Calls >= CallsMaxOf(standing))
+        {
+            return false;
+        }
+
+        (int used, bool admitsHealthy, bool admitsOthers, _) = _slots.At(now);
+        return standing == Standing.Healthy ? admitsHealthy : admitsOthers && queue.HasSlot(used, now);
+    }
+
+    /// <summary>Slots that late calls give up are for keys that may be healthy, not for more load on a slow endpoint.
+    /// </summary>
+    private int CallsMaxOf(Standing standing) => standing switch
+    {
+        Standing.Slow or Standing.Failing => concurrency,
+        Standing.Retrying => 4 * concurrency,
+        _ => callsMax,
+    };
 
     /// <summary>The open queue with the fewest calls in flight. Equal ones take turns.</summary>
     private DeliveryQueue<Lane>? ChooseQueue(TimeSpan now)
@@ -177,7 +199,7 @@ internal sealed class DeliverySchedule(
         {
             int index = (last + i) % _queues.Length;
             DeliveryQueue<Lane> queue = _queues[index];
-            if (queue.OpensAt <= now && CanCall(queue, now) && queue.Calls < (best?.Calls ?? int.MaxValue))
+            if (queue.OpensAt <= now && queue.Calls < (best?.Calls ?? int.MaxValue) && CanCall((Standing)index, now))
             {
                 (best, _turn) = (queue, index);
             }
@@ -215,7 +237,7 @@ internal sealed class DeliverySchedule(
     {
         Lane lane = _lanes[batch[0].Key];
         (DeliveryQueue<Lane> queue, TimeSpan elapsed) = (_queues[(int)lane.Standing], now - lane.Started);
-        _calls--;
+        _slots.Remove(lane.Started, lane.Standing == Standing.Healthy);
         if (result.Status == DeliveryStatus.Applied)
         {
             _successes += batch.Count;

@@ -38,6 +38,7 @@ public sealed class HttpEffectSink : IEffectSink
     /// </summary>
     private readonly ConcurrentDictionary<Uri, (long Until, string? Reason)> _holds = new();
     private readonly bool? _usesProofs;
+    private readonly int? _maxConcurrency;
 
     /// <summary>Creates the sink.</summary>
     /// <param name="endpoint">An HTTP or HTTPS address. <c>{key}</c> in its path or query stands for the effect's key,
@@ -75,8 +76,9 @@ public sealed class HttpEffectSink : IEffectSink
     /// <summary>Supplies each request's client in place of the constructor's. The sink does not dispose it.</summary>
     public Func<HttpClient>? GetClient { get; init; }
 
-    /// <inheritdoc/>
-    public int MaxConcurrency { get; init; } = 16;
+    /// <summary>The most concurrent requests, from 1 to 256. If it is not set, it is 16, and requests that have run for
+    /// half a second do not count, up to 256 in all.</summary>
+    public int MaxConcurrency { get => _maxConcurrency ?? 16; init => _maxConcurrency = value; }
 
     /// <summary>Whether <see cref="Prepare"/> reads <see cref="EffectCertificate.Proof"/>, which is never sent
     /// otherwise. The default is true if Prepare is set. False makes a group with keys deliver far faster.</summary>
@@ -84,6 +86,8 @@ public sealed class HttpEffectSink : IEffectSink
 
     /// <summary>Otherwise a call cannot block, and needs no thread of its own.</summary>
     internal bool RunsApplicationCode => Prepare is not null || GetClient is not null || _client != SharedClient;
+
+    internal bool HasDefaultConcurrency => _maxConcurrency is null;
 
     private bool HasKey => _template.Contains(Placeholder, StringComparison.Ordinal);
 
@@ -152,7 +156,8 @@ public sealed class HttpEffectSink : IEffectSink
         }
 
         string excerpt = await ReadExcerptAsync(response.Content, cancellationToken).ConfigureAwait(false);
-        return result with { Reason = $"{result.Reason} {excerpt}".TrimEnd() };
+        string wait = result.Hold.Ticks > 0 ? $" Retry-After holds it for {result.Hold.TotalSeconds:F0} s." : "";
+        return result with { Reason = $"{result.Reason}{wait} {excerpt}".TrimEnd() };
     }
 
     /// <summary>If the table is full, only the key waits.</summary>

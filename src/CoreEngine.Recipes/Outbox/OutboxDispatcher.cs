@@ -131,7 +131,8 @@ public sealed class OutboxDispatcher : IAsyncDisposable
     /// <summary>Deletes a key's pending effects, parked or not, in one log entry. They are not sent from then on, even
     /// to a restored database. A call that is in flight may still apply some.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="throughId">The last effect to delete, or null for all that are pending now.</param>
+    /// <param name="throughId">The last effect to delete, or null for all that are pending now. The result is Rejected
+    /// unless it is a pending effect of this key.</param>
     /// <param name="cancellationToken">Stops the wait. The effects may still be deleted.</param>
     /// <exception cref="ArgumentException">The ID is not from this group.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
@@ -142,10 +143,10 @@ public sealed class OutboxDispatcher : IAsyncDisposable
         EffectPosition? through = ParseId(throughId);
         (ReadResult read, (int count, EffectPosition last, ulong rewinds)) = await _group.QueryAsync(
             machine => machine.Backlog.Read(Find), Read.Linearizable, cancellationToken).ConfigureAwait(false);
-        if (count == 0)
+        if (count == 0 || last != (through ?? last))
         {
             return read.IsGranted
-                ? new(CommandStatus.Rejected, "No such effect is pending. Check the key with GetLargestKeys.")
+                ? new(CommandStatus.Rejected, "The key has no such pending effect. Check it with ListPendingAsync.")
                 : new(CommandStatus.Refused, read.Refusal.ToString());
         }
 

@@ -25,6 +25,7 @@ public static class OutboxFeed
     /// <param name="createMachine">Makes a new state machine, whose serializer and migrations read the state. Its state
     /// is replaced, so it must not belong to a group.</param>
     /// <param name="cancellationToken">Stops reading.</param>
+    /// <exception cref="ArgumentException">The state machine has been opened in a group.</exception>
     /// <exception cref="System.IO.InvalidDataException">Another kind of state machine wrote the snapshot.</exception>
     /// <exception cref="FeedException">The rest of the snapshot cannot be delivered.</exception>
     public static async Task<TState> ReadStateAsync<TState, TCommand, TReply>(
@@ -35,6 +36,13 @@ public static class OutboxFeed
         ArgumentNullException.ThrowIfNull(snapshot);
         ArgumentNullException.ThrowIfNull(createMachine);
         OutboxStateMachine<TState, TCommand, TReply> machine = createMachine();
+        if (machine.IsReplica)
+        {
+            throw new ArgumentException(
+                "The state machine belongs to a group, whose state the snapshot would overwrite. Return a new one.",
+                nameof(createMachine));
+        }
+
         await ((IStateMachine)machine).RestoreAsync(snapshot, cancellationToken).ConfigureAwait(false);
         return machine.State;
     }

@@ -98,11 +98,11 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
                 + $"{Quote(full.Head.Key)}. Repair their destination, purge them or raise OutboxLimits.MaxKeyPercent";
         }
 
-        TimeSpan waited = AgeOfOldest(pending.Heads.Where(static head => head.Parking is null));
-        if (waited >= overdueAfter)
+        StoredEffect? oldest = pending.Heads.Where(static it => it.Parking is null).MinBy(static it => it.EmittedMs);
+        if (oldest?.Age is { } waited && waited >= overdueAfter)
         {
             yield return $"the outbox cannot deliver or is behind: an effect has waited {(long)waited.TotalSeconds} s. "
-                + "Check the sink, and that the leader runs a dispatcher. "
+                + $"Its key is {Quote(oldest.Key)}. Check the sink, and that the leader runs a dispatcher. "
                 + (failure is null ? "The leader logs its failures" : $"The last failure here was {Quote(failure)}");
         }
     }

@@ -77,6 +77,8 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
 
     EffectBacklog IOutboxMachine.Backlog => Backlog;
 
+    internal bool IsReplica => WasOpenedInGroup;
+
     /// <summary>An optional hash of <see cref="State"/>. The backlog is always hashed.</summary>
     protected virtual ulong ApplicationHash => 0;
 

@@ -36,6 +36,9 @@ internal sealed class SinkCaller
 
     internal int Concurrency { get; }
 
+    /// <summary>The most calls in flight, including late ones. A declared concurrency is never exceeded.</summary>
+    internal int CallsMax => _sink is HttpEffectSink { HasDefaultConcurrency: true } ? ConcurrencyMax : Concurrency;
+
     internal bool UsesProofs { get; }
 
     /// <summary>Never throws, and returns at most the grace period after the timeout or cancellation.</summary>

@@ -62,6 +62,9 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     /// then refused with this text and <c>NotDeployed</c> until no member can be one. Read once.</summary>
     protected virtual string? UpgradeReason => null;
 
+    /// <summary>Whether this instance has been opened in a group, after which only the engine may change it.</summary>
+    protected bool WasOpenedInGroup => _warn is not null;
+
     /// <summary>A hash of the indexes of rejected commands. It exposes a replica that rejects what the others apply.
     /// </summary>
     private protected ulong RejectionDigest { get; set; }

@@ -35,9 +35,23 @@ public sealed class HttpFailureTests : HttpMessageHandler
             Assert.Equal(DeliveryStatus.Unavailable, result.Status);
             Assert.InRange(result.Hold.TotalMinutes, 50, 60);
             Assert.Contains("429", result.Reason, StringComparison.Ordinal);
+            Assert.Contains("Retry-After", result.Reason, StringComparison.Ordinal);
         }
 
         Assert.Equal(expected, string.Join(' ', _requested));
+    }
+
+    [Fact]
+    public void Only_an_HTTP_sink_without_a_declared_concurrency_may_exceed_it()
+    {
+        var endpoint = new Uri("http://127.0.0.1/{key}");
+        IEffectSink[] sinks =
+        [
+            new HttpEffectSink(endpoint),
+            new HttpEffectSink(endpoint) { MaxConcurrency = 16 },
+            new DelegateSink(_ => default),
+        ];
+        Assert.Equal([256, 16, 16], Array.ConvertAll(sinks, sink => new SinkCaller(sink, new()).CallsMax));
     }
 
     [Fact]

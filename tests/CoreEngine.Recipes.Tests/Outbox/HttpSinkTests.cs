@@ -36,7 +36,7 @@ public sealed class HttpSinkTests : IDisposable
         ParkedEffect parked = (await cluster.ParkedAsync(1))[0];
         _ = await cluster.UntilStatusAsync(status => status.PendingEffects == 1);
 
-        Assert.Equal("The endpoint returned 500 Internal Server Error.", parked.Reason);
+        Assert.Equal("The endpoint returned 500 Internal Server Error. Retry-After holds it for 7 s.", parked.Reason);
         Assert.Equal([parked.Id, parked.Id, parked.Id], Header("500", "Idempotency-Key"));
         Assert.NotEqual(parked.Id, Assert.Single(Header("b1", "Idempotency-Key")));
         Assert.Equal([$"{cluster.Groups[1].Group.Status.Term}"], Header("b1", "CoreEngine-Fence"));

@@ -90,7 +90,9 @@ public class OperationTests
         Assert.Equal("a1 a2 a3", Texts(await ListAsync("a", parked[0].Id)));
         Assert.Empty(await ListAsync("unknown\uD800", null));
 
+        Assert.Equal(CommandStatus.Rejected, (await outbox.PurgeAsync("b", page[1].Id)).Status);
         await PurgeAsync(outbox, "a", page[1].Id);
+        Assert.Equal(CommandStatus.Rejected, (await outbox.PurgeAsync("b", page[1].Id)).Status);
         Assert.Equal("a3", Texts(await ListAsync("a", page[0].Id)));
         Assert.Equal(CommandStatus.Rejected, (await outbox.PurgeAsync("a", page[1].Id)).Status);
         Assert.Equal(CommandStatus.Rejected, (await outbox.PurgeAsync("unknown")).Status);
@@ -190,6 +192,20 @@ public class OperationTests
         Assert.Equal((2, 6, 0.1, 1), (values["effects"], values["size"], values["usage"], values["parked"]));
         await cluster.Dispatchers[1].DisposeAsync();
         Assert.Empty(Measure());
+    }
+
+    [Fact]
+    public async Task The_problem_of_an_overdue_effect_names_its_key()
+    {
+        await using OutboxCluster cluster = await StartAsync();
+        cluster.Dispatch(
+            new DelegateSink(_ => new(DeliveryStatus.Unavailable) { RetryAfter = TimeSpan.FromHours(1) }),
+            Fast with { OverdueAfter = TimeSpan.FromMilliseconds(1) });
+        await cluster.SendAsync("a1");
+
+        await UntilAsync(() => cluster.Dispatchers[1].Problems.Count > 0);
+
+        Assert.Contains("Its key is \"a\"", cluster.Dispatchers[1].Problems.Single(), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -40,6 +40,15 @@ public class OutboxFeedTests
     }
 
     [Fact]
+    public async Task A_groups_own_state_machine_is_refused()
+    {
+        await using OutboxCluster cluster = await OutboxCluster.StartAsync();
+        _ = await Assert.ThrowsAsync<ArgumentException>(
+            "createMachine",
+            () => OutboxFeed.ReadStateAsync(PipeReader.Create(Stream.Null), () => cluster.Groups[1].Machine));
+    }
+
+    [Fact]
     public Task A_foreign_snapshot_is_refused() => Assert.ThrowsAsync<InvalidDataException>(
         static () => OutboxFeed.ReadStateAsync(PipeReader.Create(new MemoryStream([1])), static () => new Mailer()));
 }

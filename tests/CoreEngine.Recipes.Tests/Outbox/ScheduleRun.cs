@@ -12,17 +12,18 @@ namespace CoreEngine.Recipes.Tests.Outbox;
 internal sealed class ScheduleRun
 {
     private readonly OutboxOptions _options;
-    private readonly int _concurrency;
+    private readonly int _callsMax;
     private readonly EffectBacklog _backlog = new();
     private readonly DeliverySchedule _schedule;
     private readonly PriorityQueue<(List<StoredEffect> Batch, DeliveryResult Result), TimeSpan> _running = new();
     private readonly HashSet<string> _busy = [];
     private ulong _index;
 
-    internal ScheduleRun(ulong seed, int batchSize = 1, int concurrency = 16, OutboxOptions? options = null)
+    internal ScheduleRun(
+        ulong seed, int batchSize = 1, int concurrency = 16, OutboxOptions? options = null, int? callsMax = null)
     {
-        (_options, _concurrency) = (options ?? new(), concurrency);
-        _schedule = new(_backlog, _options, batchSize, concurrency, new Prng(seed));
+        (_options, _callsMax) = (options ?? new(), callsMax ?? concurrency);
+        _schedule = new(_backlog, _options, batchSize, concurrency, _callsMax, new Prng(seed));
     }
 
     /// <summary>Returns a call's result and its seconds. A call that outlasts the timeout fails then.</summary>
@@ -33,6 +34,8 @@ internal sealed class ScheduleRun
     internal List<(double At, string Key, int Effects, bool IsApplied)> Calls { get; } = [];
 
     internal List<string> Parked { get; } = [];
+
+    internal int Running => _running.Count;
 
     internal int Pending => _backlog.Read((pending, _) => pending.Count);
 
@@ -59,12 +62,13 @@ internal sealed class ScheduleRun
         TimeSpan end = Now + TimeSpan.FromSeconds(seconds);
         while (Now < end)
         {
-            while (_running.Count < _concurrency && _schedule.TakeBatch(Now) is { Count: > 0 } batch)
+            while (_schedule.TakeBatch(Now) is { Count: > 0 } batch)
             {
                 Start(batch);
+                Assert.InRange(Running, 1, _callsMax);
             }
 
-            TimeSpan due = _running.Count < _concurrency ? _schedule.NextDue(Now) : TimeSpan.MaxValue;
+            TimeSpan due = _schedule.NextDue(Now);
             Assert.True(due > Now, "The dispatcher would spin.");
             Now = due < end ? due : end;
             if (_running.TryPeek(out var call, out TimeSpan ends) && ends <= Now)

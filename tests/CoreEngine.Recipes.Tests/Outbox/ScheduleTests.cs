@@ -62,6 +62,72 @@ public class ScheduleTests
         Assert.Equal(0, run.Pending);
     }
 
+    [Theory]
+    [InlineData(16, 16, 60, false)]
+    [InlineData(16, 1000, 60, false)]
+    [InlineData(16, 40, 3, false)]
+    [InlineData(256, 16, 60, false)]
+    [InlineData(256, 20, 60, true)]
+    [InlineData(256, 1000, 60, false)]
+    [InlineData(256, 40, 3, true)]
+    public void A_healthy_key_flows_in_every_round_of_keys_that_hang_or_are_slow(
+        int callsMax, int count, double seconds, bool wereHealthy)
+    {
+        var run = new ScheduleRun(1, callsMax: callsMax) { Sink = _ => Success };
+        run.Emit(["h", .. Keys("t", wereHealthy ? count : 0)]);
+        run.Run(1);
+        run.Sink = batch => batch[0].Key[0] == 't' ? (DeliveryResult.Applied, seconds) : Success;
+        run.Emit(Enumerable.Repeat(Keys("t", count), 10).SelectMany(keys => keys));
+
+        // Keys that were healthy share a queue with "h", and each 16 of them take half a second to be found late.
+        run.Run(0.1 + (wereHealthy ? 0.5 * (count / 17) : 0));
+        for (int round = 0; round < 300; round++)
+        {
+            // New keys need the slots that late calls give up, and look like the untried keys that hang.
+            string[] keys = callsMax > 16 && count < 100 && round > 0 ? ["h", $"new{round}"] : ["h"];
+            run.Emit(keys);
+            run.Run(0.6);
+            Assert.DoesNotContain(keys, run.IsPending);
+        }
+    }
+
+    [Theory]
+    [InlineData(16)]
+    [InlineData(256)]
+    public void A_sink_that_is_slow_for_all_keys_settles_at_its_concurrency(int callsMax)
+    {
+        var run = new ScheduleRun(1, callsMax: callsMax) { Sink = _ => (DeliveryResult.Applied, 3) };
+        run.Emit(Enumerable.Repeat(Keys("s", 100), 10).SelectMany(keys => keys));
+        run.Run(61.3);
+        Assert.Equal(16, run.Running);
+    }
+
+    [Theory]
+    [InlineData(0.05)]
+    [InlineData(0.2)]
+    [InlineData(2)]
+    public void Every_batch_of_a_slow_handler_fits_a_drain(double secondsEach)
+    {
+        var run = new ScheduleRun(1, 256, 1) { Sink = batch => (DeliveryResult.Applied, batch.Count * secondsEach) };
+        run.Emit([.. Keys("s", 300), .. Keys("s", 300)]);
+        run.Run((600 * secondsEach) + 1);
+
+        Assert.Equal(0, run.Pending);
+        Assert.InRange(run.Calls.Max(call => call.Effects) * secondsEach, 2, 4);
+    }
+
+    [Theory]
+    [InlineData(0.005)]
+    [InlineData(4)]
+    [InlineData(12)]
+    public void Batches_grow_to_the_limit_if_their_size_costs_nothing(double secondsPerCall)
+    {
+        var run = new ScheduleRun(1, 256, 1) { Sink = _ => (DeliveryResult.Applied, secondsPerCall) };
+        run.Emit(Keys("s", 1000));
+        run.Run(14 * secondsPerCall);
+        Assert.Equal((0, 256), (run.Pending, run.Calls.Max(call => call.Effects)));
+    }
+
     [Fact]
     public void A_seed_decides_every_call()
     {

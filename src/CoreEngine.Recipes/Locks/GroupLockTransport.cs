@@ -104,7 +104,8 @@ internal sealed class GroupLockTransport(Group group, ReadOnlyMemory<byte> prefi
             : $"it reports no problem now, and {ThreadPool.PendingWorkItemCount} work items wait for this process's "
                 + "thread pool. Look for overload or a brief outage, and retry."));
 
-    private LockReply Failed(Refusal refusal)
+    /// <summary>Unavailable with the cause if a retry cannot help, and otherwise Unknown.</summary>
+    internal LockReply Failed(Refusal refusal)
     {
         string? cause = group.Stopped is { IsCompleted: true, Result: { } fault } ? fault.Reason
             : group.Stopped.IsCompleted || refusal.Code == RefusalCode.Closing ? "the group or its engine was closed"

@@ -98,13 +98,14 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
         while (true)
         {
             ThrowIfStopped(cancellationToken);
-            QueryResult<LockRequest[]> list = await Local!.Group
+            QueryResult<LockRequest[]> list = Local!.HasEnded ? default : await Local.Group
                 .QueryAsync(static (ILockHost host, int _) => host.Locks.List(), 0, default, cancellationToken)
                 .ConfigureAwait(false);
             if (!list.Point.Refusal.IsTransient || Local.HasEnded || _options.Clock() >= deadline)
             {
-                return list.Value ?? throw new LockRefusedException(
-                    new LockReply(LockStatus.Unavailable, Detail: $"Cannot list the locks: {list.Point.Refusal}"));
+                return list.Value ?? throw new LockRefusedException(new LockReply(
+                    LockStatus.Unavailable,
+                    Detail: Local.Failed(list.Point.Refusal).Detail ?? $"Cannot list the locks: {list.Point.Refusal}"));
             }
 
             await Task.Delay(LockRetries.Delay, cancellationToken).ConfigureAwait(false);

@@ -128,7 +128,8 @@ public sealed class LockOperationTests
             _ => cluster.Engines[3].DisposeAsync().AsTask(),
         });
 
-        foreach (Task wait in waits)
+        Task[] later = [cluster[3].ListAsync().AsTask(), cluster[3].ForceReleaseAsync("a", 1).AsTask()];
+        foreach (Task wait in (Task[])[.. waits, .. later])
         {
             var refused = await Assert.ThrowsAsync<LockRefusedException>(() => wait.WaitAsync(LockCluster.Limit));
             Assert.Equal(LockRefusal.Unavailable, refused.Refusal);
@@ -136,7 +137,7 @@ public sealed class LockOperationTests
         }
 
         Assert.True(lost.IsCancellationRequested);
-        await Assert.ThrowsAsync<LockRefusedException>(() => cluster[3].ListAsync().AsTask());
+        Assert.Equal(LockRefusal.Unavailable, await cluster[3].VerifyAsync("a", 1));
     }
 
     [Theory]

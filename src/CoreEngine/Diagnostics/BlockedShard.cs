@@ -10,8 +10,8 @@ namespace CoreEngine.Diagnostics;
 internal static class BlockedShard
 {
     internal const string ContinuationText =
-        "a continuation is blocking the shard's own thread (Resumption.Inline); propose with Resumption.Pool, or "
-        + "await Task.Yield() before blocking or computing";
+        "a continuation is blocking the shard's own thread (Resumption.Inline), or the computer is overloaded; if it "
+        + "is not, propose with Resumption.Pool, or await Task.Yield() before blocking or computing";
 
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
 
@@ -21,8 +21,9 @@ internal static class BlockedShard
         : shard.Completions.InlineSince != 0 ? ContinuationText : null;
 
     internal static string Describe(GroupContext group) =>
-        $"Apply, Capture or a query of group '{group.Name}' is blocking the shard's own thread, so no call on this "
-        + "shard completes or times out; a state machine that can block must return false from InlineSafe";
+        $"Apply, Capture or a query of group '{group.Name}' is blocking the shard's own thread, or the computer is "
+        + "overloaded; until it returns, no call on this shard completes or times out. Check CPU load and swapping. A "
+        + "state machine of your own that can block must return false from InlineSafe";
 
     /// <summary>Logs each call that blocks for a second or more, once.</summary>
     internal static Timer Watch(ShardContext shard)

@@ -120,7 +120,7 @@ public sealed class ApplyCallbackTests
         TimeoutException error = await Assert.ThrowsAsync<TimeoutException>(
             () => replica.Engine.DisposeAsync().AsTask().WaitAsync(Cluster.Patience));
         Assert.Matches($"{callback}.* group 'scripted'", error.Message);
-        Assert.Matches(inline ? "InlineSafe" : "disposed", replica.Group.ExplainProgress().Statement);
+        Assert.Matches(inline ? "overloaded.*InlineSafe" : "disposed", replica.Group.ExplainProgress().Statement);
         Assert.False(snapshot is not null && (await snapshot).IsTaken);
 
         replica.Unblock();

@@ -150,8 +150,8 @@ internal static class AdminConnection
         catch (Exception error) when (error is AuthenticationException or OperationCanceledException)
         {
             throw new BadInputException(
-                $"the TLS handshake failed ({error.Message}); check --tls-trust and --tls-name, and that the replica "
-                + "sets clientTlsCertificate",
+                $"the TLS handshake failed ({connection.Describe(error)}); check --tls-trust and --tls-name, and that "
+                + "the replica sets clientTlsCertificate",
                 error);
         }
 

@@ -11,6 +11,7 @@ using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Server;
+using CoreEngine.Cli.Workload;
 using CoreEngine.Diagnostics;
 
 namespace CoreEngine.Cli.Admin;
@@ -120,7 +121,8 @@ internal sealed class HostedService : IDisposable
         catch (Exception error) when (error is HttpRequestException or TimeoutException or OperationCanceledException)
         {
             stop.ThrowIfCancellationRequested();
-            throw new IOException($"no reply from {_http.BaseAddress}: {error.GetBaseException().Message}", error);
+            string problem = RespConnection.CauseOf(error, Patience);
+            throw new IOException($"no reply from {_http.BaseAddress}: {problem}", error);
         }
     }
 

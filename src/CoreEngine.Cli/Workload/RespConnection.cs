@@ -27,6 +27,7 @@ internal sealed class RespConnection : IDisposable
     private const int BlockingTimeoutMs = 30_000;
 
     private readonly Socket _socket;
+    private readonly IPEndPoint _endpoint;
     private readonly TimeSpan _patience;
     private readonly ArrayBufferWriter<byte> _output = new(4096);
     private CancellationTokenSource _timer = new();
@@ -35,10 +36,10 @@ internal sealed class RespConnection : IDisposable
     private int _start;
     private int _end;
 
-    private RespConnection(Socket socket, TimeSpan patience)
+    private RespConnection(Socket socket, IPEndPoint endpoint, TimeSpan patience)
     {
         _socket = socket;
-        _patience = patience;
+        (_endpoint, _patience) = (endpoint, patience);
     }
 
     /// <summary>Connects. <paramref name="patience"/> bounds this and every later wait for a reply.</summary>
@@ -58,13 +59,13 @@ internal sealed class RespConnection : IDisposable
             using var timer = CancellationTokenSource.CreateLinkedTokenSource(stop);
             timer.CancelAfter(patience);
             await socket.ConnectAsync(endpoint, timer.Token);
-            return new RespConnection(socket, patience);
+            return new RespConnection(socket, endpoint, patience);
         }
         catch (Exception error) when (error is SocketException or OperationCanceledException)
         {
             socket.Dispose();
             stop.ThrowIfCancellationRequested();
-            throw new IOException($"no connection to {endpoint}: {error.Message}", error);
+            throw new IOException($"no connection to {endpoint}: {CauseOf(error, patience)}", error);
         }
     }
 
@@ -83,7 +84,7 @@ internal sealed class RespConnection : IDisposable
             }
 
             socket.Connect(endpoint);
-            return new RespConnection(socket, TimeSpan.FromMilliseconds(BlockingTimeoutMs));
+            return new RespConnection(socket, endpoint, TimeSpan.FromMilliseconds(BlockingTimeoutMs));
         }
         catch (SocketException)
         {
@@ -91,6 +92,15 @@ internal sealed class RespConnection : IDisposable
             throw;
         }
     }
+
+    /// <summary>The message of an error, in which a cancellation stands for the timeout.</summary>
+    internal static string CauseOf(Exception error, TimeSpan timeout) =>
+        error is OperationCanceledException or TimeoutException
+            ? $"timed out after {timeout.TotalSeconds:0.###} s; check that the server is running and reachable"
+            : error.GetBaseException().Message;
+
+    /// <summary>The server's address and the cause of an error on this connection.</summary>
+    internal string Describe(Exception error) => $"{_endpoint}: {CauseOf(error, _patience)}";
 
     /// <summary>Encrypts the connection. Only the asynchronous methods may be used afterwards.</summary>
     internal Task StartTlsAsync(SslClientAuthenticationOptions options)
@@ -202,7 +212,7 @@ internal sealed class RespConnection : IDisposable
         }
         catch (Exception error) when (error is SocketException or OperationCanceledException or ObjectDisposedException)
         {
-            throw new IOException($"the connection broke while sending: {error.Message}", error);
+            throw new IOException($"cannot send to {Describe(error)}", error);
         }
     }
 
@@ -257,7 +267,7 @@ internal sealed class RespConnection : IDisposable
         }
         catch (Exception error) when (error is SocketException or OperationCanceledException or ObjectDisposedException)
         {
-            throw new IOException($"the connection broke while waiting for a reply: {error.Message}", error);
+            throw new IOException($"no reply from {Describe(error)}", error);
         }
 
         _end += received > 0 ? received : throw new IOException("the server closed the connection");

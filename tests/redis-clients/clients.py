@@ -12,6 +12,18 @@ try:
 except redis.ResponseError:
     assert client.get("n") == b"2"
 
+# The pool reuses a connection after a refused WATCH. Its next transaction fails without effect, and only that one.
+for attempt, cause in (
+    (lambda: client.transaction(lambda pipe: None, "n"), "WATCH is not supported"),
+    (lambda: client.pipeline().incr("n").execute(), "an earlier WATCH"),
+):
+    try:
+        attempt()
+        sys.exit(f"no error with '{cause}'")
+    except redis.ResponseError as error:
+        assert cause in str(error), error
+assert client.pipeline().incr("n").execute() == [3]
+
 value = b"v" * 100_000
 pipeline = client.pipeline(transaction=False)
 for _ in range(300):

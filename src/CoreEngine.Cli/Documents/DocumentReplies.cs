@@ -56,7 +56,7 @@ internal static class DocumentReplies
 
     internal static void Write(RespWriter output, IReadOnlyList<byte[]> elements)
     {
-        output.Array(elements.Count);
+        output.Set(elements.Count);
         foreach (byte[] element in elements)
         {
             output.Bulk(element);

@@ -40,6 +40,9 @@ internal readonly struct RespWriter(IBufferWriter<byte> output)
     /// <summary>Writes the head of a map, which in RESP2 is an array. Keys and values follow alternately.</summary>
     internal void Map(int pairs) => NumberLine(IsResp3 ? (byte)'%' : (byte)'*', IsResp3 ? pairs : 2 * pairs);
 
+    /// <summary>Writes the head of a set, which in RESP2 is an array.</summary>
+    internal void Set(int count) => NumberLine(IsResp3 ? (byte)'~' : (byte)'*', count);
+
     internal void Null() => output.Write(IsResp3 ? "_\r\n"u8 : "$-1\r\n"u8);
 
     /// <summary>Writes a bulk string: any bytes.</summary>

@@ -8,12 +8,13 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>One connection's TLS session and permissions.</summary>
+/// <summary>One connection's TLS session, identity and permissions.</summary>
 internal sealed class ClientLogin : IDisposable
 {
     internal const string Required = "NOAUTH Authentication required.";
 
     private const int FailuresMax = 5;
+    private const int NameBytesMax = 1024;
 
     private readonly ServerState _server;
     private readonly Socket _socket;
@@ -27,7 +28,7 @@ internal sealed class ClientLogin : IDisposable
 
     internal ClientLogin(Socket socket, ServerState server)
     {
-        (_socket, _server) = (socket, server);
+        (_socket, _server, Id) = (socket, server, server.Counters.NextClientId());
         Access = server.Security.Anonymous;
         _network = new NetworkStream(socket, ownsSocket: false);
         _isHandshaking = server.Security.HasTls;
@@ -40,6 +41,10 @@ internal sealed class ClientLogin : IDisposable
     internal Stream Stream => (Stream?)_tls ?? _network;
 
     internal Access Access { get; private set; }
+
+    internal long Id { get; }
+
+    internal byte[]? Name { get; private set; }
 
     /// <summary>Any thread.</summary>
     internal bool IsHandshaking => _isHandshaking;
@@ -78,6 +83,10 @@ internal sealed class ClientLogin : IDisposable
         _isHandshaking = false;
         Grant(Access);
     }
+
+    /// <summary>A long name is cut rather than refused, because 0.2.0 accepts any.</summary>
+    internal void SetName(ReadOnlySpan<byte> name) =>
+        Name = name.IsEmpty ? null : name[..int.Min(name.Length, NameBytesMax)].ToArray();
 
     internal Task CloseTlsAsync() => _tls?.ShutdownAsync() ?? Task.CompletedTask;
 

@@ -30,7 +30,7 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
     private bool _hasFailed;
 
     /// <summary>A client may send its block before it reads that WATCH was refused, so that block must not run.
-    /// </summary>
+    /// Closing the connection would not do: a client that resends after reconnecting would run it unguarded.</summary>
     private bool _wantsWatch;
 
     internal bool IsOpen { get; private set; }
@@ -57,7 +57,7 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
             CommandCode.Discard when !IsOpen => "ERR DISCARD without MULTI"u8,
             CommandCode.Exec when !IsOpen => "ERR EXEC without MULTI"u8,
             CommandCode.Exec when _hasFailed => "EXECABORT Transaction discarded because of previous errors."u8,
-            CommandCode.Exec => "EXECABORT Transaction discarded because WATCH is not supported; use CAS"u8,
+            CommandCode.Exec => "EXECABORT an earlier WATCH on this connection was refused; replace it with CAS"u8,
             CommandCode.Watch => "ERR WATCH is not supported, and the next EXEC fails unless you UNWATCH; use CAS"u8,
             _ => default,
         };

@@ -1,5 +1,6 @@
 using System;
 using System.Text;
+using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.Resp;
 
 namespace CoreEngine.Cli.Server;
@@ -23,7 +24,7 @@ internal static class LocalCommands
                 CommandCommand.Answer(reader, output);
                 break;
             case CommandCode.Client:
-                AnswerClient(reader, output);
+                AnswerClient(reader, output, login);
                 break;
             case CommandCode.Hello:
                 AnswerHello(reader, ref output, login);
@@ -75,38 +76,51 @@ internal static class LocalCommands
     /// <returns>The error reply, or null.</returns>
     private static string? ApplyHelloOptions(RespReader reader, ClientLogin login)
     {
-        int auth = 0;
+        (int auth, int name) = (0, 0);
         for (int i = 2; i < reader.Count; i += i == auth ? 3 : 2)
         {
             auth = Is(reader.Argument(i), "AUTH"u8) && i + 2 < reader.Count ? i : auth;
-            if (auth != i && !(Is(reader.Argument(i), "SETNAME"u8) && i + 1 < reader.Count))
+            name = Is(reader.Argument(i), "SETNAME"u8) && i + 1 < reader.Count ? i : name;
+            if (auth != i && name != i)
             {
                 return "ERR HELLO takes AUTH user password and SETNAME name";
             }
         }
 
-        return auth > 0 ? login.Authenticate(reader.Argument(auth + 1), reader.Argument(auth + 2))
+        string? problem = auth > 0 ? login.Authenticate(reader.Argument(auth + 1), reader.Argument(auth + 2))
             : login.Access == Access.None ? ClientLogin.Required
             : null;
+        if (problem is null && name > 0)
+        {
+            login.SetName(reader.Argument(name + 1));
+        }
+
+        return problem;
     }
 
-    private static void AnswerClient(RespReader reader, RespWriter output)
+    private static void AnswerClient(RespReader reader, RespWriter output, ClientLogin login)
     {
         ReadOnlySpan<byte> action = reader.Argument(1);
-        if (Is(action, "SETNAME"u8) ? reader.Count == 3 : Is(action, "SETINFO"u8) && reader.Count == 4)
+        switch (reader.Count)
         {
-            // Names are for people who list clients; this server lists none.
-            output.SimpleString("OK"u8);
-            return;
+            case 3 when Is(action, "SETNAME"u8):
+                login.SetName(reader.Argument(2));
+                output.SimpleString("OK"u8);
+                break;
+            case 4 when Is(action, "SETINFO"u8):
+                output.SimpleString("OK"u8);
+                break;
+            case 2 when Is(action, "GETNAME"u8):
+                DocumentReplies.Write(output, login.Name);
+                break;
+            case 2 when Is(action, "ID"u8):
+                output.Integer(login.Id);
+                break;
+            default:
+                output.Error(
+                    "ERR unknown subcommand or wrong arguments for 'client'; use SETNAME, SETINFO, GETNAME or ID"u8);
+                break;
         }
-
-        if (Is(action, "GETNAME"u8) && reader.Count == 2)
-        {
-            output.Null();
-            return;
-        }
-
-        output.Error("ERR unknown subcommand or wrong arguments for 'client'; use SETNAME, SETINFO or GETNAME"u8);
     }
 
     private static void AnswerHello(RespReader reader, ref RespWriter output, ClientLogin login)
@@ -124,7 +138,7 @@ internal static class LocalCommands
         }
 
         output = reader.Count > 1 ? output with { IsResp3 = Is(reader.Argument(1), "3"u8) } : output;
-        output.Map(4);
+        output.Map(7);
         output.Bulk("server"u8);
         output.Bulk("coreengine"u8);
         output.Bulk("version"u8);
@@ -133,6 +147,12 @@ internal static class LocalCommands
         output.Integer(output.IsResp3 ? 3 : 2);
         output.Bulk("mode"u8);
         output.Bulk("replicated"u8);
+        output.Bulk("id"u8);
+        output.Integer(login.Id);
+        output.Bulk("role"u8);
+        output.Bulk("master"u8); // Clients send writes only to a master, and every replica accepts them.
+        output.Bulk("modules"u8);
+        output.Array(0);
     }
 
     private static bool Is(ReadOnlySpan<byte> argument, ReadOnlySpan<byte> word) =>

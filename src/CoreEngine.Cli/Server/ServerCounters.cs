@@ -13,6 +13,7 @@ internal sealed class ServerCounters
     private long _protocolErrors;
     private long _accepted;
     private long _rejected;
+    private long _lastClientId;
 
     internal long Commands => Volatile.Read(ref _commands);
 
@@ -45,6 +46,8 @@ internal sealed class ServerCounters
     }
 
     internal void AddProtocolErrors(long count) => Interlocked.Add(ref _protocolErrors, count);
+
+    internal long NextClientId() => Interlocked.Increment(ref _lastClientId);
 
     internal void AddAccepted() => Interlocked.Increment(ref _accepted);
 

@@ -1,10 +1,12 @@
 using System;
 using System.IO;
 using System.Linq;
+using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
+using CoreEngine.Cli.Workload;
 using Xunit;
 using static CoreEngine.Cli.Tests.Server.StringCommandTests;
 
@@ -24,12 +26,46 @@ public sealed class ClientProtocolTests
         await TransactionTests.EnableAsync(wire);
         string replies = await ExchangeAsync(
             replica,
-            "HELLO 3\nGET a\nMGET a\nSET a 1 XX\nCONFIG GET databases\nC.HGETALL h\nMULTI\nGET a\nEXEC\nHELLO\n"
-            + "HELLO 2\nGET a\nHELLO 3 AUTH a b\nGET a\n");
+            "HELLO 3\nGET a\nMGET a\nSET a 1 XX\nCONFIG GET databases\nC.HGETALL h\nC.SMEMBERS s\nC.KEYS\n"
+            + "MULTI\nGET a\nEXEC\nHELLO\nHELLO 2\nGET a\nHELLO 3 AUTH a b\nGET a\n");
         Assert.Matches(
-            @"^%4 .* proto :3 .* _ \*1 _ _ %1 \$9 databases \$1 1 %0 \+OK \+QUEUED \*1 _ %4 .* proto :3 .* "
-            + @"\*8 .* proto :2 .* \$-1 -ERR AUTH.* \$-1 $",
+            @"^%7 .* proto :3 .* _ \*1 _ _ %1 \$9 databases \$1 1 %0 ~0 \*0 \+OK \+QUEUED \*1 _ %7 .* proto :3 .* "
+            + @"\*14 .* proto :2 .* \$-1 -ERR AUTH.* \$-1 $",
             replies);
+    }
+
+    [Fact]
+    public async Task AConnection_HasItsOwnIdAndName()
+    {
+        await using ServedReplica replica = await ServedReplica.StartAsync();
+        using RespWire wire = replica.Connect();
+        using RespWire other = replica.Connect();
+        string id = wire.Call("CLIENT", "ID");
+        Assert.NotEqual(id, other.Call("CLIENT", "ID"));
+        Assert.EndsWith(
+            $" id {id} role master modules []]", wire.Call("HELLO", "2", "SETNAME", "a"), StringComparison.Ordinal);
+        Run(wire, "HELLO 2 SETNAME b AUTH x y > -ERR | CLIENT GETNAME > a");
+        Run(other, $"CLIENT GETNAME > nil | CLIENT SETNAME {Value} > +OK");
+        Assert.Equal(Value[..1024], other.Call("CLIENT", "GETNAME"));
+        Assert.Equal("+OK", other.Call("CLIENT", "SETNAME", string.Empty));
+        Run(other, "CLIENT GETNAME > nil");
+    }
+
+    [Fact]
+    public async Task ASilentServer_IsNamed_WithTheTimeout()
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        var endpoint = (IPEndPoint)listener.LocalEndpoint;
+
+        // On an overloaded computer, connecting or sending may time out first.
+        IOException error = await Assert.ThrowsAsync<IOException>(async () =>
+        {
+            using RespConnection connection =
+                await RespConnection.ConnectAsync(endpoint, TimeSpan.FromSeconds(1), default);
+            await connection.CallAsync("PING");
+        });
+        Assert.Contains($"{endpoint}: timed out after 1 s", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]

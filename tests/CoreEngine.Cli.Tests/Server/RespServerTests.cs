@@ -34,7 +34,7 @@ public sealed class RespServerTests
             ("CAS a 4x new", ":1"), ("CAS a 4x newer", ":0"), ("CAS none a b", ":0"), ("GET a", "new"),
             ("EXISTS a b none a", ":3"), ("DBSIZE", ":3"), ("DEL a none b", ":2"), ("DBSIZE", ":1"), ("EXISTS a", ":0"),
             ("SELECT 0", "+OK"), ("SELECT 1", "-ERR DB index is out of range: there is one database, 0"),
-            ("CLIENT SETNAME me", "+OK"), ("CLIENT SETINFO LIB-NAME x", "+OK"), ("CLIENT GETNAME", "nil"),
+            ("CLIENT SETNAME me", "+OK"), ("CLIENT SETINFO LIB-NAME x", "+OK"), ("CLIENT GETNAME", "me"),
             ("CONFIG GET save", "[save ]"), ("CONFIG GET append*", "[appendonly yes appendfsync always]"),
             ("CONFIG GET nothing", "[]"),
             ("COMMAND COUNT", ":70"), ("COMMAND DOCS", "[]"),

@@ -40,7 +40,7 @@ public sealed class TransactionTests
         Run(wire, """
             EXEC > -ERR EXEC without | DISCARD > -ERR DISCARD without
             MULTI > +OK | MULTI > -ERR MULTI calls | INCR n > +QUEUED | EXEC > [:3]
-            WATCH n > -ERR WATCH | MULTI > +OK | INCR n > +QUEUED | EXEC > -EXECABORT
+            WATCH n > -ERR WATCH | MULTI > +OK | INCR n > +QUEUED | EXEC > -EXECABORT an earlier WATCH
             WATCH n > -ERR WATCH | UNWATCH > +OK | MULTI > +OK | INCR n > +QUEUED | EXEC > [:4]
             MULTI > +OK | INCR n > +QUEUED | QUIT > +OK
             """);

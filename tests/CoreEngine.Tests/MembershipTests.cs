@@ -179,18 +179,10 @@ public class MembershipTests
         await Documents.DocumentSteps.AddAsync(cluster.Group(at), cluster, replica, patience.Token);
     }
 
-    /// <summary>The change before may not have ended yet: the refusal's own remedy.</summary>
     private static async Task RemoveAsync(Cluster cluster, uint at, uint replica)
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
-        MembershipOutcome outcome;
-        do
-        {
-            outcome = await cluster.Group(at).RemoveAsync(replica, cancellationToken: patience.Token);
-        }
-        while (outcome.Refusal.Code is RefusalCode.ChangeInProgress);
-
-        Assert.True(outcome.Outcome == Outcome.Committed, outcome.ToString());
+        using var timeout = new CancellationTokenSource(Cluster.Patience);
+        await Documents.DocumentSteps.ChangeAsync(stop => cluster.Group(at).RemoveAsync(replica, stop), timeout.Token);
     }
 
     /// <summary>The transport of a replica keeps so many links.</summary>

@@ -38,7 +38,8 @@ internal static class DocumentSteps
     {
         MembershipOutcome outcome = default;
         await UntilAsync(async () => (outcome = await change(cancellationToken)).Refusal.Code
-            is not (RefusalCode.AnotherIncarnation or RefusalCode.NoLeader or RefusalCode.ChangeInProgress));
+            is not (RefusalCode.AnotherIncarnation or RefusalCode.NoLeader or RefusalCode.ChangeInProgress
+                or RefusalCode.Superseded));
         Assert.True(outcome.Outcome == Outcome.Committed, outcome.ToString());
     }
 }

@@ -16,6 +16,8 @@ internal sealed class CallSlots(int concurrency, int callsMax)
     /// <summary>Until a key has proved healthy, there is nobody to keep room for.</summary>
     internal bool KeepsReserve { get; set; }
 
+    internal bool HasLateCall(TimeSpan now) => _calls.Count > 0 && now - _calls[0].Started >= LateAfter;
+
     internal void Add(TimeSpan started, bool isHealthy) => _calls.Add((started, isHealthy));
 
     internal void Remove(TimeSpan started, bool isHealthy) => _calls.Remove((started, isHealthy));

@@ -20,8 +20,8 @@ internal sealed class DeliveryQueue<T>(OutboxOptions options, int batchSizeMax, 
 
     internal LinkedList<T> Keys { get; } = new();
 
-    /// <summary>While calls fail, every other one takes the newest key, which then need not wait for a backlog of
-    /// failing ones.</summary>
+    /// <summary>While calls fail or hang, every other one takes the newest key, which then need not wait for a backlog
+    /// of failing ones.</summary>
     internal LinkedListNode<T>? Next => _takesNewest ? Keys.Last : Keys.First;
 
     internal int BatchSize { get; private set; } = 1;
@@ -37,11 +37,11 @@ internal sealed class DeliveryQueue<T>(OutboxOptions options, int batchSizeMax, 
     internal bool HasSlot(int allCalls, TimeSpan now) =>
         Calls == 0 || now >= _troubledUntil || allCalls < concurrency - (concurrency / 4);
 
-    internal void Start(TimeSpan now)
+    internal void Start(TimeSpan now, bool mayHang)
     {
         TimeSpan full = now - (_token * (TokensPerSlot * concurrency));
         OpensAt = (OpensAt > full ? OpensAt : full) + _token;
-        _takesNewest = !_takesNewest && now < _troubledUntil;
+        _takesNewest = !_takesNewest && (mayHang || now < _troubledUntil);
         Calls++;
     }
 

@@ -127,7 +127,7 @@ internal sealed class DeliverySchedule(
         {
             if (Fill(queue, now) is { Count: > 0 } batch)
             {
-                queue.Start(now);
+                queue.Start(now, mayHang: queue == _queues[(int)Standing.Untried] && _slots.HasLateCall(now));
                 _slots.Add(now, queue == _queues[(int)Standing.Healthy]);
                 return batch;
             }

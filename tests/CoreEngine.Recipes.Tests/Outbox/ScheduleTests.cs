@@ -91,6 +91,17 @@ public class ScheduleTests
         }
     }
 
+    [Fact]
+    public void A_new_key_does_not_wait_for_a_backlog_of_untried_keys_that_hang()
+    {
+        var run = new ScheduleRun(1, callsMax: 256) { Sink = batch => batch[0].Key == "h" ? Success : (default, 60) };
+        run.Emit(Keys("t", 200));
+        run.Run(0.1);
+        run.Emit("h");
+        run.Run(0.5);
+        Assert.False(run.IsPending("h"));
+    }
+
     [Theory]
     [InlineData(16)]
     [InlineData(256)]

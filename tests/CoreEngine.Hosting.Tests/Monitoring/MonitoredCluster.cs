@@ -52,8 +52,9 @@ internal sealed class MonitoredCluster(int size, int shards = 1) : DiskCluster(s
     internal async Task<Group> OpenAsync(string name)
     {
         var options = new GroupOptions { Group = ++_groups };
-        _ = await Task.WhenAll(Replicas.Select(id => StartGroupAsync(id, new Machine(this, id), options, name)));
-        return Group(1);
+        Group[] opened =
+            await Task.WhenAll(Replicas.Select(id => StartGroupAsync(id, new Machine(this, id), options, name)));
+        return opened[0];
     }
 
     internal async Task ServeAsync(Action<WebApplication> map, Action<IServiceCollection>? configure = null)

@@ -116,7 +116,9 @@ public sealed class PeerCallTests
         Expect(CallStatus.Unknown, true, await call.WaitAsync(Timeout));
         Expect(CallStatus.Unreachable, false, await cluster[1].Calls.CallAsync(2, "wait", default, Timeout));
         await cluster[2].DisposeAsync();
-        Assert.True(handlerToken.IsCancellationRequested);
+
+        // The cancellation reaches a handler on the thread pool, so that its callbacks cannot block the disposal.
+        await Assert.ThrowsAsync<TaskCanceledException>(() => Task.Delay(Timeout, handlerToken));
     }
 
     [Fact]

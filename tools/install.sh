@@ -80,6 +80,7 @@ want_test_tools() {
         "/usr/lib/$(uname -m)-linux-gnu/libfabric.so.1:libfabric1"
     want "tests that need them are skipped" strace:strace spin:spin redis-cli:redis-tools redis-benchmark:redis-tools
     want "the key interoperability tests are skipped" openssl:openssl
+    want "the tests against Yjs are skipped" node:nodejs npm:npm
     want_nemesis_tools
     want_fuzzer
 }

@@ -23,6 +23,7 @@ internal static class LayerRules
         ["CoreEngine.Simulation"] = ["CoreEngine"],
         ["CoreEngine.Recipes"] = ["CoreEngine"],
         ["CoreEngine.Hosting"] = ["CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
+        ["CoreEngine.Yjs"] = ["CoreEngine.Hosting"],
         ["CoreEngine.Cli"] = ["CoreEngine.Simulation", "CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
     };
 

@@ -1,0 +1,112 @@
+using System;
+using System.Collections.Generic;
+
+namespace CoreEngine.Yjs.Format;
+
+/// <summary>The structs of one Yjs client, and the ranges of its clocks that anyone has deleted.</summary>
+internal sealed class ClientHistory
+{
+    // The members of each set are disjoint, and ranges that overlap compare as equal.
+    private static readonly Comparer<Run> ByClock =
+        Comparer<Run>.Create((a, b) => a.End <= b.Start ? -1 : b.End <= a.Start ? 1 : 0);
+
+    // Deleted ranges that only touch are also equal, so that they are joined.
+    private static readonly Comparer<(int Start, int End)> ByRange =
+        Comparer<(int Start, int End)>.Create((a, b) => a.End < b.Start ? -1 : b.End < a.Start ? 1 : 0);
+
+    private readonly SortedSet<Run> _runs = new(ByClock);
+
+    /// <summary>Includes the ranges of collected and deleted structs, and may include clocks not yet received.</summary>
+    internal SortedSet<(int Start, int End)> Deleted { get; } = new(ByRange);
+
+    /// <summary>The first clock that is missing.</summary>
+    internal int Clock { get; private set; }
+
+    internal bool IsDeleted(int start, int end) =>
+        Deleted.TryGetValue((start, start), out (int Start, int End) range) && end <= range.End;
+
+    /// <summary>Returns true if part of the range was not yet deleted.</summary>
+    internal bool Delete(int start, int end)
+    {
+        if (IsDeleted(start, end))
+        {
+            return false;
+        }
+
+        while (Deleted.TryGetValue((start, end), out (int Start, int End) range))
+        {
+            Deleted.Remove(range);
+            (start, end) = (Math.Min(start, range.Start), Math.Max(end, range.End));
+        }
+
+        return Deleted.Add((start, end));
+    }
+
+    /// <summary>Returns true if the run changes the history. Makes the change only if told to apply it.</summary>
+    internal bool Merge(Run run, bool apply)
+    {
+        bool changed = apply && run.Kind <= Kind.Deleted && Delete(run.Start, run.End);
+        for (int start = run.Start, end; start < run.End; start = end)
+        {
+            Run? held = FirstIn(start, run.End);
+            bool overlaps = held?.Start <= start;
+
+            // The first clock of a run has its own origin, so it is compared alone.
+            end = !overlaps ? held?.Start ?? run.End
+                : start == run.Start || start == held!.Start ? start + 1
+                : Math.Min(held.End, run.End);
+            Run? before = overlaps ? held!.Slice(start, end) : null;
+            Run after = before?.Resolve(run.Slice(start, end)) ?? run.Slice(start, end);
+            changed |= !ReferenceEquals(before, after);
+            if (apply && !ReferenceEquals(before, after))
+            {
+                Put(after, overlaps ? held : null);
+            }
+        }
+
+        return changed;
+    }
+
+    /// <summary>Lists the runs from a clock on, in order, without the content of deleted clocks.</summary>
+    internal IEnumerable<Run> From(int clock)
+    {
+        using SortedSet<(int Start, int End)>.Enumerator deleted = Deleted.GetEnumerator();
+        (int Start, int End) range = default;
+        foreach (Run run in _runs.GetViewBetween(At(Math.Min(clock, int.MaxValue - 1)), At(int.MaxValue - 1)))
+        {
+            for (int start = Math.Max(clock, run.Start), end; start < run.End; start = end)
+            {
+                while (range.End <= start)
+                {
+                    range = deleted.MoveNext() ? deleted.Current : (int.MaxValue, int.MaxValue);
+                }
+
+                bool dead = range.Start <= start;
+                end = Math.Min(run.End, dead ? range.End : range.Start);
+                Run part = run.Slice(start, end);
+                yield return dead && part.Kind > Kind.Deleted ? part with { Kind = Kind.Deleted } : part;
+            }
+        }
+    }
+
+    private static Run At(int clock) => new(0, clock, clock + 1, Kind.Skip);
+
+    private Run? FirstIn(int start, int end) =>
+        start < _runs.Max?.End ? _runs.GetViewBetween(At(start), At(end - 1)).Min : null;
+
+    private void Put(Run run, Run? replaced)
+    {
+        if (replaced is not null)
+        {
+            _runs.Remove(replaced);
+            _ = replaced.Start < run.Start && _runs.Add(replaced.Slice(replaced.Start, run.Start));
+            _ = run.End < replaced.End && _runs.Add(replaced.Slice(run.End, replaced.End));
+        }
+
+        _runs.Add(run);
+        for (Run? next = run; next?.Start <= Clock && Clock < next.End; next = FirstIn(Clock, int.MaxValue))
+        {
+            Clock = next.End;
+        }
+    }
+}

@@ -1,0 +1,107 @@
+using System;
+using System.Buffers;
+
+namespace CoreEngine.Yjs.Format;
+
+/// <summary>The low five bits of a struct's first byte.</summary>
+internal enum Kind : byte
+{
+    Collected, Deleted, Json, Binary, String, Embed, Format, Type, Any, Subdocument, Skip,
+}
+
+/// <summary>A Yjs struct or a part of one: the consecutive clocks [Start, End) of one client.</summary>
+/// <remarks>Each clock after the first has the clock before it as its origin. Slices share their content.</remarks>
+internal sealed record Run(long Client, int Start, int End, Kind Kind)
+{
+    internal static readonly (long Client, int Clock) None = (-1, 0);
+
+    internal (long Client, int Clock) Origin { get; init; } = None;
+
+    internal (long Client, int Clock) RightOrigin { get; init; } = None;
+
+    /// <summary>The encoded parent and map key. Empty if there is an origin, which implies both.</summary>
+    internal byte[] Parent { get; init; } = [];
+
+    internal bool HasKey { get; init; }
+
+    /// <summary>The content of a string: one UTF-16 code unit for each clock.</summary>
+    internal string Text { get; init; } = "";
+
+    /// <summary>Other content, encoded: one value for each clock, between consecutive <see cref="Bounds"/>.</summary>
+    internal byte[] Values { get; init; } = [];
+
+    internal int[] Bounds { get; init; } = [];
+
+    /// <summary>The index of the first clock in <see cref="Text"/> or <see cref="Bounds"/>.</summary>
+    internal int Offset { get; init; }
+
+    internal int Length => End - Start;
+
+    internal ReadOnlySpan<char> Characters => Text.AsSpan(Offset, Length);
+
+    internal ReadOnlySpan<byte> ValuesAt(int index, int count) =>
+        Values.AsSpan(Bounds[Offset + index]..Bounds[Offset + index + count]);
+
+    internal Run Slice(int start, int end) => start == Start
+        ? end == End ? this : this with { End = end }
+        : this with
+        {
+            Start = start,
+            End = end,
+            Offset = Offset + (start - Start),
+            Origin = Kind == Kind.Collected ? None : (Client, start - 1),
+            Parent = [],
+            HasKey = false,
+        };
+
+    /// <summary>Returns true if one struct can hold the previous run and this one.</summary>
+    internal bool Continues(Run previous) => Start == previous.End && Kind == previous.Kind && Kind switch
+    {
+        Kind.Collected => true,
+        Kind.Deleted or Kind.Json or Kind.String or Kind.Any =>
+            Origin == (Client, Start - 1) && RightOrigin == previous.RightOrigin,
+        _ => false,
+    };
+
+    /// <summary>Takes the lesser of two versions of the same clocks. Returns this instance if nothing changes.</summary>
+    /// <remarks>Position ranks before content, so that dropping deleted content does not change the choice.</remarks>
+    internal Run Resolve(Run other)
+    {
+        int order = (Kind != Kind.Collected, RightOrigin, Origin, HasKey)
+            .CompareTo((other.Kind != Kind.Collected, other.RightOrigin, other.Origin, other.HasKey));
+        order = order != 0 ? order : Parent.AsSpan().SequenceCompareTo(other.Parent);
+        order = order != 0 ? order : (int)Kind - (int)other.Kind;
+        if (order != 0 || Kind <= Kind.Deleted)
+        {
+            return order > 0 ? other : this;
+        }
+
+        return Kind == Kind.String ? LeastText(other) : LeastValues(other);
+    }
+
+    private Run LeastText(Run other)
+    {
+        char[] least = Characters.ToArray();
+        for (int i = 0; i < least.Length; i++)
+        {
+            least[i] = (char)Math.Min(least[i], other.Text[other.Offset + i]);
+        }
+
+        return Characters.SequenceEqual(least) ? this : this with { Text = new string(least), Offset = 0 };
+    }
+
+    private Run LeastValues(Run other)
+    {
+        var least = new ArrayBufferWriter<byte>();
+        int[] bounds = new int[Length + 1];
+        for (int i = 0; i < Length; i++)
+        {
+            least.Write((ValuesAt(i, 1).SequenceCompareTo(other.ValuesAt(i, 1)) <= 0 ? this : other).ValuesAt(i, 1));
+            bounds[i + 1] = least.WrittenCount;
+        }
+
+        return ValuesAt(0, Length).SequenceEqual(least.WrittenSpan)
+            ? this
+            : this with { Values = least.WrittenSpan.ToArray(), Bounds = bounds, Offset = 0 };
+    }
+}

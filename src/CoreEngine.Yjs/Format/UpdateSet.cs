@@ -1,0 +1,184 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.Linq;
+using System.Text;
+
+namespace CoreEngine.Yjs.Format;
+
+/// <summary>The union of Yjs updates. Its encoding does not depend on their order, or on duplicates.</summary>
+/// <remarks>Not thread-safe. Keeps no reference to the bytes that it is given.</remarks>
+internal sealed class UpdateSet
+{
+    private const int RebuildBytesMin = 4096;
+
+    /// <summary>In descending order, as in Yjs's own updates.</summary>
+    private readonly SortedDictionary<long, ClientHistory> _clients =
+        new(Comparer<long>.Create((a, b) => b.CompareTo(a)));
+
+    private long _bytesUntilRebuild = RebuildBytesMin;
+
+    /// <summary>Adds an update that passed validation. Returns false if it brought nothing new.</summary>
+    internal bool Add(ReadOnlySpan<byte> update)
+    {
+        bool changed = Merge(update, apply: true);
+        _bytesUntilRebuild -= changed ? update.Length : 0;
+        if (_bytesUntilRebuild < 0)
+        {
+            // Joins runs and frees deleted content. The bytes added since the last rebuild pay for this one.
+            byte[] merged = Encode();
+            _clients.Clear();
+            Merge(merged, apply: true);
+            _bytesUntilRebuild = RebuildBytesMin + (2L * merged.Length);
+        }
+
+        return changed;
+    }
+
+    /// <summary>Returns true if an update that passed validation would bring nothing new.</summary>
+    internal bool Contains(ReadOnlySpan<byte> update) => !Merge(update, apply: false);
+
+    /// <summary>Encodes each client's first missing clock.</summary>
+    internal byte[] StateVector()
+    {
+        var writer = new ArrayBufferWriter<byte>();
+        writer.WriteNumber(_clients.Values.Count(history => history.Clock > 0));
+        foreach ((long client, ClientHistory history) in _clients.Where(pair => pair.Value.Clock > 0))
+        {
+            Write(writer, (client, history.Clock));
+        }
+
+        return writer.WrittenSpan.ToArray();
+    }
+
+    /// <summary>Encodes everything as one update.</summary>
+    internal byte[] Encode() => Encode([]);
+
+    /// <summary>Encodes the structs that a state vector lacks, and all deletions. False if it is malformed.</summary>
+    internal bool TryEncodeSince(ReadOnlySpan<byte> stateVector, out byte[] update)
+    {
+        var reader = new Lib0Reader(stateVector);
+        Dictionary<long, int> known = [];
+        for (int left = reader.ReadCount(); left > 0 && reader.Error is null; left--)
+        {
+            (long client, long clock) = (reader.ReadNumber(), reader.ReadNumber(int.MaxValue));
+            if (_clients.ContainsKey(client))
+            {
+                known[client] = (int)clock;
+            }
+        }
+
+        update = reader.Finish() ? Encode(known) : [];
+        return reader.Error is null;
+    }
+
+    private bool Merge(ReadOnlySpan<byte> update, bool apply)
+    {
+        List<Run> runs = [];
+        List<(long, int, int)> deletions = [];
+        if (YjsUpdate.Read(update, runs, deletions) is string error)
+        {
+            throw new ArgumentException($"The Yjs update is invalid: {error}.", nameof(update));
+        }
+
+        bool changed = false;
+        foreach (Run run in runs)
+        {
+            changed |= HistoryOf(run.Client, apply)?.Merge(run, apply) ?? true;
+        }
+
+        foreach ((long client, int start, int end) in deletions)
+        {
+            ClientHistory? history = HistoryOf(client, apply);
+            changed |= history is null || (apply ? history.Delete(start, end) : !history.IsDeleted(start, end));
+        }
+
+        return changed;
+    }
+
+    private ClientHistory? HistoryOf(long client, bool create) =>
+        _clients.TryGetValue(client, out ClientHistory? history) || !create ? history : _clients[client] = new();
+
+    private byte[] Encode(Dictionary<long, int> known)
+    {
+        var writer = new ArrayBufferWriter<byte>();
+        List<List<Run>> missing = [.. _clients
+            .Select(pair => pair.Value.From(known.GetValueOrDefault(pair.Key)).ToList())
+            .Where(runs => runs.Count > 0)];
+        writer.WriteNumber(missing.Count);
+        missing.ForEach(runs => WriteClient(writer, runs));
+        writer.WriteNumber(_clients.Values.Count(history => history.Deleted.Count > 0));
+        foreach ((long client, ClientHistory history) in _clients.Where(pair => pair.Value.Deleted.Count > 0))
+        {
+            Write(writer, (client, history.Deleted.Count));
+            foreach ((int start, int end) in history.Deleted)
+            {
+                Write(writer, (start, end - start));
+            }
+        }
+
+        return writer.WrittenSpan.ToArray();
+    }
+
+    private static void WriteClient(ArrayBufferWriter<byte> writer, List<Run> runs)
+    {
+        var structs = new ArrayBufferWriter<byte>();
+        int count = 0;
+        for (int first = 0, next = 1; next <= runs.Count; next++)
+        {
+            if (next < runs.Count && runs[next].Continues(runs[next - 1]))
+            {
+                continue;
+            }
+
+            WriteStruct(structs, runs[first..next]);
+            (first, count) = (next, count + 1);
+            if (next < runs.Count && runs[next - 1].End < runs[next].Start)
+            {
+                Write(structs, ((long)Kind.Skip, runs[next].Start - runs[next - 1].End));
+                count++;
+            }
+        }
+
+        writer.WriteNumber(count);
+        Write(writer, (runs[0].Client, runs[0].Start));
+        writer.Write(structs.WrittenSpan);
+    }
+
+    private static void WriteStruct(ArrayBufferWriter<byte> writer, List<Run> runs)
+    {
+        Run first = runs[0];
+        int flags = (first.Origin != Run.None ? YjsUpdate.OriginFlag : 0) | (first.HasKey ? YjsUpdate.KeyFlag : 0)
+            | (first.RightOrigin != Run.None ? YjsUpdate.RightOriginFlag : 0);
+        writer.Write([(byte)(flags | (int)first.Kind)]);
+        Write(writer, first.Origin);
+        Write(writer, first.RightOrigin);
+        writer.Write(first.Parent);
+        if (first.Kind is Kind.Collected or Kind.Deleted or Kind.Json or Kind.Any)
+        {
+            writer.WriteNumber(runs[^1].End - first.Start);
+        }
+
+        if (first.Kind == Kind.String)
+        {
+            // Half a surrogate pair becomes U+FFFD, which keeps the length, as it does when Yjs splits a pair.
+            var text = new ArrayBufferWriter<char>(runs[^1].End - first.Start);
+            runs.ForEach(run => text.Write(run.Characters));
+            writer.WriteNumber(Encoding.UTF8.GetByteCount(text.WrittenSpan));
+            Encoding.UTF8.GetBytes(text.WrittenSpan, writer);
+        }
+        else if (first.Kind > Kind.Deleted)
+        {
+            runs.ForEach(run => writer.Write(run.ValuesAt(0, run.Length)));
+        }
+    }
+
+    private static void Write(ArrayBufferWriter<byte> writer, (long First, int Second) pair)
+    {
+        if (pair != Run.None)
+        {
+            writer.WriteNumber(pair.First);
+            writer.WriteNumber(pair.Second);
+        }
+    }
+}

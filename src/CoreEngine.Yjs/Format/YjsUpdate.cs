@@ -1,0 +1,234 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Text;
+using System.Text.Json;
+
+namespace CoreEngine.Yjs.Format;
+
+/// <summary>Reads and validates version 1 of Yjs's update format (docs/internals/yjs.md).</summary>
+internal static class YjsUpdate
+{
+    internal const int OriginFlag = 0x80;
+    internal const int RightOriginFlag = 0x40;
+    internal const int KeyFlag = 0x20;
+
+    /// <summary>Clients decode values by recursion.</summary>
+    internal const int ValueDepthMax = 256;
+
+    private const byte BytesTag = 116;
+    private const byte ObjectTag = 118;
+
+    internal static bool TryValidate(ReadOnlySpan<byte> update, [NotNullWhen(false)] out string? error)
+    {
+        error = Read(update, null, null);
+        return error is null;
+    }
+
+    /// <summary>Adds the update's structs and deleted ranges to the lists. Returns the error, if any.</summary>
+    internal static string? Read(ReadOnlySpan<byte> update, List<Run>? runs, List<(long, int, int)>? deletions)
+    {
+        var reader = new Lib0Reader(update);
+        HashSet<long> clients = [];
+        for (int left = reader.ReadCount(); left > 0 && reader.Error is null; left--)
+        {
+            int structs = reader.ReadCount();
+            (long client, int clock) = ReadId(ref reader);
+            reader.Require(clients.Add(client), "a client's structs are listed twice");
+            for (; structs > 0 && reader.Error is null; structs--)
+            {
+                Run run = ReadStruct(ref reader, client, clock);
+                clock = run.End;
+                if (run.Kind != Kind.Skip)
+                {
+                    runs?.Add(run);
+                }
+            }
+        }
+
+        clients.Clear();
+        for (int left = reader.ReadCount(); left > 0 && reader.Error is null; left--)
+        {
+            long client = reader.ReadNumber();
+            reader.Require(clients.Add(client), "a client's deletions are listed twice");
+            for (int ranges = reader.ReadCount(), end = 0; ranges > 0 && reader.Error is null; ranges--)
+            {
+                // A client that has to postpone deletions stores them as unsigned differences.
+                int start = (int)reader.ReadNumber(int.MaxValue);
+                reader.Require(start >= end, "deleted ranges overlap or are out of order");
+                end = EndOf(ref reader, start, reader.ReadNumber());
+                deletions?.Add((client, start, end));
+            }
+        }
+
+        return reader.Finish() ? null : reader.Error;
+    }
+
+    private static (long Client, int Clock) ReadId(ref Lib0Reader reader) =>
+        (reader.ReadNumber(), (int)reader.ReadNumber(int.MaxValue));
+
+    private static int EndOf(ref Lib0Reader reader, int start, long length)
+    {
+        reader.Require(length > 0, "a length is zero");
+        reader.Require(start + length <= int.MaxValue, "a clock is out of range");
+        return reader.Error is null ? start + (int)length : start;
+    }
+
+    private static Run ReadStruct(ref Lib0Reader reader, long client, int clock)
+    {
+        byte info = reader.ReadByte();
+        var kind = (Kind)(info & 0x1F);
+        if (kind is Kind.Collected or Kind.Skip)
+        {
+            reader.Require(info == (byte)kind, "a struct that is not an item has an item's flags");
+            return new Run(client, clock, EndOf(ref reader, clock, reader.ReadNumber()), kind);
+        }
+
+        (long, int) origin = (info & OriginFlag) != 0 ? ReadReference(ref reader, client, clock) : Run.None;
+        (long, int) right = (info & RightOriginFlag) != 0 ? ReadReference(ref reader, client, clock) : Run.None;
+        bool hasParent = (info & (OriginFlag | RightOriginFlag)) == 0;
+        bool hasKey = hasParent && (info & KeyFlag) != 0;
+        byte[] parent = hasParent ? ReadParent(ref reader, client, clock, hasKey) : [];
+        string text = kind == Kind.String ? Encoding.UTF8.GetString(reader.ReadString()) : "";
+        (byte[] values, int[] bounds) = kind is Kind.String or Kind.Deleted ? ([], []) : ReadValues(ref reader, kind);
+        long length = kind == Kind.Deleted ? reader.ReadNumber() : Math.Max(text.Length, bounds.Length - 1);
+        return new Run(client, clock, EndOf(ref reader, clock, length), kind)
+        {
+            Origin = origin,
+            RightOrigin = right,
+            Parent = parent,
+            HasKey = hasKey,
+            Text = text,
+            Values = values,
+            Bounds = bounds,
+        };
+    }
+
+    private static (long, int) ReadReference(ref Lib0Reader reader, long client, int clock)
+    {
+        // A client waits for another's missing item, but throws on a missing item of the same author.
+        (long Client, int Clock) id = ReadId(ref reader);
+        reader.Require(id.Client != client || id.Clock < clock, "an item refers to itself or to its author's future");
+        return id;
+    }
+
+    private static byte[] ReadParent(ref Lib0Reader reader, long client, int clock, bool hasKey)
+    {
+        ReadOnlySpan<byte> start = reader.Rest;
+        if (reader.ReadNumber(1) == 1)
+        {
+            reader.ReadString();
+        }
+        else
+        {
+            ReadReference(ref reader, client, clock);
+        }
+
+        _ = hasKey ? reader.ReadString() : default;
+        return reader.Since(start).ToArray();
+    }
+
+    private static (byte[] Values, int[] Bounds) ReadValues(ref Lib0Reader reader, Kind kind)
+    {
+        int[] bounds = new int[1 + (kind is Kind.Json or Kind.Any ? reader.ReadCount() : 1)];
+        ReadOnlySpan<byte> start = reader.Rest;
+        for (int i = 1; i < bounds.Length && reader.Error is null; i++)
+        {
+            SkipValue(ref reader, kind);
+            bounds[i] = reader.Since(start).Length;
+        }
+
+        return (reader.Since(start).ToArray(), bounds);
+    }
+
+    private static void SkipValue(ref Lib0Reader reader, Kind kind)
+    {
+        switch (kind)
+        {
+            case Kind.Binary:
+                reader.ReadBytes();
+                break;
+            case Kind.Json or Kind.Embed or Kind.Format:
+                _ = kind == Kind.Format ? reader.ReadString() : default;
+                ReadOnlySpan<byte> json = reader.ReadString();
+                bool undefined = kind == Kind.Json && json.SequenceEqual("undefined"u8);
+                reader.Require(undefined || IsJson(json), "a value is not JSON, or is nested too deeply");
+                break;
+            case Kind.Type:
+                // Array, map, text, XML element, XML fragment, XML hook, XML text. Elements and hooks have names.
+                _ = reader.ReadNumber(6) is 3 or 5 ? reader.ReadString() : default;
+                break;
+            case Kind.Subdocument:
+                reader.ReadString();
+                reader.Require(reader.ReadByte() == ObjectTag, "a subdocument's options are not an object");
+                SkipMembers(ref reader, 1, options: true);
+                break;
+            default:
+                reader.Require(kind == Kind.Any, "a content kind is unknown");
+                SkipAny(ref reader, 0);
+                break;
+        }
+    }
+
+    /// <summary>Returns true if JavaScript's JSON.parse accepts the text, and its depth is within the limit.</summary>
+    internal static bool IsJson(ReadOnlySpan<byte> text)
+    {
+        var json = new Utf8JsonReader(text, new JsonReaderOptions { MaxDepth = ValueDepthMax });
+        try
+        {
+            return json.Read() && json.TrySkip() && !json.Read();
+        }
+        catch (JsonException)
+        {
+            return false;
+        }
+    }
+
+    private static void SkipAny(ref Lib0Reader reader, int depth)
+    {
+        reader.Require(depth <= ValueDepthMax, "a value is nested too deeply");
+        byte tag = reader.ReadByte();
+        switch (tag)
+        {
+            case BytesTag:
+                reader.ReadBytes();
+                break;
+            case 117: // Array.
+                for (int left = reader.ReadCount(); left > 0 && reader.Error is null; left--)
+                {
+                    SkipAny(ref reader, depth + 1);
+                }
+
+                break;
+            case ObjectTag:
+                SkipMembers(ref reader, depth + 1, options: false);
+                break;
+            case 119:
+                reader.ReadString();
+                break;
+            case 122 or 123 or 124: // 64-bit integer, double, float.
+                reader.Take(tag == 124 ? 4 : 8);
+                break;
+            case 125: // Signed integer: one more bit than an unsigned one.
+                reader.ReadNumber((2 * Lib0Reader.IntegerMax) + 1);
+                break;
+            default:
+                reader.Require(tag is 120 or 121 or 126 or 127, "a value's type is unknown");
+                break;
+        }
+    }
+
+    private static void SkipMembers(ref Lib0Reader reader, int depth, bool options)
+    {
+        for (int left = reader.ReadCount(); left > 0 && reader.Error is null; left--)
+        {
+            // A client accepts these members, and throws later, when it encodes or collects the value.
+            ReadOnlySpan<byte> key = reader.ReadString();
+            bool reserved = options && (key.SequenceEqual("guid"u8) || key.SequenceEqual("gcFilter"u8));
+            reader.Require(!reserved, "a subdocument has a reserved option");
+            bool disguised = key.SequenceEqual("__proto__"u8) && reader.Rest is [BytesTag, ..];
+            reader.Require(!disguised, "an object's prototype is a byte array");
+            SkipAny(ref reader, depth);
+        }
+    }
+}

@@ -1,0 +1,24 @@
+using System.IO;
+
+namespace CoreEngine.Yjs.Rooms;
+
+/// <summary>Why a connection ends, as its close code. After 4400 to 4499, y-websocket does not reconnect.</summary>
+internal enum CloseReason
+{
+    ClientLeft = 1000,
+    RoomFailed = 1011,
+    Stopping = 1012,
+    Unavailable = 1013,
+    Malformed = 1007,
+    TooLarge = 1009,
+    SlowReader = 1008,
+    RoomDeleted = 4404,
+    RoomFull = 4413,
+}
+
+/// <summary>Ends one connection, or all connections of a room.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Design", "CA1032", Justification = "it always has a reason")]
+internal sealed class CloseException(CloseReason reason, string message) : IOException(message)
+{
+    internal CloseReason Reason => reason;
+}

@@ -1,0 +1,142 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using CoreEngine.Yjs.Format;
+
+namespace CoreEngine.Yjs.Rooms;
+
+/// <summary>The awareness states of a room's clients at all replicas (docs/internals/yjs.md). Thread-safe.</summary>
+/// <remarks>A state belongs to the connection or peer that first reported it, until that one removes it.</remarks>
+internal sealed class Presence(Action<byte[]> broadcast)
+{
+    private const int StateBytesMax = 64 << 10;
+    private const int LocalBytesMax = 512 << 10;
+    private const int RemovedMax = 1024;
+
+    /// <summary>Clients renew their state every 15 s, and drop others' after 30 s.</summary>
+    private const int ExpiryMs = 30_000;
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<long, State> _states = [];
+
+    private IEnumerable<State> Local => _states.Values.Where(static state => state.Owner is Connection);
+
+    /// <summary>Includes removed states. A client that finds its own among them announces itself again.</summary>
+    internal byte[] EncodeAll() => Locked(() => Messages.Awareness(Encode([.. _states.Values])));
+
+    internal byte[] EncodeLocal() => Locked(() => Encode([.. Local]));
+
+    /// <summary>Takes a connection's own state from its message, and returns true if that changed.</summary>
+    internal bool Update(Connection owner, ReadOnlySpan<byte> update)
+    {
+        bool hasChanged = false;
+        lock (_gate)
+        {
+            // Clients echo the states that they receive, which are either owned or have an old clock.
+            foreach (State state in Decode(update, owner).Where(IsAccepted))
+            {
+                List<State> others = [.. Local.Where(other => other.Client != state.Client)];
+                if (others.Exists(other => other.Owner == owner))
+                {
+                    continue;
+                }
+
+                if (state.Json.Length > int.Min(StateBytesMax, LocalBytesMax - others.Sum(static it => it.Json.Length)))
+                {
+                    throw new CloseException(CloseReason.TooLarge, "Presence exceeds 64 KiB, or 512 KiB in all.");
+                }
+
+                hasChanged = Set([state]);
+            }
+        }
+
+        return hasChanged;
+    }
+
+    /// <summary>Replaces all states of a peer or connection, and returns true if any changed.</summary>
+    internal bool Replace(object owner, ReadOnlySpan<byte> update)
+    {
+        List<State> states = Decode(update, owner);
+        HashSet<long> clients = [.. states.Select(static state => state.Client)];
+        bool IsGone(State state) => state.Owner == owner && !clients.Contains(state.Client);
+        return Locked(() => Set([.. states.Where(IsAccepted), .. Removed(IsGone)]));
+    }
+
+    /// <summary>Removes the states of silent connections, and returns true if there were any.</summary>
+    internal bool Expire() => Locked(() =>
+        Set([.. Removed(static it => it.Owner is Connection && it.Time < Environment.TickCount64 - ExpiryMs)]));
+
+    private static List<State> Decode(ReadOnlySpan<byte> update, object owner)
+    {
+        var reader = new Lib0Reader(update);
+        List<State> states = [];
+        int count = reader.ReadCount();
+        reader.Require(count <= ushort.MaxValue, "it has more than 65,535 states");
+        for (; count > 0 && reader.Error is null; count--)
+        {
+            (long client, long clock) = (reader.ReadNumber(), reader.ReadNumber());
+            ReadOnlySpan<byte> json = reader.ReadString().Trim(" \t\r\n"u8);
+            reader.Require(YjsUpdate.IsJson(json), "a state is not JSON");
+            states.Add(new(client, clock, json.ToArray(), json.SequenceEqual("null"u8) ? null : owner, owner));
+        }
+
+        return reader.Finish() ? states : throw Messages.Malformed(reader.Error);
+    }
+
+    private static byte[] Encode(List<State> states)
+    {
+        var writer = new ArrayBufferWriter<byte>();
+        writer.WriteNumber(states.Count);
+        foreach (State state in states)
+        {
+            writer.WriteNumber(state.Client);
+            writer.WriteNumber(state.Clock);
+            writer.WriteBytes(state.Json);
+        }
+
+        return writer.WrittenSpan.ToArray();
+    }
+
+    private bool IsAccepted(State state) => _states.GetValueOrDefault(state.Client) switch
+    {
+        { Owner: not null } held => held.Owner == state.Sender
+            && (state.Clock > held.Clock || (state.Clock == held.Clock && state.Owner is null)),
+        var removed => state.Owner is not null && state.Clock > (removed?.Clock ?? -1),
+    };
+
+    private IEnumerable<State> Removed(Func<State, bool> which) =>
+        _states.Values.Where(which).Select(static it => new State(it.Client, it.Clock, [.. "null"u8], null, null));
+
+    private bool Set(List<State> states)
+    {
+        states.ForEach(state => _states[state.Client] = state);
+        if (states.Exists(static state => state.Owner is null))
+        {
+            _states.Values.Where(static state => state.Owner is null).OrderByDescending(static state => state.Time)
+                .Skip(RemovedMax).ToList().ForEach(state => _states.Remove(state.Client));
+        }
+
+        if (states.Count > 0)
+        {
+            broadcast(Messages.Awareness(Encode(states)));
+        }
+
+        return states.Count > 0;
+    }
+
+    private T Locked<T>(Func<T> action)
+    {
+        lock (_gate)
+        {
+            return action();
+        }
+    }
+
+    /// <summary>A removed state has no owner, and keeps its clock so that late echoes cannot bring it back.</summary>
+    private sealed record State(long Client, long Clock, byte[] Json, object? Owner, object? Sender)
+    {
+        internal long Time { get; } = Environment.TickCount64;
+    }
+}

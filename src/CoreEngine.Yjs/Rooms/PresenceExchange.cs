@@ -1,0 +1,112 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Text;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Yjs.Rooms;
+
+/// <summary>Keeps a room's presence in step with the other replicas. Thread-safe.</summary>
+/// <remarks>States travel only in replies, and one call to a peer is in flight at a time. So they arrive in order,
+/// changes coalesce, and a slow peer holds nothing up. A request says whether the caller's own states changed.
+/// </remarks>
+internal sealed class PresenceExchange(Engine engine, string room, Presence presence)
+{
+    internal const string Handler = "coreengine.yjs.presence";
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<uint, Peer> _peers = [];
+
+    /// <summary>Calls every other replica.</summary>
+    internal void Notify(bool hasChanged)
+    {
+        foreach (uint replica in engine.Replicas.Where(replica => replica != engine.Replica))
+        {
+            Schedule(replica, hasChanged);
+        }
+    }
+
+    internal byte[] Answer(uint caller, bool hasChanged)
+    {
+        if (hasChanged)
+        {
+            Schedule(caller, hasChanged: false);
+        }
+
+        return presence.EncodeLocal();
+    }
+
+    /// <summary>Expires silent clients, checks that peers with clients are alive, and repeats failed calls.</summary>
+    internal void Tick()
+    {
+        if (presence.Expire())
+        {
+            Notify(hasChanged: true);
+        }
+
+        lock (_gate)
+        {
+            _peers.Values.Where(static peer => peer.IsPolled).ToList().ForEach(peer => Schedule(peer.Replica, false));
+        }
+    }
+
+    private void Schedule(uint replica, bool hasChanged)
+    {
+        lock (_gate)
+        {
+            Peer peer = _peers[replica] = _peers.GetValueOrDefault(replica) ?? new Peer(replica);
+            peer.IsDue = true;
+            peer.HasChanged |= hasChanged;
+            peer.Calling ??= Task.Run(() => CallAsync(peer));
+        }
+    }
+
+    private async Task CallAsync(Peer peer)
+    {
+        while (NextRequest(peer) is { } request)
+        {
+            CallResult result = await engine.Calls.CallAsync(peer.Replica, Handler, request, Timeout)
+                .ConfigureAwait(false);
+            bool hasFailed = result.Status != CallStatus.Replied;
+            _ = presence.Replace(peer, hasFailed ? [0] : result.Reply.Span);
+            lock (_gate)
+            {
+                // A peer that cannot be reached has dropped this replica's states too.
+                peer.HasChanged |= hasFailed;
+                peer.IsPolled = result.Reply.Span is not [0];
+            }
+        }
+    }
+
+    private byte[]? NextRequest(Peer peer)
+    {
+        lock (_gate)
+        {
+            if (!peer.IsDue)
+            {
+                peer.Calling = null;
+                return null;
+            }
+
+            byte[] request = [peer.HasChanged ? (byte)1 : (byte)0, .. Encoding.UTF8.GetBytes(room)];
+            (peer.IsDue, peer.HasChanged) = (false, false);
+            return request;
+        }
+    }
+
+    private sealed class Peer(uint replica)
+    {
+        internal uint Replica => replica;
+
+        internal Task? Calling { get; set; }
+
+        internal bool IsDue { get; set; }
+
+        /// <summary>Whether local states changed since the peer was last told so.</summary>
+        internal bool HasChanged { get; set; }
+
+        internal bool IsPolled { get; set; }
+    }
+}

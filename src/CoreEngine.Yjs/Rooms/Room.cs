@@ -1,0 +1,135 @@
+using System;
+using System.Collections.Generic;
+using System.Collections.Immutable;
+using System.Security.Cryptography;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Yjs.Rooms;
+
+/// <summary>A room at one replica, from its first connection until its last has left. Thread-safe.</summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Design", "CA1001", Justification = "the source has no timer")]
+internal sealed class Room
+{
+    /// <summary>y-websocket reconnects after 30 s without a message. This is at most 15 s.</summary>
+    private const int KeepAliveTicks = 5;
+
+    private readonly Lock _gate = new();
+    private readonly CancellationTokenSource _closed = new();
+    private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile ImmutableList<SendQueue> _clients;
+    private Task _compaction = Task.CompletedTask;
+
+    internal Room(RoomServer server, string name, Document document, SendQueue first)
+    {
+        (Server, Name, _clients) = (server, name, [first]);
+        Store = new RoomStore(document);
+        Presence = new Presence(Broadcast);
+        Exchange = new PresenceExchange(server.Engine, name, Presence);
+        _ = Task.Run(() => RunAsync(
+            () => Store.FollowAsync(_loaded, update => Broadcast(Messages.Update(update)), _closed.Token)));
+        _ = Task.Run(() => RunAsync(MaintainAsync));
+    }
+
+    internal RoomServer Server { get; }
+
+    internal string Name { get; }
+
+    internal RoomStore Store { get; }
+
+    internal Presence Presence { get; }
+
+    internal PresenceExchange Exchange { get; }
+
+    internal int Count => _clients.Count;
+
+    /// <summary>Completes when the stored updates have been read, or the room has closed.</summary>
+    internal Task Loaded => _loaded.Task;
+
+    internal bool TryAdd(SendQueue client)
+    {
+        lock (_gate)
+        {
+            _clients = _closed.IsCancellationRequested ? _clients : _clients.Add(client);
+            return !_closed.IsCancellationRequested;
+        }
+    }
+
+    /// <summary>Returns how many clients remain. The room closes with the last.</summary>
+    internal int Remove(SendQueue client)
+    {
+        lock (_gate)
+        {
+            _clients = _clients.Remove(client);
+            _ = _clients.IsEmpty ? _closed.CancelAsync() : null;
+            return _clients.Count;
+        }
+    }
+
+    internal void Close(CloseReason reason, string detail)
+    {
+        lock (_gate)
+        {
+            _clients.ForEach(client => client.Close(new(reason, detail)));
+            _ = _closed.CancelAsync();
+            _ = _loaded.TrySetResult();
+        }
+    }
+
+    private void Broadcast(byte[] message) => _clients.ForEach(client => client.Add(message));
+
+    private async Task RunAsync(Func<Task> work)
+    {
+        try
+        {
+            await work().ConfigureAwait(false);
+        }
+        catch (CloseException closure)
+        {
+            Close(closure.Reason, closure.Message);
+        }
+        catch (Exception error)
+        {
+            // Nobody awaits a room. Whatever stops it must disconnect its clients, or they would miss edits.
+            if (error is not OperationCanceledException)
+            {
+                Server.Telemetry.RoomFailed(error, Name);
+            }
+
+            Close(CloseReason.RoomFailed, "The room failed. The replica's log has the cause.");
+        }
+    }
+
+    private async Task MaintainAsync()
+    {
+        Exchange.Notify(hasChanged: false);
+        for (long tick = 1; !_closed.IsCancellationRequested; tick++)
+        {
+            // The period is random so that replicas seldom compact at the same time.
+            await Task.Delay(RandomNumberGenerator.GetInt32(2000, 3000), _closed.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Exchange.Tick();
+            _compaction = _compaction.IsCompleted ? RunAsync(CompactAsync) : _compaction;
+            if (tick % KeepAliveTicks == 0)
+            {
+                Broadcast(Messages.Awareness([0]));
+            }
+        }
+    }
+
+    private async Task CompactAsync()
+    {
+        try
+        {
+            // The watch ends with the last connection, and may not have reported the latest changes.
+            bool isLast = _clients.IsEmpty;
+            await (isLast ? Store.LoadAsync(default, default) : Task.CompletedTask).ConfigureAwait(false);
+            await Store.CompactAsync(isLast).ConfigureAwait(false);
+        }
+        catch (CloseException error) when (error.Reason == CloseReason.Unavailable)
+        {
+            Server.Telemetry.CompactionFailed(Name, error.Message);
+            await Task.Delay(TimeSpan.FromMinutes(1), _closed.Token).ConfigureAwait(false);
+        }
+    }
+}

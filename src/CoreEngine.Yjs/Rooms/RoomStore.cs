@@ -1,0 +1,239 @@
+using System;
+using System.Buffers.Text;
+using System.Collections.Generic;
+using System.Globalization;
+using System.Linq;
+using System.Security.Cryptography;
+using System.Text;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Yjs.Format;
+
+namespace CoreEngine.Yjs.Rooms;
+
+/// <summary>A room's updates in its document, and their union in memory (docs/internals/yjs.md). Thread-safe.</summary>
+internal sealed class RoomStore(Document document)
+{
+    private const int PartBytes = 192 << 10;
+    private const int RemovalsMax = 1024;
+    private const int EntryOverheadBytes = 96;
+
+    /// <summary>A writer gives up after half this time, so that older incomplete parts are abandoned.</summary>
+    private const int AbandonedSeconds = 600;
+
+    private readonly Lock _gate = new();
+    private readonly DocumentFields _fields = document.Fields("updates");
+
+    /// <summary>Holds only what is stored: an update that it contains need not be stored again.</summary>
+    private readonly UpdateSet _content = new();
+
+    /// <summary>The stored entries that <see cref="_content"/> includes, with their sizes.</summary>
+    private readonly Dictionary<string, int> _entries = [];
+
+    /// <summary>The parts of incomplete updates, by the part of their keys before the slash.</summary>
+    private readonly Dictionary<string, SortedList<string, byte[]>> _parts = [];
+
+    /// <summary>The content's size when it was last encoded, and the bytes added and ticks passed since.</summary>
+    private (long Size, long Added, long Ticks) _encoded;
+    private long _storedBytes;
+    private Action<byte[]>? _relay;
+
+    private static long Now => DateTimeOffset.UtcNow.ToUnixTimeSeconds();
+
+    private int MemberCount => document.Control.Members.Members.Count;
+
+    private bool IsWasteful => _storedBytes > (_encoded.Size * 3 / 2) + (2 * EntryOverheadBytes);
+
+    internal T Read<T>(Func<UpdateSet, T> reader)
+    {
+        lock (_gate)
+        {
+            return reader(_content);
+        }
+    }
+
+    /// <summary>Adds all stored entries.</summary>
+    internal async Task<IReadOnlyDictionary<string, byte[]>> LoadAsync(DocumentRead read, CancellationToken token)
+    {
+        IReadOnlyDictionary<string, byte[]> all = Granted(await _fields.ReadAsync(read, token).ConfigureAwait(false))!;
+        lock (_gate)
+        {
+            all.ToList().ForEach(entry => Apply(entry.Key, entry.Value));
+            return all;
+        }
+    }
+
+    /// <summary>Loads the room, and then relays each update that brings something new. Always throws.</summary>
+    internal async Task FollowAsync(TaskCompletionSource loaded, Action<byte[]> relay, CancellationToken token)
+    {
+        IAsyncEnumerable<DocumentNotice> notices = document.WatchAsync(_fields, token);
+        _ = await LoadAsync(default, token).ConfigureAwait(false);
+        _relay = relay;
+        _ = loaded.TrySetResult();
+        await foreach ((_, string key, bool isMissed) in notices.ConfigureAwait(false))
+        {
+            if (isMissed)
+            {
+                string[] known = Read(_ => _entries.Keys.Concat(_parts.Values.SelectMany(it => it.Keys)).ToArray());
+                IReadOnlyDictionary<string, byte[]> all = await LoadAsync(default, token).ConfigureAwait(false);
+                Array.ForEach(known, old => Apply(old, all.GetValueOrDefault(old)));
+            }
+            else
+            {
+                Apply(key, Granted(await _fields.ReadAsync(key, default, token).ConfigureAwait(false)));
+            }
+        }
+
+        _ = Granted(await _fields.CountAsync(default, token).ConfigureAwait(false));
+        throw new CloseException(CloseReason.Stopping, "The replica is stopping or has left the cluster.");
+    }
+
+    /// <summary>Stores a valid update unless it brings nothing new.</summary>
+    internal Task AddAsync(byte[] update, YjsOptions options)
+    {
+        lock (_gate)
+        {
+            if (_content.Contains(update))
+            {
+                return Task.CompletedTask;
+            }
+
+            // An update that starts with zero only deletes, which must be possible in a full room.
+            long limit = (options.MaxRoomBytes * (update[0] == 0 ? 2L : 1)) - update.Length;
+            if (_encoded.Size + _encoded.Added > limit && Encode().Length > limit)
+            {
+                throw new CloseException(
+                    CloseReason.RoomFull, $"The room would exceed {options.MaxRoomBytes} bytes (MaxRoomBytes).");
+            }
+        }
+
+        return WriteAsync("u" + Hash(update), update, int.Min(options.Copies, MemberCount));
+    }
+
+    /// <summary>Replaces the entries by their union if that saves a third, and removes abandoned parts.</summary>
+    /// <param name="isLast">Whether to look for deleted content now, however large the room is.</param>
+    internal async Task CompactAsync(bool isLast)
+    {
+        // Only encoding shows how much was deleted. Each tick pays for 256 KiB of that.
+        (byte[]? union, string[] replaced) = Read<(byte[]?, string[])>(_ =>
+            (IsWasteful || (_encoded.Added > 0 && (isLast || ++_encoded.Ticks << 18 >= _encoded.Size)))
+                && Encode() is var all && IsWasteful ? (all, [.. _entries.Keys]) : (null, []));
+        if (union is not null)
+        {
+            // The key depends on those that it replaces, so concurrent compactions never replace each other's result.
+            byte[] keys = Encoding.UTF8.GetBytes(string.Concat(replaced.Order(StringComparer.Ordinal)));
+            await WriteAsync("m" + Hash([.. SHA256.HashData(union), .. keys]), union, 1).ConfigureAwait(false);
+            await RemoveAsync(replaced).ConfigureAwait(false);
+        }
+
+        long before = Now - AbandonedSeconds;
+        string[] Abandoned() => Read(_ => _parts.Where(it => NumberIn(it.Key, 1) < before)
+            .SelectMany(static it => it.Value.Keys).ToArray());
+        if (Abandoned().Length > 0)
+        {
+            // Another replica may have the missing parts.
+            _ = await LoadAsync(DocumentRead.Quorum(MemberCount), default).ConfigureAwait(false);
+            await RemoveAsync(Abandoned()).ConfigureAwait(false);
+        }
+    }
+
+    private static string Hash(byte[] bytes) => Base64Url.EncodeToString(SHA256.HashData(bytes).AsSpan(0, 18));
+
+    private static long NumberIn(string id, int at) => long.Parse(id.Split('.')[at], CultureInfo.InvariantCulture);
+
+    private static T? Granted<T>(Reading<T> read) => read.IsGranted ? read.Value : throw Failure(read.Refusal, null);
+
+    private static CloseException Failure(Refusal refusal, string? outcome) => refusal.Code switch
+    {
+        RefusalCode.DocumentDeleted => new(CloseReason.RoomDeleted, "The room was deleted."),
+        RefusalCode.Closing => new(CloseReason.Stopping, "The replica is stopping."),
+        _ => new(CloseReason.Unavailable, outcome ?? refusal.ToString()),
+    };
+
+    private byte[] Encode()
+    {
+        byte[] all = _content.Encode();
+        _encoded = (all.Length, 0, 0);
+        return all;
+    }
+
+    private async Task WriteAsync(string id, byte[] update, int copies)
+    {
+        (long started, int count) = (Now, (update.Length + PartBytes - 1) / PartBytes);
+        foreach ((int index, byte[] part) in update.Chunk(PartBytes).Index())
+        {
+            // Changes replicate in order, so the copies of the last part imply those of the others.
+            string key = count == 1 ? id : FormattableString.Invariant($"{id}.{started}.{count}/{index:D4}");
+            await CommitAsync(new DocumentChange().Set(_fields, key, part), index == count - 1 ? copies : 1)
+                .ConfigureAwait(false);
+            if (count > 1 && Now - started > AbandonedSeconds / 2)
+            {
+                throw new CloseException(CloseReason.Unavailable, "Storing a large update took too long.");
+            }
+
+            Apply(key, part);
+        }
+    }
+
+    private async Task RemoveAsync(string[] keys)
+    {
+        foreach (string[] some in keys.Chunk(RemovalsMax))
+        {
+            await CommitAsync(some.Aggregate(new DocumentChange(), (change, key) => change.Remove(_fields, key)), 1)
+                .ConfigureAwait(false);
+            Array.ForEach(some, key => Apply(key, null));
+        }
+    }
+
+    private async Task CommitAsync(DocumentChange change, int copies)
+    {
+        DocumentReceipt receipt = await document.CommitAsync(change, copies).ConfigureAwait(false);
+        if (receipt.Outcome != Outcome.Acknowledged)
+        {
+            throw Failure(receipt.Refusal, $"The write failed: {receipt}");
+        }
+    }
+
+    /// <summary>Records that an entry is stored, or with null that it was removed. Repeating it is harmless.</summary>
+    private void Apply(string key, byte[]? value)
+    {
+        string id = key.Split('/')[0];
+        lock (_gate)
+        {
+            if (value is null)
+            {
+                _storedBytes -= _entries.Remove(key, out int size) ? size : 0;
+                _ = _parts.TryGetValue(id, out var rest) && rest.Remove(key) && rest.Count == 0 && _parts.Remove(id);
+            }
+            else if (!_entries.ContainsKey(key))
+            {
+                SortedList<string, byte[]> parts = _parts.GetValueOrDefault(id) ?? new(StringComparer.Ordinal);
+                (_parts[id], parts[key]) = (parts, value);
+                if (id == key || parts.Count == NumberIn(id, 2))
+                {
+                    Include(parts);
+                    _ = _parts.Remove(id);
+                }
+            }
+        }
+    }
+
+    private void Include(SortedList<string, byte[]> parts)
+    {
+        byte[] update = parts.Count == 1 ? parts.Values[0] : [.. parts.Values.SelectMany(static part => part)];
+        byte[]? before = _relay is not null && parts.Keys[0][0] == 'm' ? _content.StateVector() : null;
+        if (_content.Add(update))
+        {
+            // Clients have nearly all of a compacted room.
+            update = before is not null && _content.TryEncodeSince(before, out byte[] missing) ? missing : update;
+            _encoded.Added += update.Length;
+            _relay?.Invoke(update);
+        }
+
+        foreach ((string key, byte[] part) in parts)
+        {
+            _storedBytes += _entries[key] = part.Length + EntryOverheadBytes;
+        }
+    }
+}

@@ -1,0 +1,55 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.Metrics;
+using System.Globalization;
+using Microsoft.Extensions.Logging;
+
+namespace CoreEngine.Yjs.Rooms;
+
+/// <summary>The endpoint's metrics and log events.</summary>
+internal sealed partial class RoomTelemetry : IDisposable
+{
+    private readonly ILogger _logger;
+    private readonly Meter _meter;
+    private readonly Counter<long> _closes;
+    private readonly KeyValuePair<string, object?> _replica;
+
+    internal RoomTelemetry(ILoggerFactory loggers, uint replica, Func<int> rooms, Func<int> connections)
+    {
+        _logger = loggers.CreateLogger("CoreEngine.Yjs");
+        _replica = new("replica.id", replica.ToString(CultureInfo.InvariantCulture));
+        _meter = new Meter(Engine.MeterName, null, [new("replica", _replica.Value), new("endpoint", "yjs")]);
+        _closes = _meter.CreateCounter<long>("coreengine.yjs.closes", null, "Connections that ended or were rejected.");
+        _ = _meter.CreateObservableGauge(
+            "coreengine.yjs.rooms", () => new Measurement<int>(rooms(), _replica), null, "Rooms with connections.");
+        _ = _meter.CreateObservableGauge(
+            "coreengine.yjs.connections", () => new Measurement<int>(connections(), _replica), null, "Connections.");
+    }
+
+    public void Dispose() => _meter.Dispose();
+
+    internal void Closed(string room, CloseReason reason, string detail)
+    {
+        _closes.Add(1, _replica, new("reason", reason.ToString()));
+        bool isRoutine = reason is CloseReason.ClientLeft or CloseReason.Stopping or CloseReason.RoomDeleted;
+        LogClosed(isRoutine ? LogLevel.Debug : LogLevel.Warning, room, reason, detail);
+    }
+
+    internal void Rejected(int status, string detail)
+    {
+        _closes.Add(1, _replica, new("reason", status.ToString(CultureInfo.InvariantCulture)));
+        LogRejected(status, detail);
+    }
+
+    [LoggerMessage(5202, LogLevel.Warning, "Cannot compact room '{Room}', and will retry in a minute: {Detail}")]
+    internal partial void CompactionFailed(string room, string detail);
+
+    [LoggerMessage(5203, LogLevel.Error, "Room '{Room}' failed, and its connections are closed.")]
+    internal partial void RoomFailed(Exception error, string room);
+
+    [LoggerMessage(EventId = 5200, Message = "Closed a connection to room '{Room}' ({Reason}): {Detail}")]
+    private partial void LogClosed(LogLevel level, string room, CloseReason reason, string detail);
+
+    [LoggerMessage(5201, LogLevel.Information, "Rejected a Yjs connection with status {Status}: {Detail}")]
+    private partial void LogRejected(int status, string detail);
+}

@@ -1,0 +1,72 @@
+using System;
+using System.Collections.Generic;
+using System.Threading.Tasks;
+using Microsoft.AspNetCore.Http;
+
+namespace CoreEngine.Yjs;
+
+/// <summary>What a connection may do in a room.</summary>
+public enum YjsAccess
+{
+    /// <summary>The request is answered with status 403.</summary>
+    Denied = 0,
+
+    /// <summary>The client receives edits and shares its presence. It cannot edit or create the room.</summary>
+    ReadOnly = 1,
+
+    /// <summary>The client can also edit the room, which is created if it does not exist.</summary>
+    ReadWrite = 2,
+}
+
+/// <summary>Settings of <see cref="YjsExtensions.MapYjs"/>.</summary>
+public sealed record YjsOptions
+{
+    /// <summary>Decides a request's access to a room, once for each connection. By default every request that reaches
+    /// the endpoint can read and write every room.</summary>
+    public Func<HttpContext, string, ValueTask<YjsAccess>> Authorize { get; init; } =
+        static (_, _) => new(YjsAccess.ReadWrite);
+
+    /// <summary>Origins such as <c>https://app.example.com</c> whose pages may connect, in addition to the endpoint's
+    /// own. A request without an <c>Origin</c> header does not come from a page, and is allowed.</summary>
+    public IReadOnlyList<string> AllowedOrigins { get; init; } = [];
+
+    /// <summary>How many replicas, at most all members, must store a client's edits before its next messages are read.
+    /// If too few do so in time, the client is disconnected. The default is 1.</summary>
+    public int Copies { get; init; } = 1;
+
+    /// <summary>The largest message that a client may send, from 1 KiB to 256 MiB. The default is 16 MiB.</summary>
+    public int MaxMessageBytes { get; init; } = 16 << 20;
+
+    /// <summary>The size up to which a room accepts insertions, from 1 KiB to 256 MiB. The default is 64 MiB.</summary>
+    public int MaxRoomBytes { get; init; } = 64 << 20;
+
+    /// <summary>How much may wait to be sent to a client, apart from the largest message, before the client is
+    /// disconnected. From 1 KiB to 256 MiB; the default is 16 MiB.</summary>
+    public int MaxQueuedBytes { get; init; } = 16 << 20;
+
+    internal void Validate()
+    {
+        ArgumentNullException.ThrowIfNull(Authorize);
+        ArgumentNullException.ThrowIfNull(AllowedOrigins);
+        ArgumentOutOfRangeException.ThrowIfLessThan(Copies, 1);
+        ValidateSize(MaxMessageBytes, nameof(MaxMessageBytes));
+        ValidateSize(MaxRoomBytes, nameof(MaxRoomBytes));
+        ValidateSize(MaxQueuedBytes, nameof(MaxQueuedBytes));
+        foreach (string origin in AllowedOrigins)
+        {
+            if (!Uri.TryCreate(origin, UriKind.Absolute, out Uri? uri)
+                || !origin.Equals($"{uri.Scheme}://{uri.Authority}", StringComparison.OrdinalIgnoreCase))
+            {
+                throw new ArgumentException(
+                    $"AllowedOrigins contains '{origin}'. Write each origin as a browser sends it, such as "
+                    + "https://app.example.com: without a wildcard, default port, path or final slash.");
+            }
+        }
+    }
+
+    private static void ValidateSize(int bytes, string name)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(bytes, 1 << 10, name);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(bytes, 256 << 20, name);
+    }
+}

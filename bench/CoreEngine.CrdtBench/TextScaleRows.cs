@@ -1,5 +1,6 @@
 using System;
 using System.Diagnostics;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
@@ -21,6 +22,11 @@ internal static class TextScaleRows
             (double large, double small) = await NsPerEditAsync(burst);
             report.Ratio(name, large, small, "ns", large / small, atMost: 2);
         }
+
+        report.Heading("Cost of a line by the number of lines", "100,000", "10,000");
+        await CompareAsync(report, "undo a replacement in each", UndoReplacements);
+        await CompareAsync(report, "merge two editors' prepends", lines => MergeLines(lines, prepends: true));
+        await CompareAsync(report, "merge two editors' appends", lines => MergeLines(lines, prepends: false));
 
         await using Replicas replicas = await Replicas.OpenAsync(directory, 3);
         report.Heading("Durable text edits, one editor, three replicas", "copies: 1", "copies: 2");
@@ -65,6 +71,55 @@ internal static class TextScaleRows
 
             return Stopwatch.GetElapsedTime(start).TotalNanoseconds / EditsPerRound;
         }
+    }
+
+    /// <param name="prepare">Returns the work to time, for a number of lines.</param>
+    private static async Task CompareAsync(Report report, string name, Func<int, Action> prepare)
+    {
+        var runner = new Runner<double>(Rounds) { IsOrderFixed = true };
+        runner.Add("large", () => Task.FromResult(Time(100_000)));
+        runner.Add("small", () => Task.FromResult(Time(10_000)));
+        await runner.RunAsync(CancellationToken.None);
+        (double large, double small) = (new Series(runner["large"]).Median, new Series(runner["small"]).Median);
+        report.Ratio(name, large, small, "ns", large / small, atMost: 2);
+
+        double Time(int lines)
+        {
+            Action work = prepare(lines);
+            GC.Collect();
+            long start = Stopwatch.GetTimestamp();
+            work();
+            return Stopwatch.GetElapsedTime(start).TotalNanoseconds / lines;
+        }
+    }
+
+    private static Action UndoReplacements(int lines)
+    {
+        var text = new SharedText(1);
+        text.Insert(0, string.Concat(Enumerable.Repeat("value,\n", lines)));
+        var undo = new TextUndo(text);
+        for (int i = 0; i < lines; i++)
+        {
+            text.Replace((i * 7) + 5, 1, ";");
+        }
+
+        return () => undo.Undo();
+    }
+
+    private static Action MergeLines(int lines, bool prepends)
+    {
+        (SharedText a, SharedText b) = (new(1), new(2));
+        for (int i = 0; i < 2 * lines; i++)
+        {
+            // The corrected slip ends the run, which appending would otherwise extend.
+            SharedText text = i % 2 == 0 ? a : b;
+            int offset = prepends ? 0 : text.Length;
+            text.Insert(offset, "linx\n");
+            text.Replace(offset + 3, 1, "e");
+        }
+
+        (byte[] fromA, byte[] fromB) = (a.TakeUpdate(), b.TakeUpdate());
+        return () => _ = (a.Apply(fromB), b.Apply(fromA));
     }
 
     private static void Press(SharedText text, Random random, int keys, bool types)

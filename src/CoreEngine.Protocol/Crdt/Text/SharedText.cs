@@ -20,6 +20,9 @@ public sealed class SharedText
     private readonly TextUpdate _update = new();
     private readonly ByteBuffer _encoded = new(0);
 
+    /// <summary>What the latest collection dropped, for cursors. See <see cref="TextCollection.Lost"/>.</summary>
+    private RunTree? _collected;
+
     /// <summary>Creates an empty text.</summary>
     /// <param name="editor">An ID that no other instance of the text uses, such as a random number. Concurrent
     /// insertions at one position are ordered by it.</param>
@@ -42,8 +45,12 @@ public sealed class SharedText
     /// <summary>Whether there are local edits that no update has carried yet.</summary>
     public bool HasUpdate => !_outbox.IsEmpty;
 
-    /// <summary>Can be replaced with one that has the same editor table, while there is no update to take.</summary>
-    internal TextSequence Sequence { get; set; }
+    /// <summary>How many pulls have found that the document collected this text's tombstones or origins.</summary>
+    /// <remarks>That takes 250,000 tombstone runs, or a replica of 0.2.0. No content is lost, but edits that were
+    /// concurrent with the collection may have moved, and cursors should be created again.</remarks>
+    public int CollectionCount { get; private set; }
+
+    internal TextSequence Sequence { get; private set; }
 
     internal RunTree Tree => Sequence.Tree;
 
@@ -154,7 +161,8 @@ public sealed class SharedText
     }
 
     /// <summary>Finds a cursor's UTF-16 offset. If its character was deleted, that is where it used to be.</summary>
-    /// <returns>Null if the character has not arrived yet, or its tombstone has been collected.</returns>
+    /// <returns>Null if the character has not arrived yet, or was removed with the whole text. Also if its
+    /// tombstone was collected, unless that was by the latest collection and this instance had it.</returns>
     public int? OffsetOf(TextCursor cursor)
     {
         if (cursor.Character == 0)
@@ -162,11 +170,21 @@ public sealed class SharedText
             return cursor.IsBefore ? Length : 0;
         }
 
-        RunSpot spot = cursor.Character is < 0 or > CharId.CounterMax
-            ? default
-            : Tree.Find(CharId.Of(Sequence.Editors.Find(cursor.Editor), cursor.Character - 1));
-        int offset = spot.Offset + (cursor.IsBefore ? 0 : 1);
-        return spot.IsNone ? null : Tree.SizeBefore(spot with { Offset = offset }).Units;
+        ulong id = cursor.Character is < 0 or > CharId.CounterMax
+            ? 0
+            : CharId.Of(Sequence.Editors.Find(cursor.Editor), cursor.Character - 1);
+        (RunSpot spot, int side) = (Tree.Find(id), cursor.IsBefore ? 0 : 1);
+        if (spot.IsNone && _collected?.Find(id) is { IsNone: false } lost)
+        {
+            if (lost.Run.Right == 0)
+            {
+                return 0;
+            }
+
+            (spot, side) = (Tree.Find(lost.Run.Right), 1);
+        }
+
+        return spot.IsNone ? null : Tree.SizeBefore(spot with { Offset = spot.Offset + side }).Units;
     }
 
     /// <summary>Encodes the local edits since the previous update, for the other replicas to apply.</summary>
@@ -215,7 +233,17 @@ public sealed class SharedText
     /// <summary>Like <see cref="Save"/>, without tombstones and origins.</summary>
     /// <remarks>Use it once every replica has applied all updates, and then have every replica load the result. A
     /// replica that keeps its old state may order later edits differently.</remarks>
-    public byte[] SaveCollected() => TextSnapshot.Write(TextCollection.Settle(Sequence, Tree));
+    public byte[] SaveCollected() => TextSnapshot.Write(TextCollection.Collect(Sequence, Tree));
+
+    /// <summary>Replaces the sequence with one that has the same editor table. There must be no update to take.
+    /// </summary>
+    internal void Rebuild(TextSequence rebuilt)
+    {
+        RunTree lost = TextCollection.Lost(Tree, rebuilt, out bool isCollected);
+        Undo?.Reanchor(lost);
+        (_collected, CollectionCount) = isCollected ? (lost, CollectionCount + 1) : (_collected, CollectionCount);
+        Sequence = rebuilt;
+    }
 
     /// <summary>Encodes unsent edits, up to about a size. The result is valid until the next call.</summary>
     internal ReadOnlySpan<byte> Encode(int bytesMax)

@@ -4,7 +4,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Text;
 
-/// <summary>Replaces a text's closed batches with a snapshot, and collects tombstones.</summary>
+/// <summary>Replaces a text's closed batches with a snapshot that merges later batches as they would.</summary>
 /// <remarks>Any replica may do this at any time, as an ordinary change. Closed cuts are totally ordered, so of
 /// concurrent snapshots the one of the later cut includes the other, and readers use only that one.</remarks>
 internal static class TextCompaction
@@ -15,10 +15,8 @@ internal static class TextCompaction
     private const int EntryBytes = 96;
     private const int BatchBytesMin = 16 * 1024;
 
-    /// <summary>
-    /// Fewer tombstone runs are kept: they cost little and position a lagging editor's edits exactly.
-    /// </summary>
-    private const int TombstonesMin = 1024;
+    /// <summary>Fewer tombstone runs are kept, because an absent editor's edits may name any of them.</summary>
+    private const int TombstonesMin = 250_000;
 
     /// <summary>Whether the closed batches outweigh the snapshot, which amortizes the cost of rewriting it.</summary>
     internal static bool IsDue(DocumentState state, int row)
@@ -36,9 +34,9 @@ internal static class TextCompaction
 
     /// <summary>The operations of a compaction, to be committed in order, each as its own change.</summary>
     /// <param name="feed">A complete feed.</param>
-    /// <param name="isThorough">Collect tombstones even if there are few.</param>
+    /// <param name="isThorough">Collect tombstones even if there are few, to test collection.</param>
     /// <returns>No operations if there is nothing to do yet.</returns>
-    internal static List<(OperationCode Code, byte[] Key, byte[] Value)> Plan(TextFeed feed, bool isThorough)
+    internal static List<(OperationCode Code, byte[] Key, byte[] Value)> Plan(TextFeed feed, bool isThorough = false)
     {
         var editors = new EditorTable();
         TextSequence earlier = feed.LoadSnapshot(editors, out byte[]? key);
@@ -54,15 +52,17 @@ internal static class TextCompaction
         // A tombstone stays for one snapshot, because an editor may not have pulled the deletion yet.
         TextSequence text = feed.LoadSnapshot(editors, out _);
         ulong time = ulong.Max(key is null ? 0 : TextKey.TimeOf(key), feed.Merge(text, IsClosedBatch, null));
-        TextSequence settled = TextCollection.Settle(text, collects ? earlier.Tree : new RunTree());
-        byte[] snapshot = TextSnapshot.Write(settled);
+        bool isIncomplete = feed.Entries.Exists(
+            entry => entry.IsBatch && !entry.IsClosed && TextKey.TimeOf(entry.Key) < text.MissedAt);
+        text = collects ? TextCollection.Collect(text, earlier.Tree) : text;
+        byte[] snapshot = TextSnapshot.Write(text);
 
-        // An open batch may depend on the dropped origins, and a closed batch on an open one, because a cut is not
+        // An open batch may depend on collected origins, and a closed batch on an open one, because a cut is not
         // causally closed after a restart. Either would change the text, so wait until those batches are closed.
-        _ = feed.Merge(settled, static entry => !entry.IsClosed, null);
+        _ = feed.Merge(text, static entry => !entry.IsClosed, null);
         var differences = new List<TextPatch>();
-        TextDiff.Compare(feed.Build(editors, out _).Tree, settled.Tree, differences);
-        return differences.Count == 0 ? Operations(feed, snapshot, anchor, time) : [];
+        TextDiff.Compare(feed.Build(editors, out _).Tree, text.Tree, differences);
+        return differences.Count == 0 && !isIncomplete ? Operations(feed, snapshot, anchor, time) : [];
     }
 
     private static bool IsClosedBatch(TextEntry entry) => entry.IsBatch && entry.IsClosed;

@@ -51,6 +51,9 @@ internal struct TextRun
 
     public readonly bool IsSettled => Left == Settled;
 
+    /// <summary>Whether no insertion passes the run. See <see cref="TextCollection.Collect"/>.</summary>
+    public readonly bool IsWall => IsSettled || Right == Id;
+
     /// <summary>The number of visible code points.</summary>
     public readonly int Points => Math.Min(Length, Units);
 

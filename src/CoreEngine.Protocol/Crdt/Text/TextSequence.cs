@@ -15,6 +15,8 @@ internal sealed class TextSequence(EditorTable editors, RunTree tree)
 
     internal RunTree Tree => tree;
 
+    internal FugueOrder Order { get; } = new(tree, editors);
+
     /// <summary>By editor index: an unknown character with a lower counter was deleted and collected.</summary>
     internal Dictionary<int, long> CollectedBelow { get; } = [];
 
@@ -136,7 +138,7 @@ internal sealed class TextSequence(EditorTable editors, RunTree tree)
     private void Integrate(ref TextRun run, ReadOnlySpan<char> content, ICollection<TextPatch>? patches)
     {
         (ulong left, ulong right) = (run.Left, run.Right);
-        RunSpot gap = FugueOrder.Place(tree, editors, ref run);
+        RunSpot gap = Order.Place(ref run);
         _hasMissed |= run.Left != left || (run.Right != right && !tree.Contains(right));
         RunSpot spot = tree.Insert(gap, ref run, content);
         if (patches is not null && !content.IsEmpty)

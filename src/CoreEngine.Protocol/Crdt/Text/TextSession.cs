@@ -62,6 +62,7 @@ internal sealed class TextSession(ulong editor)
             TextDiff.Compare(Text.Tree, rebuilt.Tree, patches);
         }
 
-        (Text.Sequence, _time) = (rebuilt, ulong.Max(_time, time));
+        Text.Rebuild(rebuilt);
+        _time = ulong.Max(_time, time);
     }
 }

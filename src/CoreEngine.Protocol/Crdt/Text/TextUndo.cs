@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Runtime.InteropServices;
 using CoreEngine.Protocol.Crdt.Text;
 
 namespace CoreEngine;
@@ -14,6 +15,9 @@ public sealed class TextUndo
     private readonly int _maxSteps;
     private readonly List<List<Record>> _undo = [];
     private readonly List<List<Record>> _redo = [];
+
+    /// <summary>The deleted characters that came back, as runs whose right origin is the first new ID.</summary>
+    private readonly RunTree _restored = new();
     private List<Record> _open = [];
     private bool _isReverting;
 
@@ -62,8 +66,26 @@ public sealed class TextUndo
         }
     }
 
-    internal void RecordDeletion(RunSpot spot, int length) =>
-        Add(new(spot.Id, length, _text.Tree.ContentOf(spot, length).ToString(), _text.Tree.SizeBefore(spot).Points));
+    internal void RecordDeletion(RunSpot spot, int length)
+    {
+        RunTree tree = _text.Tree;
+        int point = tree.SizeBefore(spot).Points;
+        Add(new(spot.Id, length, tree.ContentOf(spot, length).ToString(), point == 0 ? 0 : tree.Seek(point - 1).Id));
+    }
+
+    /// <summary>Gives the deletions whose tombstones are gone the nearest place that remains.</summary>
+    /// <param name="lost">From <see cref="TextCollection.Lost"/>.</param>
+    internal void Reanchor(RunTree lost)
+    {
+        foreach (List<Record> step in (List<Record>[])[.. _undo, .. _redo, _open])
+        {
+            foreach (ref Record record in CollectionsMarshal.AsSpan(step))
+            {
+                RunSpot spot = lost.Find(record.Id) is { IsNone: false } first ? first : lost.Find(record.Anchor);
+                record = spot.IsNone ? record : record with { Anchor = spot.Run.Right };
+            }
+        }
+    }
 
     private void Add(Record record)
     {
@@ -95,15 +117,13 @@ public sealed class TextUndo
         _isReverting = true;
         for (List<Record> step = source[^1]; step.Count > 0;)
         {
-            Record record = step[^1];
-            step.RemoveAt(step.Count - 1);
-            if (record.Content is null)
+            if (step[^1].Content is null)
             {
-                Delete(record, patches);
+                Delete(step, patches);
             }
             else
             {
-                Restore(record, record.Content, source, patches);
+                Restore(step, patches);
             }
         }
 
@@ -113,58 +133,90 @@ public sealed class TextUndo
         return true;
     }
 
-    private void Delete(Record record, ICollection<TextPatch>? patches)
+    /// <summary>Takes an insertion off a step, and deletes its characters and those that replaced them.</summary>
+    private void Delete(List<Record> step, ICollection<TextPatch>? patches)
     {
-        RunTree tree = _text.Tree;
-        for (ulong id = record.Id; id < record.End;)
+        (RunTree tree, Record record, int count) = (_text.Tree, step[^1], 0);
+        step.RemoveAt(step.Count - 1);
+        for (ulong id = record.Id; id < record.End; id += (ulong)count)
         {
-            RunSpot spot = tree.Find(id, out int count);
+            RunSpot spot = tree.Find(id, out count);
             count = int.Min(count, (int)(record.End - id));
             if (!spot.IsNone && !spot.Run.IsDeleted)
             {
                 patches?.Add(new(tree.SizeBefore(spot).Units, tree.ContentOf(spot, count).Length, ""));
                 _text.DeleteAt(spot, count);
             }
-
-            id += (ulong)count;
-        }
-    }
-
-    private void Restore(Record record, string content, List<List<Record>> steps, ICollection<TextPatch>? patches)
-    {
-        // Each piece goes next to its tombstone, so that it keeps its place among what others have inserted.
-        RunTree tree = _text.Tree;
-        if (!tree.Find(record.Id, out int count).IsNone && count < record.Length)
-        {
-            int units = CodePoints.UnitsOf(content, count);
-            steps[^1].Add(new(record.Id + (ulong)count, record.Length - count, content[units..], record.Point + count));
-            (record, content) = (record with { Length = count }, content[..units]);
         }
 
-        RunSpot left = tree.Find(record.End - 1);
-        int point = int.Min(record.Point, tree.Points);
-        left = left.IsNone && point > 0 ? tree.Seek(point - 1) : left;
-        ulong id = _text.InsertAfter(left, content, record.Length);
-        patches?.Add(new(tree.SizeBefore(tree.Find(id)).Units, 0, content));
-
-        // Undoing the insertion of the old characters must now delete the new ones.
-        foreach (List<Record> step in steps)
+        for (ulong id = record.Id; id < record.End; id += (ulong)count)
         {
-            for (int i = step.Count - 1; i >= 0; i--)
+            if (ReplacementOf(id, out count) is not 0 and ulong replacement)
             {
-                (ulong from, ulong to) = (ulong.Max(step[i].Id, record.Id), ulong.Min(step[i].End, record.End));
-                if (step[i].Content is null && from < to)
-                {
-                    step.Insert(i, new(id + (from - record.Id), (int)(to - from)));
-                }
+                step.Add(new(replacement, int.Min(count, (int)(record.End - id))));
             }
         }
     }
 
+    /// <summary>Takes a range of deleted IDs off a step, and inserts their content again.</summary>
+    /// <remarks>The result must not depend on where runs are split, which a snapshot changes.</remarks>
+    private void Restore(List<Record> step, ICollection<TextPatch>? patches)
+    {
+        (RunTree tree, int first) = (_text.Tree, step.Count - 1);
+        while (first > 0 && step[first - 1].IsContinuedBy(step[first]))
+        {
+            first--;
+        }
+
+        (Record record, ulong end) = (step[first], step[^1].End);
+        ReadOnlySpan<char> rest = string.Concat(step[first..].ConvertAll(static part => part.Content));
+        step.RemoveRange(first, step.Count - first);
+        for ((ulong id, ulong previous) = (record.Id, record.Previous); id < end; previous = id - 1)
+        {
+            // Each piece goes next to its tombstone, so that it keeps its place among what others have inserted.
+            int count = Adjacent(id, (int)ulong.Min(end - id, TextRun.LengthMax));
+            RunSpot left = tree.Find(id + (ulong)count - 1);
+            if (left.IsNone)
+            {
+                RunSpot restored = tree.Find(ReplacementOf(previous, out _));
+                left = tree.Find(record.Anchor);
+                left = restored.CompareTo(left) > 0 ? restored : left;
+            }
+
+            ReadOnlySpan<char> content = rest[..CodePoints.UnitsOf(rest, count)];
+            var run = new TextRun { Id = id, Length = (ushort)count, Right = _text.InsertAfter(left, content, count) };
+            _restored.Append(ref run, default);
+            patches?.Add(new(tree.SizeBefore(tree.Find(run.Right)).Units, 0, content.ToString()));
+            rest = rest[content.Length..];
+            id = run.End;
+        }
+    }
+
+    /// <summary>How many IDs from one on are next to each other in the text. If it is gone: how many are gone too.
+    /// </summary>
+    private int Adjacent(ulong id, int countMax)
+    {
+        RunSpot spot = _text.Tree.Find(id, out int count);
+        while (!spot.IsNone && count < countMax && spot.Next is { IsNone: false } next && next.Id == spot.Run.End)
+        {
+            (spot, count) = (next, count + next.Remaining);
+        }
+
+        return int.Min(count, countMax);
+    }
+
+    /// <returns>0 if the character has not been restored.</returns>
+    private ulong ReplacementOf(ulong id, out int count) =>
+        _restored.Find(id, out count) is { IsNone: false } spot ? spot.Run.Right + (ulong)spot.Offset : 0;
+
     /// <param name="Content">Null for an insertion.</param>
-    /// <param name="Point">Where deleted text was, in case its tombstone is collected.</param>
-    private readonly record struct Record(ulong Id, int Length, string? Content = null, int Point = 0)
+    /// <param name="Previous">The visible character before deleted text, which an earlier undo may bring back.</param>
+    /// <param name="Anchor">Once the tombstones are gone, the nearest earlier character that remains.</param>
+    private readonly record struct Record(
+        ulong Id, int Length, string? Content = null, ulong Previous = 0, ulong Anchor = 0)
     {
         internal ulong End => Id + (ulong)Length;
+
+        internal bool IsContinuedBy(Record next) => Content is not null && End == next.Id && Previous == next.Previous;
     }
 }

@@ -192,8 +192,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
                 .ConfigureAwait(false);
             if (isDue.Value)
             {
-                _ = await new DocumentText(document, path).CompactCoreAsync(isThorough: false, cancellationToken)
-                    .ConfigureAwait(false);
+                _ = await new DocumentText(document, path).CompactCoreAsync(cancellationToken).ConfigureAwait(false);
             }
         }
     }

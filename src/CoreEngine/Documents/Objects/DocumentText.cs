@@ -33,13 +33,13 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         OpenAsAsync(BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), read, cancellationToken);
 
-    /// <summary>Replaces the edits that all members have with a snapshot, and collects the tombstones that the
-    /// previous snapshot had. Flushes do this automatically when it pays off.</summary>
+    /// <summary>Replaces the edits that all members have with a snapshot, which drops deleted content and changes
+    /// no later merge. Flushes do this automatically when it pays off.</summary>
     /// <remarks>For a concurrent removal of the text's key, this counts as a change.</remarks>
     /// <returns>A receipt whose result is 1 if a snapshot was written, and 0 if there is nothing to compact yet.
     /// </returns>
     public async ValueTask<DocumentReceipt> CompactAsync(CancellationToken cancellationToken = default) =>
-        await CompactCoreAsync(isThorough: true, cancellationToken).ConfigureAwait(false)
+        await CompactCoreAsync(cancellationToken).ConfigureAwait(false)
         ?? await Handle.Document.CommitAsync(new DocumentChange(), 1, cancellationToken).ConfigureAwait(false);
 
     internal static Reading<T> With<T>(Reading<TextFeed> feed, T? value) =>
@@ -68,7 +68,7 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
     }
 
     /// <returns>Null if there is nothing to compact.</returns>
-    internal async ValueTask<DocumentReceipt?> CompactCoreAsync(bool isThorough, CancellationToken cancellationToken)
+    internal async ValueTask<DocumentReceipt?> CompactCoreAsync(CancellationToken cancellationToken)
     {
         Reading<TextFeed> feed = await FeedAsync(default, default, cancellationToken).ConfigureAwait(false);
         if (feed.Value is null)
@@ -77,7 +77,7 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
         }
 
         DocumentReceipt? last = null;
-        foreach ((OperationCode code, byte[] key, byte[] value) in TextCompaction.Plan(feed.Value, isThorough))
+        foreach ((OperationCode code, byte[] key, byte[] value) in TextCompaction.Plan(feed.Value))
         {
             DocumentReceipt receipt = await Handle.Document
                 .CommitAsync(new DocumentChange().Write(code, Handle.Path, key, value), 1, cancellationToken)

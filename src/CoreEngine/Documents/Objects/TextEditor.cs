@@ -189,7 +189,7 @@ public sealed class TextEditor
         _untilCheck = int.Max(CheckEvery, state.Value.Entries / 8);
         if (state.Value.IsDue)
         {
-            _ = await _target.CompactCoreAsync(isThorough: false, cancellationToken).ConfigureAwait(false);
+            _ = await _target.CompactCoreAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 }

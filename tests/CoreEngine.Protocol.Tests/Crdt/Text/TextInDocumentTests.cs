@@ -43,18 +43,25 @@ public sealed class TextInDocumentTests
         CloseAndCompact();
         Assert.Equal(2, _replicas[1].State.Store.Count);
         Assert.Equal(("agh", 3, 1), (b.Pull(), b.Text.OffsetOf(kept), b.Text.OffsetOf(gone)));
+        Assert.Equal(0, b.Text.CollectionCount);
         CloseAndCompact();
-        Assert.Equal(("agh", 3, null), (b.Pull(), b.Text.OffsetOf(kept), b.Text.OffsetOf(gone)));
+        Assert.Equal(("agh", 3, 1), (b.Pull(), b.Text.OffsetOf(kept), b.Text.OffsetOf(gone)));
+        var late = new Editor(_replicas[2], 3);
+        Assert.Equal(("agh", 3, null), (late.Pull(), late.Text.OffsetOf(kept), late.Text.OffsetOf(gone)));
+        Assert.Equal((1, 0), (b.Text.CollectionCount, late.Text.CollectionCount));
         _control.Finish();
         Assert.False(Compact(_replicas[0]));
     }
 
     [Theory]
-    [InlineData(1, "aXd")]
-    [InlineData(2, "adX")]
-    public void AnEditorThatLags_LosesNothing(int compactions, string expected)
+    [InlineData(1, 2, "aXdef")]
+    [InlineData(2, 1, "aXdef")]
+    [InlineData(2, 3, "aXdef")]
+    [InlineData(2, 4, "adXef")]
+    [InlineData(2, 2, "adefX")]
+    public void AnEditorThatLags_LosesNothing_AndStaysBesideASurvivor(int compactions, int offset, string expected)
     {
-        (Editor a, Editor b) = Start("abcd");
+        (Editor a, Editor b) = Start("abcdef");
         a.Text.Delete(1, 2);
         a.Flush();
         for (int i = 0; i < compactions; i++)
@@ -62,10 +69,82 @@ public sealed class TextInDocumentTests
             CloseAndCompact();
         }
 
-        b.Text.Insert(2, "X");
+        b.Text.Insert(offset, "X");
         b.Flush();
         CrdtReplica.Settle(_replicas);
-        Assert.Equal((expected, expected), (a.Pull(), b.Pull()));
+        Assert.Equal((expected, expected, compactions - 1), (a.Pull(), b.Pull(), b.Text.CollectionCount));
+    }
+
+    [Theory]
+    [Trait("Category", "Long")]
+    [InlineData(249_999, 0)]
+    [InlineData(250_000, 1)]
+    public void Tombstones_AreCollectedOnlyFromTheBoundOn(int runs, int collections)
+    {
+        (Editor a, _) = Start("[]");
+        for (int i = 0; i < runs; i++)
+        {
+            a.Text.Insert(1, "x");
+            a.Text.Delete(1, 1);
+        }
+
+        for (int i = 0; i < 2; i++)
+        {
+            a.Text.Insert(0, "+");
+            a.Flush();
+            _control.Finish();
+            TextCompaction.Plan(TextFeed.Read(_replicas[0].State, _replicas[0].Row(Steps)))
+                .ForEach(operation => _replicas[0].Do(Path, operation.Code, operation.Key, operation.Value));
+        }
+
+        Assert.Equal(("++[]", collections), (a.Pull(), a.Text.CollectionCount));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Undo_AfterCollections_RestoresInPlace(bool backspaces)
+    {
+        (Editor a, Editor b) = Start("one two three");
+        var undo = new TextUndo(a.Text);
+        for (int i = 0; i < 3; i++)
+        {
+            a.Text.Delete(backspaces ? 6 - i : 4, 1);
+            undo.EndStep();
+        }
+
+        a.Flush();
+        foreach ((int offset, int count, string text) in new[] { (0, 0, "zero "), (8, 1, "") })
+        {
+            b.Text.Replace(offset, count, text);
+            b.Flush();
+            CloseAndCompact();
+            CloseAndCompact();
+            _ = a.Pull();
+        }
+
+        Assert.Equal(("zero one three", 2), (a.Text.ToString(), a.Text.CollectionCount));
+        Assert.True(undo.Undo() && undo.Undo() && undo.Undo());
+        Assert.Equal("zero onetwo three", a.Text.ToString());
+    }
+
+    [Fact]
+    public void ASnapshotWithoutOrigins_AsReleased_IsReportedAndCanBeEditedAndCompacted()
+    {
+        (Editor a, Editor b) = Start("abcd");
+        _control.Finish();
+        var settled = new TextSequence(new EditorTable(), new RunTree());
+        var run = new TextRun { Id = CharId.Of(settled.Editors.Add(1), 0), Left = TextRun.Settled, Length = 4 };
+        settled.Tree.Append(ref run, "abcd");
+        TextCompaction.Plan(TextFeed.Read(_replicas[0].State, _replicas[0].Row(Steps))).ForEach(step => _replicas[0].Do(
+            Path, step.Code, step.Key, step.Code == OperationCode.Add ? TextSnapshot.Write(settled) : step.Value));
+        Assert.Equal(("abcd", 1), (a.Pull(), a.Text.CollectionCount));
+        a.Text.Insert(2, "1");
+        b.Text.Insert(2, "2");
+        a.Flush();
+        b.Flush();
+        CloseAndCompact();
+        Assert.Equal(("ab12cd", "ab12cd", 1), (a.Pull(), b.Pull(), a.Text.CollectionCount));
     }
 
     [Fact]

@@ -73,6 +73,36 @@ public sealed class TextPropertyTests
         }
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void CrowdedInsertions_MergeAlike_WithAndWithoutResumedScans(bool isCollected)
+    {
+        for (int seed = 0; seed < 60; seed++)
+        {
+            var random = new Random(seed);
+            var start = new SharedText(9);
+            Array.ForEach(["ef", "cd", "ab"], word => start.Insert(0, word));
+            byte[] saved = isCollected ? start.SaveCollected() : start.Save();
+            SharedText[] texts = [.. Enumerable.Range(1, 4).Select(n => SharedText.Load(saved, (ulong)n))];
+            (List<byte[]> updates, SharedText reloaded) = ([], SharedText.Load(saved, 8));
+            for (char next = '\u0100'; updates.Count < 60; next++)
+            {
+                SharedText text = texts[random.Next(4)];
+                Deliver(text, random.Next(6) == 0 ? updates[..random.Next(updates.Count)] : [], null);
+                text.Insert(random.Next(2) == 0 ? 0 : random.Next(4), $"{next}");
+                updates.Add(text.TakeUpdate());
+
+                // A loaded text remembers no scan.
+                reloaded = SharedText.Load(reloaded.Save(), 8);
+                Assert.Equal(TextApplyResult.Applied, reloaded.Apply(updates[^1]));
+            }
+
+            Array.ForEach(texts, text => Deliver(text, [.. updates.OrderBy(_ => random.Next())], null));
+            Assert.True(texts.All(text => text.ToString() == reloaded.ToString()), $"seed {seed}");
+        }
+    }
+
     [Fact]
     public void ArbitraryOrigins_ConvergeInAnyOrder()
     {

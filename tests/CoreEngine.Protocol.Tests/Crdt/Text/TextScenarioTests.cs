@@ -141,6 +141,53 @@ public sealed class TextScenarioTests
     }
 
     [Fact]
+    public void Undo_OfManyReplacements_ThenOfTheInsertion_LeavesNothing()
+    {
+        var text = new SharedText(1);
+        var undo = new TextUndo(text);
+        string original = string.Concat(Enumerable.Repeat("a😀,", 20_000));
+        text.Insert(0, original);
+        undo.EndStep();
+        for (int i = 3; i < text.Length; i += 4)
+        {
+            text.Replace(i, 1, ";");
+        }
+
+        undo.EndStep();
+        text.Delete(0, text.Length);
+        Assert.True(undo.Undo() && undo.Undo());
+        Assert.Equal(original, text.ToString());
+        Assert.True(undo.Undo() && text.Length == 0 && undo.Redo());
+        Assert.Equal(original, text.ToString());
+    }
+
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public void ConcurrentLinesAtOnePlace_AreScannedOnce(bool firstPrepends, bool secondPrepends)
+    {
+        const int Lines = 2000;
+        (SharedText a, SharedText b, SharedText both) = (new(1), new(2), new(3));
+        List<byte[]> updates = [];
+        for (int i = 0; i < 2 * Lines; i++)
+        {
+            (SharedText text, bool prepends) = i % 2 == 0 ? (a, firstPrepends) : (b, secondPrepends);
+            text.Insert(prepends ? 0 : text.Length, $"{i}\n");
+            updates.Add(text.TakeUpdate());
+        }
+
+        string expected = $"{a}{b}";
+        Assert.All([a, b, both], text =>
+        {
+            updates.ForEach(update => Assert.Equal(TextApplyResult.Applied, text.Apply(update)));
+            Assert.Equal(expected, text.ToString());
+            Assert.InRange(text.Sequence.Order.Scanned, 0, 3 * Lines);
+        });
+    }
+
+    [Fact]
     public void Apply_RefusesWhatItCannotMergeAndChangesNothing()
     {
         (SharedText a, SharedText b) = Pair("text");

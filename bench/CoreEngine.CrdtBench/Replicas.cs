@@ -54,6 +54,8 @@ internal sealed class Replicas(Engine[] engines, Document[] documents) : IAsyncD
         }
     }
 
+    internal ValueTask StopLastAsync() => engines[^1].DisposeAsync();
+
     public async ValueTask DisposeAsync() =>
         await Task.WhenAll(engines.Select(static engine => engine.DisposeAsync().AsTask()));
 }

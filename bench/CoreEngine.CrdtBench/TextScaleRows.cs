@@ -1,5 +1,6 @@
 using System;
 using System.Diagnostics;
+using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -8,7 +9,7 @@ using CoreEngine.Load;
 
 namespace CoreEngine.CrdtBench;
 
-/// <summary>The cost of an edit at ten times the length, and the rate of durable edits in a document.</summary>
+/// <summary>The cost of an edit at ten times the length or history, and the rate of durable edits.</summary>
 internal static class TextScaleRows
 {
     private const int Rounds = 9;
@@ -28,12 +29,107 @@ internal static class TextScaleRows
         await CompareAsync(report, "merge two editors' prepends", lines => MergeLines(lines, prepends: true));
         await CompareAsync(report, "merge two editors' appends", lines => MergeLines(lines, prepends: false));
 
+        await DurableRowsAsync(report, Subdirectory("durable"));
+        await using Replicas replicas = await Replicas.OpenAsync(Subdirectory("history"), 3);
+        await replicas.StopLastAsync();
+        report.Heading("A keystroke to another editor, by history", "20,000", "2,000");
+        await HistoryRowsAsync(report, "Between clients", BetweenClients());
+        await HistoryRowsAsync(report, "Via a replica, one down", BetweenClients(replicas.Document));
+        await HistoryRowsAsync(report, "At a replica, one down", await AtAReplicaAsync(replicas.Document));
+
+        string Subdirectory(string name) => Directory.CreateDirectory(Path.Combine(directory, name)).FullName;
+    }
+
+    private static async Task DurableRowsAsync(Report report, string directory)
+    {
         await using Replicas replicas = await Replicas.OpenAsync(directory, 3);
         report.Heading("Durable text edits, one editor, three replicas", "copies: 1", "copies: 2");
         foreach (int keys in new[] { 1, 100 })
         {
             double local = await RateAsync(replicas, keys, 1);
             report.Figures($"{keys} per awaited flush", local, await RateAsync(replicas, keys, 2), "edits/s");
+        }
+    }
+
+    /// <param name="type">Types some keys, flushing each, and passes them to the other editor.</param>
+    private static async Task HistoryRowsAsync(Report report, string name, Func<int, Task> type)
+    {
+        (double smallBytes, double smallTime) = await MeasureAsync(2_000);
+        (double largeBytes, double largeTime) = await MeasureAsync(18_000);
+        report.Ratio($"{name}: memory", largeBytes, smallBytes, "bytes", largeBytes / smallBytes, atMost: 2);
+        report.Ratio($"{name}: time", largeTime, smallTime, "us", largeTime / smallTime, atMost: 2);
+
+        async Task<(double Bytes, double Microseconds)> MeasureAsync(int history)
+        {
+            const int Keys = 20;
+            await type(history - (Rounds * Keys));
+            (double[] bytes, double[] times) = (new double[Rounds], new double[Rounds]);
+            for (int round = 0; round < Rounds; round++)
+            {
+                (long before, long start) = (GC.GetTotalAllocatedBytes(precise: true), Stopwatch.GetTimestamp());
+                for (int key = 0; key < Keys; key++)
+                {
+                    await type(1);
+                }
+
+                times[round] = Stopwatch.GetElapsedTime(start).TotalMicroseconds / Keys;
+                bytes[round] = (double)(GC.GetTotalAllocatedBytes(precise: true) - before) / Keys;
+            }
+
+            return (new Series(bytes).Median, new Series(times).Median);
+        }
+    }
+
+    /// <param name="replica">Relays the changes; null if the clients exchange them directly.</param>
+    private static Func<int, Task> BetweenClients(Document? replica = null)
+    {
+        (LocalDocument from, LocalDocument to) = (new("bench"), new("bench"));
+        (LocalTextEditor writer, LocalTextEditor reader) = (from.Edit(from.Text("note")), to.Edit(to.Text("note")));
+        return async keys =>
+        {
+            for (int i = 0; i < keys; i++)
+            {
+                writer.Text.Insert(writer.Text.Length, "x");
+                _ = writer.Flush();
+            }
+
+            if (replica is not null)
+            {
+                _ = await replica.ImportAsync(from.ExportPending());
+                _ = from.Import((await replica.ExportAsync(from.Version())).Value);
+            }
+
+            byte[] version = to.Version();
+            _ = to.Import(replica is null ? from.Export(version) : (await replica.ExportAsync(version)).Value);
+            _ = reader.Pull();
+            Check(writer.Text, reader.Text);
+        };
+    }
+
+    private static async Task<Func<int, Task>> AtAReplicaAsync(Document replica)
+    {
+        TextEditor writer = (await replica.Text("history").OpenAsync()).Value!;
+        TextEditor reader = (await replica.Text("history").OpenAsync()).Value!;
+        return async keys =>
+        {
+            var flushes = new Task[keys];
+            for (int i = 0; i < keys; i++)
+            {
+                writer.Text.Insert(writer.Text.Length, "x");
+                flushes[i] = writer.FlushAsync().AsTask();
+            }
+
+            await Task.WhenAll(flushes);
+            _ = await reader.PullAsync();
+            Check(writer.Text, reader.Text);
+        };
+    }
+
+    private static void Check(SharedText written, SharedText read)
+    {
+        if (written.Length != read.Length)
+        {
+            throw new InvalidOperationException($"Only {read.Length} of {written.Length} keystrokes arrived.");
         }
     }
 

@@ -140,6 +140,53 @@ public sealed class DocumentTextTests : IDisposable
         Assert.Equal("in the snapshot, in a batch, restored", (await EditAsync(copy)).Text.ToString());
     }
 
+    [Fact]
+    public async Task A_client_removes_only_what_it_saw_of_a_compacted_text()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document document = (await OpenAsync(cluster, 1, Token))[0];
+        var local = new LocalDocument(document.Name);
+        LocalTextEditor editor = local.Edit(local.Map("pages").Text("note"));
+        await AppendAsync(document, "TODO");
+        Assert.Equal("TODO", await ExchangeAsync());
+        await AppendAsync(document, "unseen");
+        await CompactAsync(document);
+        Assert.True(local.Commit(new DocumentChange().Remove(local.Map("pages"), "note")).IsApplied);
+        Assert.Equal("unseen", await ExchangeAsync());
+
+        Assert.True(local.Commit(new DocumentChange().Remove(local.Map("pages"), "note")).IsApplied);
+        Assert.Equal("", await ExchangeAsync());
+        Assert.Empty(local.Keys());
+
+        async Task<string> ExchangeAsync()
+        {
+            DocumentReceipt receipt = await document.ImportAsync(local.ExportPending(), cancellationToken: Token);
+            Assert.Equal(Outcome.Acknowledged, receipt.Outcome);
+            Assert.True(local.Import((await document.ExportAsync(local.Version(), default, Token)).Value).IsApplied);
+            _ = editor.Pull();
+            return editor.Text.ToString();
+        }
+    }
+
+    [Fact]
+    public async Task A_client_with_too_much_pending_keeps_its_edits_until_it_reaches_a_replica()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document document = (await OpenAsync(cluster, 1, Token))[0];
+        var local = new LocalDocument(document.Name);
+        LocalTextEditor editor = local.Edit(local.Map("pages").Text("note"));
+        editor.Text.Insert(0, new string('x', 25 * 1024 * 1024));
+        Assert.Equal(RefusalCode.TooManyPendingChanges, editor.Flush().Refusal.Code);
+        editor.Text.Insert(0, "more");
+        Assert.Equal(RefusalCode.TooManyPendingChanges, editor.Flush().Refusal.Code);
+
+        _ = await document.ImportAsync(local.ExportPending(), cancellationToken: Token);
+        Assert.True(local.Import((await document.ExportAsync(local.Version(), default, Token)).Value).IsApplied);
+        Assert.True(editor.Flush().IsApplied);
+        DocumentReceipt receipt = await document.ImportAsync(local.ExportPending(), cancellationToken: Token);
+        Assert.True(editor.Text.ToString() == await ReadAsync(document, receipt));
+    }
+
     private static DocumentText NoteOf(Document document) => document.Map("pages").Text("note");
 
     private async Task<TextEditor> EditAsync(Document document) =>

@@ -18,6 +18,9 @@ internal enum ImportMode : byte
 
     /// <summary>Increments need no order. Two replicas may then both count them.</summary>
     CountsLocally = 2,
+
+    /// <summary>Follows <see cref="TextRemoval"/>. Only the imports in a log of 0.2.0 lack it.</summary>
+    GuardsText = 4,
 }
 
 /// <summary>Applies a client's change as events of the executing actor.</summary>
@@ -60,12 +63,14 @@ internal static class ClientChangeRule
         result = 1;
         return change.NeedsOrderIn(mode) && mutation.Actor != 0
             ? OperationRefusal.NeedsOrder
-            : Apply(mutation, types, change, ledger);
+            : Apply(mutation, types, change, ledger, mode);
     }
 
     /// <summary>Applies the steps and records the change, without checking the ledger.</summary>
-    internal static OperationRefusal Apply(Mutation mutation, ObjectTypes types, ClientChange change, int ledger)
+    internal static OperationRefusal Apply(
+        Mutation mutation, ObjectTypes types, ClientChange change, int ledger, ImportMode mode = ImportMode.GuardsText)
     {
+        TextRemoval? texts = mode.HasFlag(ImportMode.GuardsText) ? new(mutation, change) : null;
         ObjectTable objects = mutation.Store.Objects;
         var reader = new ByteReader(change.Steps);
         var sequences = new SortedDictionary<ulong, (int Row, int Writes)>();
@@ -80,7 +85,7 @@ internal static class ClientChangeRule
 
             objects.Hold(row);
             mutation.Object = row;
-            refusal = ApplyStep(mutation, types, change, step, ledger);
+            refusal = ApplyStep(mutation, types, change, step, ledger, texts);
             if (SequenceEntries.IsSequence(objects[row].Kind) && (ClientStep)step.Code == ClientStep.Put)
             {
                 // The new entry keeps the row until the transaction ends.
@@ -124,7 +129,7 @@ internal static class ClientChangeRule
     }
 
     private static OperationRefusal ApplyStep(
-        Mutation mutation, ObjectTypes types, ClientChange change, in Operation step, int ledger)
+        Mutation mutation, ObjectTypes types, ClientChange change, in Operation step, int ledger, TextRemoval? texts)
     {
         switch ((ClientStep)step.Code)
         {
@@ -132,17 +137,20 @@ internal static class ClientChangeRule
             case ClientStep.PutMark:
                 Put(mutation, step);
                 break;
+            case ClientStep.Drop when step.Value.IsEmpty:
+                texts?.DropIfEmpty();
+                break;
             case ClientStep.Drop:
-                Drop(mutation, step.Value, ledger);
+                Drop(mutation, step.Value, ledger, texts);
                 break;
             case ClientStep.DropMatch:
-                DropMatch(mutation, change, step);
+                DropMatch(mutation, change, step, texts);
                 break;
             case ClientStep.ResetCounter:
                 ClientCounterReset.Apply(mutation, step.Value);
                 break;
             case ClientStep.HideKey:
-                HideKey(mutation, change, step);
+                HideKey(mutation, change, step, texts);
                 break;
             default:
                 return TypeRules.ExecuteHere(mutation, types, step, out _);
@@ -168,14 +176,15 @@ internal static class ClientChangeRule
         mutation.Add(mutation.Object, step.Element, value.Written, mark);
     }
 
-    private static void Drop(Mutation mutation, ReadOnlySpan<byte> gaps, int ledger)
+    private static void Drop(Mutation mutation, ReadOnlySpan<byte> gaps, int ledger, TextRemoval? texts)
     {
         var reader = new ByteReader(gaps);
         for (ulong dot = 0; reader.TryVarint(out ulong gap);)
         {
             dot = unchecked(dot + gap);
             int slot = mutation.Store.Find(dot);
-            if (slot >= 0 && MayDrop(mutation.Store.Objects, mutation.Store[slot].Object, ledger))
+            if (slot >= 0 && MayDrop(mutation.Store.Objects, mutation.Store[slot].Object, ledger)
+                && texts?.Protects(mutation.Store[slot].Object) != true)
             {
                 mutation.Remove(slot);
             }
@@ -198,7 +207,7 @@ internal static class ClientChangeRule
     private static bool IsCounted(ObjectKind kind) =>
         ClientChange.IsCounter(kind) || kind == ObjectKind.BoundedCounter;
 
-    private static void DropMatch(Mutation mutation, ClientChange change, in Operation step)
+    private static void DropMatch(Mutation mutation, ClientChange change, in Operation step, TextRemoval? texts)
     {
         DotStore store = mutation.Store;
         ObjectKind kind = store.Objects[mutation.Object].Kind;
@@ -206,7 +215,8 @@ internal static class ClientChangeRule
         ulong timestamp = BinaryPrimitives.ReadUInt64LittleEndian(step.Value[sizeof(ulong)..]);
         List<ulong> dots = mutation.Dots;
         dots.Clear();
-        int slot = IsCounted(kind) ? -1 : store.First(mutation.Object, step.Element);
+        bool isKept = IsCounted(kind) || texts?.Protects(mutation.Object) == true;
+        int slot = isKept ? -1 : store.First(mutation.Object, step.Element);
         for (; slot >= 0; slot = store.Next(slot))
         {
             if (!change.HasSeen(store[slot].Dot) && EntryContent.HashOf(store, slot) == hash
@@ -228,7 +238,7 @@ internal static class ClientChangeRule
     }
 
     /// <summary>Removes the key unless something under it is concurrent with the change.</summary>
-    private static void HideKey(Mutation mutation, ClientChange change, in Operation step)
+    private static void HideKey(Mutation mutation, ClientChange change, in Operation step, TextRemoval? texts)
     {
         var seen = new HashSet<ulong>();
         for (int at = 0; at < step.Value.Length; at += sizeof(ulong))
@@ -240,7 +250,7 @@ internal static class ClientChangeRule
         foreach (int slot in EntryContent.Under(store, mutation.Object, step.Element))
         {
             if (store[slot].Mark == 0 && !change.HasSeen(store[slot].Dot)
-                && !seen.Contains(EntryContent.HashOf(store, slot)))
+                && !seen.Contains(EntryContent.HashOf(store, slot)) && texts?.ShowsOnly(seen, slot) != true)
             {
                 return;
             }

@@ -94,8 +94,15 @@ internal sealed class ClientState
     /// <summary>A delta with all that another client lacks.</summary>
     internal byte[] Export(ClientVersion since)
     {
-        var changes = new List<ClientChange>();
-        for (int i = 0; i < _pending.Count; i++)
+        // Changes are sorted by time, so the search ends at the last one that it has of each writer.
+        (var changes, ulong oldest) = (new List<ClientChange>(), ulong.MaxValue);
+        foreach ((ulong writer, ulong timestamp) in _writers)
+        {
+            ulong known = since.Pending.GetValueOrDefault(writer);
+            oldest = known < timestamp ? ulong.Min(oldest, known) : oldest;
+        }
+
+        for (int i = _pending.Count - 1; i >= 0 && _pending[i].Id.Timestamp > oldest; i--)
         {
             if (_pending[i].Id.Timestamp > since.Pending.GetValueOrDefault(_pending[i].Id.Writer))
             {
@@ -103,6 +110,7 @@ internal sealed class ClientState
             }
         }
 
+        changes.Reverse();
         ByteBuffer target = ClientDelta.Begin(Subject, changes);
         List<ClientChange> undone = since.Vector.Includes(State.Vector) ? [] : _pending.PopAfter(default);
         StateDelta.Write(target, State, 0, since, _confirmedTimestamp);

@@ -14,6 +14,7 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
     private readonly ByteBuffer _value = new(64);
     private readonly List<ulong> _dots = [];
     private readonly HashSet<int> _added = [];
+    private readonly SortedDictionary<int, List<int>> _texts = [];
     private readonly byte[] _tag = new byte[sizeof(ulong)];
     private int _recorded;
 
@@ -92,6 +93,7 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
         IReadOnlyList<int> changes = Store.Changes;
         _dots.Clear();
         _added.Clear();
+        _texts.Clear();
         for (int i = _recorded; i < changes.Count; i++)
         {
             int slot = changes[i] < 0 ? ~changes[i] : changes[i];
@@ -105,6 +107,11 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
             {
                 WriteRemoval(slot, steps);
             }
+        }
+
+        foreach (List<int> text in _texts.Values)
+        {
+            TextRemoval.Write(Store, text, StateHash.Of(_tag, (ulong)_recorded), steps);
         }
 
         WriteDots(path, steps);
@@ -124,6 +131,13 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
         if (ClientChange.IsCounter(Store.Objects[Store[slot].Object].Kind))
         {
             // The reset's tombstone says what was removed.
+            return;
+        }
+
+        if (Store.Objects[Store[slot].Object].Kind == ObjectKind.Text)
+        {
+            _ = _texts.TryAdd(Store[slot].Object, []);
+            _texts[Store[slot].Object].Add(slot);
             return;
         }
 
@@ -173,6 +187,12 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
             {
                 ulong hash = EntryContent.HashOf(Store, hidden, _tag);
                 BinaryPrimitives.WriteUInt64LittleEndian(_value.Take(sizeof(ulong)), hash);
+            }
+
+            int row = Store[hidden].Object;
+            if (Store.Objects[row].Kind == ObjectKind.Text && hidden == Store.FirstOf(row))
+            {
+                BinaryPrimitives.WriteUInt64LittleEndian(_value.Take(sizeof(ulong)), TextRemoval.HashOf(Store, row));
             }
         }
 

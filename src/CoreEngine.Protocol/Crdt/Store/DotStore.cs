@@ -296,6 +296,7 @@ internal sealed partial class DotStore
 
         row.FirstEntry = slot;
         row.Entries++;
+        row.ElementSum = unchecked(row.ElementSum + entry.Hash);
         Objects.Weigh(entry.Object, entry.Mark == 0 ? 1 : 0);
         ColumnOf((int)(entry.Dot >> Dot.SequenceBits)).Add(entry.Dot, slot);
         Digest = unchecked(Digest + entry.Weight);
@@ -335,6 +336,7 @@ internal sealed partial class DotStore
         }
 
         row.Entries--;
+        row.ElementSum = unchecked(row.ElementSum - entry.Hash);
         Objects.Weigh(entry.Object, entry.Mark == 0 ? -1 : 0);
         int removed = _columns[(int)(entry.Dot >> Dot.SequenceBits)]!.Remove(entry.Dot);
         Invariant.Holds(removed == slot);

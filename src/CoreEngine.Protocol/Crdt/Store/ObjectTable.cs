@@ -28,6 +28,9 @@ internal struct ObjectRow
     /// <summary>The number of live entries.</summary>
     public int Entries;
 
+    /// <summary>The wrapping sum of their <see cref="DotEntry.Hash"/>.</summary>
+    public uint ElementSum;
+
     /// <summary>The first child row, and the links in the parent's list of children; 0 if none.</summary>
     public int FirstChild;
     public int NextSibling;

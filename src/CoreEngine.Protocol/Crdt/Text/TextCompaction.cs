@@ -15,22 +15,31 @@ internal static class TextCompaction
     private const int EntryBytes = 96;
     private const int BatchBytesMin = 16 * 1024;
 
+    /// <summary>The most that a deleted character takes in a snapshot.</summary>
+    private const int CharacterBytes = 4;
+
     /// <summary>Fewer tombstone runs are kept, because an absent editor's edits may name any of them.</summary>
     private const int TombstonesMin = 250_000;
 
-    /// <summary>Whether the closed batches outweigh the snapshot, which amortizes the cost of rewriting it.</summary>
+    /// <summary>Whether the closed batches and the content that they delete outweigh the snapshot, which amortizes the
+    /// cost of rewriting it, or a reset has left a snapshot behind.</summary>
     internal static bool IsDue(DocumentState state, int row)
     {
         (DotStore store, VersionVector closed, long batches, long snapshots) = (state.Store, state.Closed, 0, 0);
         for (int slot = row < 0 ? -1 : store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
         {
-            bool isPart = store[slot].ElementLength == TextKey.PartBytes;
-            snapshots += isPart ? store[slot].ValueLength : 0;
-            batches += !isPart && closed.Covers(store[slot].Dot) ? store[slot].ValueLength + EntryBytes : 0;
+            snapshots += TextRule.IsPart(store, slot) ? store[slot].ValueLength : 0;
+            batches += store[slot].ElementLength == TextKey.ShortBytes && closed.Covers(store[slot].Dot)
+                ? store[slot].ValueLength + EntryBytes + (CharacterBytes * TextRule.DeletedBy(store.ValueOf(slot)))
+                : 0;
         }
 
-        return batches >= long.Max(BatchBytesMin, snapshots);
+        return batches >= long.Max(BatchBytesMin, snapshots) || TextRule.OrphansOf(store, row).Count > 0;
     }
+
+    /// <summary>Picks about one write in every eighth of a text's entries, to amortize <see cref="IsDue"/>.</summary>
+    internal static bool IsSampled(in ObjectRow text, int writes) =>
+        text.ElementSum % ((text.Entries / 8) + 1) < writes;
 
     /// <summary>The operations of a compaction, to be committed in order, each as its own change.</summary>
     /// <param name="feed">A complete feed.</param>
@@ -38,6 +47,11 @@ internal static class TextCompaction
     /// <returns>No operations if there is nothing to do yet.</returns>
     internal static List<(OperationCode Code, byte[] Key, byte[] Value)> Plan(TextFeed feed, bool isThorough = false)
     {
+        if (feed.Entries.Exists(entry => entry.IsPart && !feed.IsAnchored(entry.Key)))
+        {
+            return [(OperationCode.Remove, [], [])];
+        }
+
         var editors = new EditorTable();
         TextSequence earlier = feed.LoadSnapshot(editors, out byte[]? key);
         byte[]? anchor = feed.Entries.Find(static entry => entry.IsAnchor && entry.IsClosed).Value;

@@ -13,6 +13,12 @@ internal readonly record struct TextEntry(byte[] Key, byte[] Value, bool IsClose
 
     internal bool IsPart => Key is [TextKey.Part, ..];
 
+    /// <summary>An older build relays a text's entries without validating them.</summary>
+    internal bool IsValid => IsAnchor || TextKey.IsValid(Key);
+
+    internal static TextEntry At(DotStore store, int slot, bool isClosed = false) =>
+        new([.. store.ElementOf(slot)], [.. store.ValueOf(slot)], isClosed);
+
     internal static int Compare(TextEntry x, TextEntry y) =>
         x.Key.AsSpan().SequenceCompareTo(y.Key) is not 0 and int order
             ? order
@@ -21,12 +27,12 @@ internal readonly record struct TextEntry(byte[] Key, byte[] Value, bool IsClose
 
 /// <summary>Which of a text's entries a reader has.</summary>
 /// <param name="Vector">The document's version when it last read; null before the first read.</param>
-/// <param name="Digest">The sum of the hashes of the entries at that time.</param>
+/// <param name="Digest">Identifies the set of entries at that time.</param>
 /// <param name="Editor">The reader's editor ID.</param>
 /// <param name="Written">The batches that it has stored since.</param>
 /// <param name="MissedAt">Its <see cref="TextSequence.MissedAt"/>.</param>
 internal readonly record struct TextPosition(
-    VersionVector? Vector, UInt128 Digest, ulong Editor = 0, int Written = 0, ulong MissedAt = 0);
+    VersionVector? Vector, ulong Digest, ulong Editor = 0, int Written = 0, ulong MissedAt = 0);
 
 /// <summary>Entries copied out of a document, so that decoding and merging them does not hold it up.</summary>
 /// <param name="Entries">In no particular order.</param>
@@ -38,32 +44,31 @@ internal sealed record TextFeed(List<TextEntry> Entries, bool IsComplete, TextPo
 {
     /// <param name="row">The text; -1 if it is empty or hidden.</param>
     /// <param name="since">Default to read everything.</param>
-    internal static TextFeed Read(DocumentState state, int row, TextPosition since = default)
+    /// <param name="known">The hashes of the keys that the reader has, to use instead of its vector.</param>
+    internal static TextFeed Read(
+        DocumentState state, int row, TextPosition since = default, HashSet<ulong>? known = null)
     {
         (DotStore store, VersionVector closed) = (state.Store, state.Closed);
         var entries = new List<TextEntry>();
-        (UInt128 known, UInt128 added) = (0, 0);
-        for (int slot = row < 0 ? -1 : store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
+        (ulong digest, ulong reached, bool isComplete) = (DigestOf(store, row), since.Digest, since.Vector is null);
+
+        // The newest entries come first, so the search ends early unless one was removed.
+        int slot = row < 0 ? -1 : store.FirstOf(row);
+        for (; slot >= 0 && (isComplete || reached != digest); slot = store[slot].NextInObject)
         {
-            if (since.Vector?.Covers(store[slot].Dot) == true)
+            ReadOnlySpan<byte> key = store.ElementOf(slot);
+            if (isComplete
+                || !(key.IsEmpty || (known?.Contains(StateHash.Of(key)) ?? since.Vector!.Covers(store[slot].Dot))))
             {
-                known = unchecked(known + store[slot].Weight);
-                continue;
-            }
-
-            added = unchecked(added + store[slot].Weight);
-
-            // An older build relays entries of this kind without validating them.
-            if (store.ElementOf(slot).IsEmpty || TextKey.IsValid(store.ElementOf(slot)))
-            {
-                bool isClosed = closed.Covers(store[slot].Dot);
-                entries.Add(new([.. store.ElementOf(slot)], [.. store.ValueOf(slot)], isClosed));
+                reached = unchecked(reached + ((ulong)store[slot].Hash << 32) + 1);
+                entries.Add(TextEntry.At(store, slot, closed.Covers(store[slot].Dot)));
             }
         }
 
-        var position = new TextPosition(new VersionVector(state.Vector), unchecked(known + added), since.Editor);
-        return since.Vector is null || (known == since.Digest && Continues(entries, since))
-            ? new TextFeed(entries, since.Vector is null, position, SumOf(closed))
+        _ = entries.RemoveAll(static entry => !entry.IsValid);
+        var position = new TextPosition(new VersionVector(state.Vector), digest, since.Editor);
+        return isComplete || (reached == digest && Continues(entries, since))
+            ? new TextFeed(entries, isComplete, position, SumOf(closed))
             : Read(state, row, since with { Vector = null });
     }
 
@@ -113,9 +118,12 @@ internal sealed record TextFeed(List<TextEntry> Entries, bool IsComplete, TextPo
         return time;
     }
 
+    internal bool IsAnchored(byte[] part) =>
+        Entries.Exists(entry => entry.IsAnchor && TextKey.AnchorOf(part).SequenceEqual(entry.Value));
+
     /// <summary>No snapshot has arrived, nothing that the reader stored is gone again, and no batch comes after one
     /// that needed it, as can happen when a replica replays its changes under a new actor.</summary>
-    internal static bool Continues(List<TextEntry> added, TextPosition since)
+    private static bool Continues(List<TextEntry> added, TextPosition since)
     {
         int missing = since.Written;
         foreach (TextEntry entry in added)
@@ -125,6 +133,18 @@ internal sealed record TextFeed(List<TextEntry> Entries, bool IsComplete, TextPo
 
         return missing <= 0
             && !added.Exists(entry => entry.IsPart || (entry.IsBatch && TextKey.TimeOf(entry.Key) < since.MissedAt));
+    }
+
+    /// <summary>The sum of the keys' hashes above their number, plus the anchors' values.</summary>
+    private static ulong DigestOf(DotStore store, int row)
+    {
+        ulong digest = row < 0 ? 0 : ((ulong)store.Objects[row].ElementSum << 32) + (ulong)store.Objects[row].Entries;
+        for (int slot = row < 0 ? -1 : store.First(row, default); slot >= 0; slot = store.Next(slot))
+        {
+            digest = unchecked(digest + StateHash.Of(store.ValueOf(slot)));
+        }
+
+        return digest;
     }
 
     private static ulong SumOf(VersionVector vector)
@@ -142,7 +162,7 @@ internal sealed record TextFeed(List<TextEntry> Entries, bool IsComplete, TextPo
     private byte[]? Assemble(int first)
     {
         byte[] key = Entries[first].Key.AsSpan().ToArray();
-        if (!Entries.Exists(entry => entry.IsAnchor && TextKey.AnchorOf(key).SequenceEqual(entry.Value)))
+        if (!IsAnchored(key))
         {
             return null;
         }

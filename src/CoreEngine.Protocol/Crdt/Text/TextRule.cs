@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Text;
@@ -6,7 +7,7 @@ namespace CoreEngine.Protocol.Crdt.Text;
 /// <summary>Stores a text's entries. It interprets no offsets, so an operation can be retried, or replayed under
 /// another actor, without changing its meaning.</summary>
 /// <remarks>Add stores a batch or a part of a snapshot. Remove names a snapshot's key, and in its value the keys that
-/// the snapshot replaces.</remarks>
+/// the snapshot replaces. Without a key, it removes the snapshots that have lost their anchor.</remarks>
 internal static class TextRule
 {
     [ThreadStatic]
@@ -25,6 +26,9 @@ internal static class TextRule
                 return IsComplete(mutation.Store, mutation.Object, key)
                     ? Remove(mutation, operation.Value)
                     : OperationRefusal.None;
+            case OperationCode.Remove when key.IsEmpty && operation.Value.IsEmpty:
+                OrphansOf(mutation.Store, mutation.Object).ForEach(mutation.Remove);
+                return OperationRefusal.None;
             default:
                 return OperationRefusal.Malformed;
         }
@@ -33,6 +37,38 @@ internal static class TextRule
     internal static bool IsValid(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) => key.IsEmpty
         ? value.Length == TextKey.ShortBytes
         : TextKey.IsValid(key) && (key[0] != TextKey.Batch || (_decoder ??= new()).TryRead(value));
+
+    /// <summary>The number of characters that a batch deletes.</summary>
+    internal static long DeletedBy(ReadOnlySpan<byte> batch)
+    {
+        long count = 0;
+        _ = (_decoder ??= new()).TryRead(batch);
+        foreach (TextEdit edit in _decoder.Edits)
+        {
+            count += edit.Kind == EditKind.Delete ? edit.Length : 0;
+        }
+
+        return count;
+    }
+
+    internal static bool IsPart(DotStore store, int slot) =>
+        store.Objects[store[slot].Object].Kind == ObjectKind.Text && store[slot].ElementLength == TextKey.PartBytes;
+
+    /// <summary>The parts of snapshots that were concurrent with a reset, by dot, so that a replay agrees.</summary>
+    internal static List<int> OrphansOf(DotStore store, int row)
+    {
+        var slots = new List<int>();
+        for (int slot = row < 0 ? -1 : store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
+        {
+            if (IsPart(store, slot) && !IsAnchored(store, row, store.ElementOf(slot)))
+            {
+                slots.Add(slot);
+            }
+        }
+
+        slots.Sort((one, other) => store[one].Dot.CompareTo(store[other].Dot));
+        return slots;
+    }
 
     private static void Add(Mutation mutation, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {

@@ -15,6 +15,7 @@ internal sealed class TextSession(ulong editor)
     private readonly ConcurrentQueue<TextEntry> _pending = new();
     private TextPosition _position = new(null, 0, editor);
     private ulong _time;
+    private HashSet<ulong>? _keys;
 
     internal SharedText Text { get; } = new(editor) { IsInDocument = true };
 
@@ -40,6 +41,15 @@ internal sealed class TextSession(ulong editor)
         {
             _position = _position with { Written = _position.Written + 1 };
         }
+    }
+
+    /// <summary>Reads the next feed by keys, because a client's pending entries have no dots yet.</summary>
+    internal TextFeed ReadAtClient(DocumentState state, int row)
+    {
+        var feed = TextFeed.Read(state, row, Position, _keys);
+        _keys = feed.IsComplete ? [] : _keys;
+        feed.Entries.ForEach(entry => _keys!.Add(StateHash.Of(entry.Key)));
+        return feed;
     }
 
     /// <summary>Brings the text up to date.</summary>

@@ -30,7 +30,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
     private DocumentState State => document.State;
 
     private ImportMode Mode => (_options.HasFlag(DeltaOptions.AcceptExpired) ? ImportMode.EvenIfExpired : default)
-        | (_options.HasFlag(DeltaOptions.CountLocally) ? ImportMode.CountsLocally : default);
+        | (_options.HasFlag(DeltaOptions.CountLocally) ? ImportMode.CountsLocally : default) | ImportMode.GuardsText;
 
     private DeltaSubject Subject
     {
@@ -96,6 +96,8 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             return Refused(refusal);
         }
 
+        // Compacting first means that whatever is concurrent with the compaction is concurrent with an edit too.
+        await CompactTextsAsync(changes).ConfigureAwait(false);
         _isOrdered = changes.Exists(change => change.NeedsOrderIn(Mode) || _options.HasFlag(DeltaOptions.InOrder));
         DocumentReceipt last = default;
         for (int start = 0, count; start < changes.Count; start += count)
@@ -119,7 +121,6 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
                 : held with { Outcome = Outcome.Unknown };
         }
 
-        await CompactTextsAsync(changes).ConfigureAwait(false);
         return last with { Result = _applied, Sum = _applied, Refusal = IsDone(last) ? _dropped : last.Refusal };
     }
 
@@ -187,9 +188,12 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
     {
         foreach (byte[] path in TextsIn(changes))
         {
-            Reading<bool> isDue = await document
-                .ReadAsync(path, (_, row) => TextCompaction.IsDue(State, row), default, cancellationToken)
-                .ConfigureAwait(false);
+            Reading<bool> isDue = await document.ReadAsync(
+                path,
+                (store, row) => row >= 0 && TextCompaction.IsSampled(store.Objects[row], changes.Count)
+                    && TextCompaction.IsDue(State, row),
+                default,
+                cancellationToken).ConfigureAwait(false);
             if (isDue.Value)
             {
                 _ = await new DocumentText(document, path).CompactCoreAsync(cancellationToken).ConfigureAwait(false);

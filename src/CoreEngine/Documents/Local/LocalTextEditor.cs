@@ -1,4 +1,3 @@
-using System;
 using System.Collections.Generic;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Text;
@@ -13,10 +12,6 @@ public sealed class LocalTextEditor
     private readonly byte[] _path;
     private readonly TextSession _session;
 
-    /// <summary>The keys of the entries that the text reflects. Dots would not do: a pending entry has none yet.
-    /// </summary>
-    private HashSet<ulong> _merged = [];
-
     internal LocalTextEditor(LocalDocument document, byte[] path, ulong editor)
     {
         (_document, _path, _session) = (document, path, new TextSession(editor));
@@ -27,7 +22,9 @@ public sealed class LocalTextEditor
     public SharedText Text => _session.Text;
 
     /// <summary>Turns the edits so far into pending changes of the document.</summary>
-    /// <remarks>If it is refused, the next flush includes the remaining edits.</remarks>
+    /// <remarks>If it is refused, the remaining edits stay in this editor, but not in the saved document, and the next
+    /// flush includes them.</remarks>
+    /// <returns>TooManyPendingChanges if the document must first exchange deltas with a replica.</returns>
     public LocalResult Flush()
     {
         _session.Seal();
@@ -41,7 +38,6 @@ public sealed class LocalTextEditor
             }
 
             _session.Acknowledge();
-            _ = _merged.Add(StateHash.Of(batch.Key));
         }
 
         return default;
@@ -52,24 +48,8 @@ public sealed class LocalTextEditor
     public IReadOnlyList<TextPatch> Pull()
     {
         DocumentState state = _document.Client.State;
-        DotStore store = state.Store;
-        int row = DocumentView.RowOf(store, _path);
-        (HashSet<ulong> present, List<TextEntry> added) = ([], []);
-        for (int slot = row < 0 ? -1 : store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
-        {
-            ReadOnlySpan<byte> key = store.ElementOf(slot);
-            if (!key.IsEmpty && present.Add(StateHash.Of(key)) && !_merged.Contains(StateHash.Of(key)))
-            {
-                added.Add(new TextEntry([.. key], [.. store.ValueOf(slot)]));
-            }
-        }
-
-        TextPosition position = _session.Position with { Written = 0 };
-        bool hasOnlyGrown = _merged.Count > 0 && present.Count == _merged.Count + added.Count
-            && TextFeed.Continues(added, position);
         var patches = new List<TextPatch>();
-        _session.Pull(hasOnlyGrown ? new TextFeed(added, false, position, 0) : TextFeed.Read(state, row), patches);
-        _merged = present;
+        _session.Pull(_session.ReadAtClient(state, DocumentView.RowOf(state.Store, _path)), patches);
         return patches;
     }
 }

@@ -36,8 +36,8 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
     /// <summary>Replaces the edits that all members have with a snapshot, which drops deleted content and changes
     /// no later merge. Flushes do this automatically when it pays off.</summary>
     /// <remarks>For a concurrent removal of the text's key, this counts as a change.</remarks>
-    /// <returns>A receipt whose result is 1 if a snapshot was written, and 0 if there is nothing to compact yet.
-    /// </returns>
+    /// <returns>A receipt whose result is 1 if a snapshot was written or that of a removed text was freed, and 0 if
+    /// there is nothing to compact yet.</returns>
     public async ValueTask<DocumentReceipt> CompactAsync(CancellationToken cancellationToken = default) =>
         await CompactCoreAsync(cancellationToken).ConfigureAwait(false)
         ?? await Handle.Document.CommitAsync(new DocumentChange(), 1, cancellationToken).ConfigureAwait(false);

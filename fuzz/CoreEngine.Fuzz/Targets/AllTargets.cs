@@ -19,6 +19,7 @@ internal static class AllTargets
         .. ClientTargets.List,
         .. SyncTargets.List,
         .. TextTargets.List,
+        .. YjsTargets.List,
         .. ToolTargets.List,
         .. KeyTargets.List,
         .. HotStuffTargets.List,

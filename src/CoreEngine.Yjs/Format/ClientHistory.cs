@@ -16,7 +16,7 @@ internal sealed class ClientHistory
 
     private readonly SortedSet<Run> _runs = new(ByClock);
 
-    /// <summary>Includes the ranges of collected and deleted structs, and may include clocks not yet received.</summary>
+    /// <summary>Includes collected and deleted structs, and may include clocks not yet received.</summary>
     internal SortedSet<(int Start, int End)> Deleted { get; } = new(ByRange);
 
     /// <summary>The first clock that is missing.</summary>
@@ -51,11 +51,11 @@ internal sealed class ClientHistory
             Run? held = FirstIn(start, run.End);
             bool overlaps = held?.Start <= start;
 
-            // The first clock of a run has its own origin, so it is compared alone.
+            // A clock with an origin of its own is compared alone; one choice then holds for the other clocks.
             end = !overlaps ? held?.Start ?? run.End
-                : start == run.Start || start == held!.Start ? start + 1
+                : run.BranchesAt(start) || held!.BranchesAt(start) ? start + 1
                 : Math.Min(held.End, run.End);
-            Run? before = overlaps ? held!.Slice(start, end) : null;
+            Run? before = overlaps ? held!.Slice(start, end).WithoutContent(IsDeleted(start, end)) : null;
             Run after = before?.Resolve(run.Slice(start, end)) ?? run.Slice(start, end);
             changed |= !ReferenceEquals(before, after);
             if (apply && !ReferenceEquals(before, after))
@@ -83,8 +83,7 @@ internal sealed class ClientHistory
 
                 bool dead = range.Start <= start;
                 end = Math.Min(run.End, dead ? range.End : range.Start);
-                Run part = run.Slice(start, end);
-                yield return dead && part.Kind > Kind.Deleted ? part with { Kind = Kind.Deleted } : part;
+                yield return run.Slice(start, end).WithoutContent(dead);
             }
         }
     }

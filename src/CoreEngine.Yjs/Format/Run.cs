@@ -54,16 +54,18 @@ internal sealed record Run(long Client, int Start, int End, Kind Kind)
             HasKey = false,
         };
 
-    /// <summary>Returns true if one struct can hold the previous run and this one.</summary>
-    internal bool Continues(Run previous) => Start == previous.End && Kind == previous.Kind && Kind switch
-    {
-        Kind.Collected => true,
-        Kind.Deleted or Kind.Json or Kind.String or Kind.Any =>
-            Origin == (Client, Start - 1) && RightOrigin == previous.RightOrigin,
-        _ => false,
-    };
+    internal Run WithoutContent(bool deleted) =>
+        deleted && Kind > Kind.Deleted ? this with { Kind = Kind.Deleted } : this;
 
-    /// <summary>Takes the lesser of two versions of the same clocks. Returns this instance if nothing changes.</summary>
+    /// <summary>Returns true if the clock is an item whose origin is not the clock before it.</summary>
+    internal bool BranchesAt(int clock) => clock == Start && Kind != Kind.Collected && Origin != (Client, Start - 1);
+
+    /// <summary>Returns true if one struct can hold the previous run and this one.</summary>
+    internal bool Continues(Run previous) =>
+        Start == previous.End && Kind == previous.Kind && RightOrigin == previous.RightOrigin && !BranchesAt(Start)
+        && Kind is Kind.Collected or Kind.Deleted or Kind.Json or Kind.String or Kind.Any;
+
+    /// <summary>Takes the lesser of two versions of the same clocks; this instance if nothing changes.</summary>
     /// <remarks>Position ranks before content, so that dropping deleted content does not change the choice.</remarks>
     internal Run Resolve(Run other)
     {

@@ -90,11 +90,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
 
     private Task HandleAsync(ReadOnlySpan<byte> message)
     {
-        var reader = new Lib0Reader(message);
-        (long type, long step) = (reader.ReadNumber(), message is [0, ..] ? reader.ReadNumber() : 0);
-        reader.Require(message is [0, <= 2, ..] or [1 or 3, ..], "its type is unknown");
-        byte[] payload = type == 3 ? [] : reader.ReadBytes().ToArray();
-        switch (reader.Finish() ? (type, step) : throw Messages.Malformed(reader.Error))
+        switch (Messages.Read(message, out byte[] payload))
         {
             case (0, 0):
                 return AnswerAsync(payload);

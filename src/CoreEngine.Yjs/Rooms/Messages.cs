@@ -4,7 +4,7 @@ using CoreEngine.Yjs.Format;
 
 namespace CoreEngine.Yjs.Rooms;
 
-/// <summary>Writes y-websocket's messages: a type, for some a subtype, and a payload after its length.</summary>
+/// <summary>Reads and writes y-websocket's messages: a type, for some a subtype, and a payload after its length.</summary>
 internal static class Messages
 {
     internal static byte[] StateVector(byte[] vector) => Write([0, 0], vector);
@@ -19,6 +19,15 @@ internal static class Messages
 
     internal static CloseException Malformed(string? error) =>
         new(CloseReason.Malformed, $"The message is malformed: {error}.");
+
+    internal static (long Type, long Step) Read(ReadOnlySpan<byte> message, out byte[] payload)
+    {
+        var reader = new Lib0Reader(message);
+        (long type, long step) = (reader.ReadNumber(), message is [0, ..] ? reader.ReadNumber() : 0);
+        reader.Require(message is [0, <= 2, ..] or [1 or 3, ..], "its type is unknown");
+        payload = type == 3 ? [] : reader.ReadBytes().ToArray();
+        return reader.Finish() ? (type, step) : throw Malformed(reader.Error);
+    }
 
     private static byte[] Write(ReadOnlySpan<byte> type, ReadOnlySpan<byte> payload)
     {

@@ -154,7 +154,8 @@ lint() {
     want "the JavaScript cannot be checked" node:nodejs npm:npm
     install_npm tools/eslint || stop "npm could not install ESLint"
     out/eslint/node_modules/.bin/eslint -c out/eslint/eslint.config.mjs tests/redis-clients tools/eslint \
-        bench/CoreEngine.CrdtBench/npm src/CoreEngine.Hosting/Dashboard || stop "ESLint failed"
+        bench/CoreEngine.CrdtBench/npm src/CoreEngine.Hosting/Dashboard src/samples/Editor/client \
+        tests/CoreEngine.Yjs.Tests || stop "ESLint failed"
 }
 
 run_nemesis() {

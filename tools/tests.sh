@@ -191,6 +191,9 @@ test_monitoring() {
     local isolate=(unshare --net) tests=CoreEngine.Hosting.Tests
     want "the dashboard is not tested in a browser" chromium:chromium ip:iproute2
     want_prometheus
+    want "the Editor sample is not tested" node:nodejs npm:npm
+    build_project src/samples/Editor
+    ! has npm || "$root/src/samples/Editor/bundle.sh" || stop "the Editor sample's page could not be bundled"
     [ "$(id -u)" = 0 ] || isolate+=(--map-root-user)
     "${isolate[@]}" sh -c 'ip link set lo up && exec "$@"' - \
         dotnet test "$root/tests/$tests/bin/$configuration/$framework/$tests.dll" --nologo \

@@ -21,17 +21,22 @@ public sealed class BrowserTests : IAsyncLifetime
     private IBrowser _browser = null!;
     private IPage _page = null!;
 
-    public async Task InitializeAsync()
+    internal static Task<IBrowser> LaunchAsync()
     {
         string[] arguments = ["--disable-gpu", "--no-proxy-server", "--disable-component-update", "--disable-quic",
-            "--host-resolver-rules=\"MAP * ~NOTFOUND, EXCLUDE 127.0.0.1\""];
-        _browser = await Puppeteer.LaunchAsync(new LaunchOptions
+            "--host-resolver-rules=\"MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost\""];
+        return Puppeteer.LaunchAsync(new LaunchOptions
         {
             ExecutablePath = InstalledFactAttribute.Find("chromium"),
             Args = Environment.IsPrivilegedProcess ? [.. arguments, "--no-sandbox"] : arguments,
             DefaultViewport = new ViewPortOptions { Width = 1280, Height = 720 },
             Timeout = 120_000,
         });
+    }
+
+    public async Task InitializeAsync()
+    {
+        _browser = await LaunchAsync();
         _page = await _browser.NewPageAsync();
         _page.DefaultTimeout = 90_000;
         _page.PageError += (_, error) => _errors.Enqueue(error.Message);

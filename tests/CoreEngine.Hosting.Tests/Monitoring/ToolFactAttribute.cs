@@ -1,5 +1,6 @@
 using System;
 using System.IO;
+using System.Linq;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests.Monitoring;
@@ -8,15 +9,15 @@ namespace CoreEngine.Hosting.Tests.Monitoring;
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class ToolFactAttribute : FactAttribute
 {
-    public ToolFactAttribute(string tool)
+    public ToolFactAttribute(params string[] tools)
     {
-        Tool = tool;
+        Tools = tools;
         bool isIsolated = OperatingSystem.IsLinux() && File.ReadAllLines("/proc/net/route").Length <= 1;
-        if (!isIsolated || InstalledFactAttribute.Find(tool) is null)
+        if (!isIsolated || tools.Any(static tool => InstalledFactAttribute.Find(tool) is null))
         {
-            Skip = $"needs {tool} and a private network namespace; run ./build.sh test-monitoring";
+            Skip = $"needs {string.Join(", ", tools)} and a private network namespace; run ./build.sh test-monitoring";
         }
     }
 
-    public string Tool { get; }
+    public string[] Tools { get; }
 }

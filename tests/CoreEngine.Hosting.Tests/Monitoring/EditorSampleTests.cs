@@ -1,0 +1,161 @@
+using System;
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Globalization;
+using System.IO;
+using System.Linq;
+using System.Net.Http;
+using System.Text.RegularExpressions;
+using System.Threading.Tasks;
+using PuppeteerSharp;
+using PuppeteerSharp.Input;
+using Xunit;
+using Xunit.Abstractions;
+
+namespace CoreEngine.Hosting.Tests.Monitoring;
+
+/// <summary>Starts the Editor sample with its run.sh, and types into it in Chromium. The manual's screenshot is left
+/// beside the test assembly.</summary>
+[Trait("Category", "Long")]
+[Collection(nameof(PrometheusTests))]
+public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime
+{
+    private const int Port = 6200;
+    private const string Markup = "<img src=x onerror=window.ran=1>";
+
+    private readonly ConcurrentQueue<string> _errors = [];
+    private readonly ConcurrentQueue<string> _log = [];
+    private ScratchDirectory _data = null!;
+    private Process _script = null!;
+    private IBrowser _browser = null!;
+
+    public async Task InitializeAsync()
+    {
+        _browser = await BrowserTests.LaunchAsync();
+        _data = new ScratchDirectory(AppContext.BaseDirectory);
+        string path = Path.Combine(SourceTree.Root, "src/samples/Editor/run.sh");
+        _script = Process.Start(new ProcessStartInfo(path, ["--no-restore", "--no-dependencies"])
+        {
+            RedirectStandardOutput = true,
+            Environment = { ["PORT"] = $"{Port}", ["DATA"] = _data.Path },
+        })!;
+        _script.OutputDataReceived += (_, line) => _log.Enqueue(line.Data ?? "");
+        _script.BeginOutputReadLine();
+    }
+
+    public async Task DisposeAsync()
+    {
+        await _browser.DisposeAsync();
+        _script.Kill(entireProcessTree: true);
+        await _script.WaitForExitAsync();
+        _script.Dispose();
+        _data.Dispose();
+        output.WriteLine(string.Join('\n', _log));
+        Assert.Empty(_errors);
+    }
+
+    [ToolFact("chromium", "npm")]
+    public async Task Two_tabs_share_text_and_cursors_and_lose_nothing_when_a_replica_is_killed()
+    {
+        IPage ada = await OpenAsync(1, "Ada");
+        IPage grace = await OpenAsync(2, "Grace");
+        string first = "Release notes\n\nAda types this line on replica 1.";
+        string second = "Grace answers from replica 2, and sees Ada's cursor.";
+        await ada.Keyboard.TypeAsync(first + "\n\n");
+        await HoldsAsync(grace, first + "\n\n");
+        await ada.Keyboard.PressAsync("ArrowLeft");
+        await ada.Keyboard.PressAsync("ArrowLeft");
+        await PressWithControlAsync(grace, "End");
+        await grace.Keyboard.TypeAsync(second);
+        await HoldsAsync(ada, $"{first}\n\n{second}");
+        await ShowsAsync(ada, ".cm-line:nth-child(5) .cm-ySelectionInfo", "Grace");
+        await ShowsAsync(grace, ".cm-line:nth-child(3) .cm-ySelectionInfo", "Ada");
+        await ShowsAsync(grace, "#people", "Grace (you)Ada");
+        await grace.BringToFrontAsync();
+        await grace.ScreenshotAsync(Path.Combine(AppContext.BaseDirectory, "editor.png"));
+
+        string numbers = string.Concat(Enumerable.Range(0, 80).Select(static i => $" {i}"));
+        Task typing = Task.WhenAll(
+            new[] { ada, grace }.Select(page => page.Keyboard.TypeAsync(numbers, new TypeOptions { Delay = 10 })));
+        await UntilAsync(async () => (await TextAsync(grace)).Contains("1. 0 1 2", StringComparison.Ordinal));
+        Kill(1);
+        await typing;
+        await ada.Keyboard.TypeAsync("!");
+
+        string all = $"{first}{numbers}!\n\n{second}{numbers}";
+        await ShowsAsync(ada, "#status", "Connected to replica 2");
+        await HoldsAsync(ada, all);
+        await HoldsAsync(grace, all);
+        await ShowsAsync(ada, ".cm-line:nth-child(5) .cm-ySelectionInfo", "Grace");
+        await ShowsAsync(grace, ".cm-line:nth-child(3) .cm-ySelectionInfo", "Ada");
+
+        await HoldsAsync(await OpenAsync(3, Markup), all);
+        await UntilAsync(async () => (await ContentAsync(ada, "#people"))!.Contains(Markup, StringComparison.Ordinal));
+        Assert.Null(await ada.QuerySelectorAsync("img[src=x]"));
+    }
+
+    private async Task<IPage> OpenAsync(int replica, string name)
+    {
+        string url = $"http://localhost:{Port + replica}";
+        await UntilAsync(() => IsReadyAsync(url), timeout: TimeSpan.FromMinutes(4));
+        IPage page = await _browser.NewPageAsync();
+        page.PageError += (_, error) => _errors.Enqueue(error.Message);
+        await page.SetViewportAsync(new ViewPortOptions { Width = 760, Height = 300 });
+
+        // Both users have the keyboard focus, as on two machines.
+        await page.Client.SendAsync("Emulation.setFocusEmulationEnabled", new { enabled = true });
+        await page.GoToAsync(url, timeout: 90_000);
+        await ShowsAsync(page, "#status", $"Connected to replica {replica}");
+        await page.FocusAsync("#name");
+        await PressWithControlAsync(page, "a");
+        await page.Keyboard.TypeAsync(name);
+        await page.FocusAsync(".cm-content");
+        return page;
+    }
+
+    private async Task<bool> IsReadyAsync(string url)
+    {
+        Assert.False(_script.HasExited, "run.sh has ended");
+        using var handler = new SocketsHttpHandler { UseProxy = false };
+        using var client = new HttpClient(handler);
+        try
+        {
+            using HttpResponseMessage response = await client.GetAsync(new Uri($"{url}/health/ready"));
+            return response.IsSuccessStatusCode;
+        }
+        catch (HttpRequestException)
+        {
+            return false;
+        }
+    }
+
+    private void Kill(int replica)
+    {
+        Match line = Regex.Match(string.Join('\n', _log), $@"Replica {replica}: \S+, process (\d+)");
+        using var process = Process.GetProcessById(int.Parse(line.Groups[1].Value, CultureInfo.InvariantCulture));
+        process.Kill();
+    }
+
+    private static async Task PressWithControlAsync(IPage page, string key)
+    {
+        await page.Keyboard.DownAsync("Control");
+        await page.Keyboard.PressAsync(key);
+        await page.Keyboard.UpAsync("Control");
+    }
+
+    private static Task HoldsAsync(IPage page, string text) =>
+        UntilAsync(async () => await TextAsync(page) == text, $"the text \"{text}\"");
+
+    private static Task ShowsAsync(IPage page, string selector, string text) =>
+        UntilAsync(async () => await ContentAsync(page, selector) == text, $"{selector} to show \"{text}\"");
+
+    private static Task<string?> ContentAsync(IPage page, string selector) =>
+        page.EvaluateFunctionAsync<string?>("selector => document.querySelector(selector)?.textContent", selector);
+
+    private static Task<string> TextAsync(IPage page) => page.EvaluateExpressionAsync<string>("""
+        [...document.querySelector('.cm-content').cloneNode(true).children].map(line => {
+            line.querySelectorAll('.cm-ySelectionCaret').forEach(caret => caret.remove());
+            return line.textContent;
+        }).join('\n')
+        """);
+}

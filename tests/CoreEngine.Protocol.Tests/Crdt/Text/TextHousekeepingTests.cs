@@ -5,6 +5,7 @@ using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Clients;
 using CoreEngine.Protocol.Crdt.Text;
 using CoreEngine.Protocol.Tests.Crdt.Clients;
+using CoreEngine.Protocol.Wire;
 using Xunit;
 
 namespace CoreEngine.Protocol.Tests.Crdt.Text;
@@ -20,17 +21,20 @@ public sealed class TextHousekeepingTests
     {
         None,
         Replicas,
+        All,
     }
 
     [Theory]
     [InlineData(Removers.None)]
     [InlineData(Removers.Replicas)]
-    public void RandomHistories_AreTheSameWithAndWithoutSnapshots(Removers removers) => Run(0, 12, 600, removers);
+    [InlineData(Removers.All)]
+    public void RandomHistories_AreTheSameWithAndWithoutSnapshots(Removers removers) => Run(0, 8, 600, removers);
 
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(Removers.None)]
     [InlineData(Removers.Replicas)]
+    [InlineData(Removers.All)]
     public void RandomHistories_WithManySeeds(Removers removers) => Run(100, 50, 1000, removers);
 
     private static void Run(int first, int seeds, int steps, Removers removers)
@@ -96,7 +100,7 @@ public sealed class TextHousekeepingTests
                 < 170 => () => replica.Pull(_replicas[_random.Next(3)]),
                 < 184 => () => _control.Cut(replica),
                 < 198 => () => Compact(replica),
-                _ => () => Remove(replica),
+                _ => () => Remove(editor),
             };
             action();
             return $"{choice}: {Show(editor)}\n{Read(replica.State)}";
@@ -143,11 +147,14 @@ public sealed class TextHousekeepingTests
             Snapshots += plan.Count > 0 ? 1 : 0;
         }
 
-        private void Remove(CrdtReplica replica)
+        private void Remove(Editor editor)
         {
-            if (_removers != Removers.None && _random.Next(2) == 0)
+            int choice = _random.Next(3);
+            if (choice < 2 && _removers >= (editor.IsClient ? Removers.All : Removers.Replicas))
             {
-                _ = replica.Do(Pages, OperationCode.Remove, [.. "note"u8], []);
+                editor.Do(choice == 0
+                    ? ClientSteps.Op(OperationCode.Remove, Pages, [.. "note"u8])
+                    : ClientSteps.Op(OperationCode.Reset, Path));
             }
         }
     }
@@ -161,19 +168,19 @@ public sealed class TextHousekeepingTests
 
         internal TextUndo Undo => Text.Undo!;
 
+        internal bool IsClient => client is not null;
+
+        internal void Do(byte[] operation) => Assert.Equal(
+            OperationRefusal.None,
+            client?.Commit(operation, 1, new ByteBuffer())
+                ?? replica.State.Execute(operation, replica.Clock++, new ByteBuffer()));
+
         internal void Flush()
         {
             for (_session.Seal(); _session.Pending.Count > 0; _session.Acknowledge())
             {
                 TextEntry batch = _session.Pending.First();
-                if (client is null)
-                {
-                    _ = replica.Do(Path, OperationCode.Add, batch.Key, batch.Value);
-                }
-                else
-                {
-                    client.Do(ClientSteps.Op(OperationCode.Add, Path, batch.Key, batch.Value));
-                }
+                Do(ClientSteps.Op(OperationCode.Add, Path, batch.Key, batch.Value));
             }
         }
 

@@ -12,6 +12,8 @@ internal sealed class Replicas(Engine[] engines, Document[] documents) : IAsyncD
     /// <summary>The replica that takes the calls.</summary>
     internal Document Document => documents[0];
 
+    internal Engine Engine => engines[0];
+
     internal static async Task<Replicas> OpenAsync(string home, int count)
     {
         Engine[] engines = await Task.WhenAll(

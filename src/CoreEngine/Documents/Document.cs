@@ -243,7 +243,7 @@ public sealed class Document
     /// <param name="options">How to treat the changes.</param>
     /// <param name="cancellationToken">Cancels the wait. Changes may still take effect.</param>
     /// <returns>A receipt whose result is the number of new changes. If it is successful and has a refusal, a change
-    /// could not be applied for that reason and was dropped.</returns>
+    /// could not be applied for that reason; see <see cref="LocalDocument.RefusedChanges"/>.</returns>
     /// <exception cref="ArgumentOutOfRangeException">The number of copies is negative or exceeds the number of
     /// members.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>

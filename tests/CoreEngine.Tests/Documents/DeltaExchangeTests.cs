@@ -14,7 +14,7 @@ namespace CoreEngine.Tests.Documents;
 
 public sealed class DeltaExchangeTests
 {
-    private static readonly DocumentOptions Options = DocumentSteps.Carts with { Types = [Seats] };
+    internal static readonly DocumentOptions Options = DocumentSteps.Carts with { Types = [Seats] };
 
     [Fact]
     public async Task A_delta_sent_to_every_replica_counts_once()
@@ -224,7 +224,7 @@ public sealed class DeltaExchangeTests
         Assert.Null((await tree.FindAsync(leaf)).Value);
     }
 
-    private static async Task SyncAsync(LocalDocument client, Document replica)
+    internal static async Task SyncAsync(LocalDocument client, Document replica)
     {
         Assert.Equal(default, (await replica.ImportAsync(client.ExportPending())).Refusal);
         Assert.Equal(default, client.Import((await replica.ExportAsync(client.Version())).Value).Refusal);

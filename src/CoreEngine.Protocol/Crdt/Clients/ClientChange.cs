@@ -89,7 +89,8 @@ internal sealed class ClientChange
 
     internal ReadOnlySpan<byte> Steps => Bytes.AsSpan(_stepsStart);
 
-    /// <summary>The replicas' events that the client had seen; read with <see cref="EventCodec.TryNeed"/>.</summary>
+    /// <summary>Covers the replicas' entries that the client had seen. Read it with
+    /// <see cref="EventCodec.TryNeed"/>.</summary>
     internal ReadOnlySpan<byte> Basis => Bytes.AsSpan(_basisStart.._stepsStart);
 
     /// <summary>The replicas' events that some changes depend on.</summary>
@@ -192,17 +193,17 @@ internal sealed class ClientChange
     internal ClientChange WithoutSteps() => Parse(Bytes.AsSpan(0, _stepsStart))!;
 
     /// <summary>The same change without the parents that can no longer arrive.</summary>
-    internal ClientChange WithoutParents(Predicate<ChangeId> isLost)
-    {
-        if (!Array.Exists(Parents, isLost))
-        {
-            return this;
-        }
+    internal ClientChange WithoutParents(Predicate<ChangeId> isLost) => Array.Exists(Parents, isLost)
+        ? Parse(Encode(Id, Array.FindAll(Parents, parent => !isLost(parent)), BasisOf([this]), Steps))!
+        : this;
 
-        var target = new ByteBuffer(Bytes.Length);
-        WriteHead(target, Id, Array.FindAll(Parents, parent => !isLost(parent)), BasisOf([this]));
-        target.Raw(Steps);
-        return Parse(target.Written)!;
+    internal static ReadOnlySpan<byte> Encode(
+        ChangeId id, IReadOnlyCollection<ChangeId> parents, VersionVector basis, ReadOnlySpan<byte> steps)
+    {
+        var target = new ByteBuffer(steps.Length + 64);
+        WriteHead(target, id, parents, basis);
+        target.Raw(steps);
+        return target.Written;
     }
 
     private static bool IsBasis(ReadOnlySpan<byte> basis)

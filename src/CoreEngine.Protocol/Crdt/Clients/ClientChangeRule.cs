@@ -8,7 +8,8 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Clients;
 
-/// <summary>The element of <see cref="OperationCode.Import"/>, which may be left out.</summary>
+/// <summary>The element of <see cref="OperationCode.Import"/>, which may be left out. A second byte is the
+/// refusal code of a change whose steps were removed.</summary>
 [Flags]
 internal enum ImportMode : byte
 {
@@ -58,6 +59,11 @@ internal static class ClientChangeRule
             {
                 return OperationRefusal.OutOfOrder;
             }
+        }
+
+        if (operation.Element is [_, not 0 and byte refusal])
+        {
+            ClientLedger.RecordRefusal(mutation, ledger, change.Id, refusal);
         }
 
         result = 1;

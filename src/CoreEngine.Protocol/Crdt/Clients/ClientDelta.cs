@@ -6,7 +6,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt.Clients;
 
 /// <summary>The bytes that clients and replicas exchange, validated: <c>varint count, count x change | state delta</c>
-/// in a <see cref="DeltaEnvelope"/>.</summary>
+/// in a <see cref="DeltaEnvelope"/>. A saved document goes on with <c>(u8 refusal code, change)...</c>.</summary>
 /// <param name="Changes">Unconfirmed changes, in the order of their IDs.</param>
 /// <param name="State">Null if it was not asked for.</param>
 internal sealed record ClientDelta(DeltaSubject Subject, List<ClientChange> Changes, StateDelta? State)
@@ -16,6 +16,9 @@ internal sealed record ClientDelta(DeltaSubject Subject, List<ClientChange> Chan
 
     /// <summary>The largest delta that a replica imports.</summary>
     internal const int ReplicaBytesMax = 32 * 1024 * 1024;
+
+    /// <summary>The refused changes of a saved document.</summary>
+    internal List<(RefusalCode Code, ClientChange Change)> Refused { get; } = [];
 
     /// <summary>Writes everything up to the state delta.</summary>
     internal static ByteBuffer Begin(DeltaSubject subject, List<ClientChange> changes)
@@ -45,7 +48,8 @@ internal sealed record ClientDelta(DeltaSubject Subject, List<ClientChange> Chan
             && ReadChanges(ref body) is { } changes)
         {
             StateDelta? state = atReplica ? null : StateDelta.Parse(ref body);
-            delta = atReplica || (state is not null && body.IsAtEnd) ? new ClientDelta(subject, changes, state) : null;
+            delta = atReplica || state is not null ? new ClientDelta(subject, changes, state) : null;
+            delta = atReplica || delta?.TryReadRefused(ref body) == true ? delta : null;
         }
 
         return delta is null ? new Refusal(RefusalCode.DeltaInvalid) : default;
@@ -110,13 +114,29 @@ internal sealed record ClientDelta(DeltaSubject Subject, List<ClientChange> Chan
         bool read = source.TryCount(int.MaxValue, ChangeId.BytesMin, out int count);
         for (int i = 0; i < count && read; i++)
         {
-            ClientChange? change = source.TryBytes(ClientChange.BytesMax, out ReadOnlySpan<byte> bytes)
-                ? ClientChange.Parse(bytes)
-                : null;
+            ClientChange? change = ReadChange(ref source);
             read = change is not null && (i == 0 || ChangeId.Compare(changes[^1].Id, change.Id) < 0);
             changes.Add(change!);
         }
 
         return read ? changes : null;
+    }
+
+    private static ClientChange? ReadChange(scoped ref ByteReader source) =>
+        source.TryBytes(ClientChange.BytesMax, out ReadOnlySpan<byte> bytes) ? ClientChange.Parse(bytes) : null;
+
+    private bool TryReadRefused(scoped ref ByteReader source)
+    {
+        while (source.TryByte(out byte code))
+        {
+            if (code == 0 || !Enum.IsDefined((RefusalCode)code) || ReadChange(ref source) is not { } change)
+            {
+                return false;
+            }
+
+            Refused.Add(((RefusalCode)code, change));
+        }
+
+        return true;
     }
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
+using CoreEngine.Model;
 using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Protocol.Crdt.Clients;
@@ -19,7 +20,8 @@ internal enum ChangeStatus : byte
 /// <summary>Records the last applied change of each client session, in a hidden object of the document.</summary>
 /// <remarks>
 /// The entries are tombstones of a two-phase set, which every version replicates but never folds or shows. The element
-/// is the writer and the value its last timestamp. Writer 0 holds the latest timestamp that was evicted.
+/// is the writer and the value its last timestamp. Writer 0 holds the latest timestamp that was evicted. A refused
+/// change also leaves <c>writer | timestamp</c> with the value <c>timestamp | u8 refusal code</c>, evicted likewise.
 /// </remarks>
 internal static class ClientLedger
 {
@@ -74,6 +76,24 @@ internal static class ClientLedger
         Write(mutation, ledger, id);
     }
 
+    /// <summary>Records why a change was recorded without its effects.</summary>
+    internal static void RecordRefusal(Mutation mutation, int ledger, ChangeId id, byte code) =>
+        mutation.Add(ledger, KeyOf(id), [.. KeyOf(id).AsSpan(sizeof(ulong)), code], mark: 1);
+
+    /// <summary>Why a change in the ledger had no effect; None if it had.</summary>
+    internal static RefusalCode RefusalOf(DotStore store, int ledger, ChangeId id) =>
+        store.First(ledger, KeyOf(id)) is >= 0 and int slot && store.ValueOf(slot) is [.., byte code]
+            ? (RefusalCode)code
+            : RefusalCode.None;
+
+    private static byte[] KeyOf(ChangeId id)
+    {
+        byte[] key = new byte[2 * sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(key, id.Writer);
+        BinaryPrimitives.WriteUInt64LittleEndian(key.AsSpan(sizeof(ulong)), id.Timestamp);
+        return key;
+    }
+
     private static ChangeStatus StatusOf(ChangeId id, ulong last, ulong forgotten) =>
         id.Timestamp <= last ? ChangeStatus.Applied
         : id.Timestamp <= forgotten ? ChangeStatus.Expired
@@ -108,9 +128,7 @@ internal static class ClientLedger
 
     private static void Write(Mutation mutation, int ledger, ChangeId id)
     {
-        Span<byte> entry = stackalloc byte[2 * sizeof(ulong)];
-        BinaryPrimitives.WriteUInt64LittleEndian(entry, id.Writer);
-        BinaryPrimitives.WriteUInt64LittleEndian(entry[sizeof(ulong)..], id.Timestamp);
+        Span<byte> entry = KeyOf(id);
         mutation.RemoveAll(ledger, entry[..sizeof(ulong)]);
         mutation.Add(ledger, entry[..sizeof(ulong)], entry[sizeof(ulong)..], mark: 1);
     }

@@ -18,14 +18,22 @@ internal sealed class ClientState
     private readonly Mutation _mutation;
     private readonly StepRecorder _recorder;
     private readonly PendingChanges _pending;
-    private readonly ByteBuffer _change = new(256);
+    private readonly ByteBuffer _steps = new(256);
 
     /// <summary>The pending changes that no other one follows.</summary>
     private readonly HashSet<ChangeId> _heads = [];
 
     /// <summary>Each writer's last pending timestamp.</summary>
     private readonly Dictionary<ulong, ulong> _writers = [];
+
+    /// <summary>Covers the entries received. Unlike the vector, it leaves out later events of other named documents,
+    /// which a replica need not have to import this client's changes.</summary>
+    private readonly VersionVector _basis = new();
     private List<HashedRange> _ranges = [];
+
+    /// <summary>How many more changed entries the ranges take before they are divided evenly again.</summary>
+    private int _rangeUpdatesLeft;
+    private UInt128 _confirmedDigest;
     private ulong _writer;
     private ulong _confirmedTimestamp;
     private ulong _clock;
@@ -47,52 +55,75 @@ internal sealed class ClientState
 
     internal int PendingCount => _pending.Count;
 
+    /// <summary>Changes that were pending here until a replica refused them, oldest first.</summary>
+    internal List<(RefusalCode Code, ClientChange Change)> Refused { get; } = [];
+
     /// <summary>If the last import changed the history, the pending changes that may now have another effect.</summary>
     internal int? AffectedChanges { get; private set; }
 
     internal ClientVersion Version =>
         new() { Subject = Subject, Vector = State.Vector, Ranges = _ranges, Pending = _writers };
 
-    /// <summary>Applies operations atomically, as a new pending change.</summary>
+    /// <summary>Applies operations atomically, as a new pending change, or as several for a large removal.</summary>
     /// <param name="results">Receives a zig-zag varint for each operation.</param>
     internal OperationRefusal Commit(ReadOnlySpan<byte> operations, long wallNs, ByteBuffer results)
     {
         var id = new ChangeId(_writer, new HybridClock(_clock).Next(wallNs));
-        _change.Clear();
-        ClientChange.WriteHead(_change, id, _heads, State.Vector);
-        int headBytes = _change.Length;
+        _steps.Clear();
         _mutation.Begin(0, _pending.NextSequence, id.Timestamp);
 
         // Above every actor ID, and different for clients that write at the same time.
         _mutation.WriterTag = unchecked((uint)_writer) | 0x8000_0000;
-        OperationRefusal refusal = _recorder.Record(operations, id, _change, results);
+        OperationRefusal refusal = _recorder.Record(operations, id, _steps, results);
         State.Store.RollBack();
-        if (refusal != OperationRefusal.None || _change.Length == headBytes)
+        if (refusal != OperationRefusal.None || _steps.Length == 0)
         {
             return refusal;
         }
 
-        if (_pending.Bytes + _change.Length > PendingBytesMax)
-        {
-            return OperationRefusal.PendingFull;
-        }
-
-        if (ClientChange.Parse(_change.Written) is not { } change)
+        ReadOnlySpan<byte> bytes = ClientChange.Encode(id, _heads, _basis, _steps.Written);
+        var change = ClientChange.Parse(bytes);
+        if (change is null && bytes.Length <= ClientChange.BytesMax)
         {
             return OperationRefusal.Malformed;
         }
 
-        if (!FitsAtAReplica(change))
+        if (change is null || !FitsAtAReplica(change))
         {
-            return OperationRefusal.TooLarge;
+            return PushSteps(id, _basis, _recorder.Breaks);
+        }
+
+        if (!HasRoomFor([change]))
+        {
+            return OperationRefusal.PendingFull;
         }
 
         Push(change);
         return OperationRefusal.None;
     }
 
+    /// <summary>Makes a refused change pending again, under a new ID.</summary>
+    internal OperationRefusal Retry(int index, bool skipsOrdered, long wallNs)
+    {
+        (RefusalCode code, ClientChange change) = Refused[index];
+        _steps.Clear();
+        for (var steps = new ByteReader(change.Steps); Operation.TryRead(ref steps, out Operation step);)
+        {
+            if (!skipsOrdered || !ClientChange.IsReplayed(step.Code))
+            {
+                Operation.Write(_steps, step.Code, step.Path, step.Element, step.Value);
+            }
+        }
+
+        Refused.RemoveAt(index);
+        var id = new ChangeId(_writer, new HybridClock(ulong.Max(_clock, change.Id.Timestamp)).Next(wallNs));
+        OperationRefusal refusal = PushSteps(id, ClientChange.BasisOf([change]), []);
+        Refused.InsertRange(index, refusal == OperationRefusal.None ? [] : [(code, change)]);
+        return refusal;
+    }
+
     /// <summary>A delta with all that another client lacks.</summary>
-    internal byte[] Export(ClientVersion since)
+    internal byte[] Export(ClientVersion since, bool withRefused = false)
     {
         // Changes are sorted by time, so the search ends at the last one that it has of each writer.
         (var changes, ulong oldest) = (new List<ClientChange>(), ulong.MaxValue);
@@ -116,7 +147,13 @@ internal sealed class ClientState
         StateDelta.Write(target, State, 0, since, _confirmedTimestamp);
         for (int i = undone.Count - 1; i >= 0; i--)
         {
-            _pending.Push(undone[i]);
+            _ = _pending.Push(undone[i]);
+        }
+
+        foreach ((RefusalCode code, ClientChange change) in withRefused ? Refused : [])
+        {
+            target.Byte((byte)code);
+            target.Bytes(change.Bytes);
         }
 
         return DeltaEnvelope.End(target);
@@ -145,19 +182,18 @@ internal sealed class ClientState
             return new Refusal(RefusalCode.DeltaOutOfOrder);
         }
 
-        long bytes = _pending.Bytes;
-        changes.ForEach(change => bytes += change.Bytes.Length);
-        if (bytes > PendingBytesMax)
+        if (!HasRoomFor(changes))
         {
             return new Refusal(RefusalCode.TooManyPendingChanges);
         }
 
         Subject = Subject.Instance == 0 ? delta.Subject : Subject;
-        bool hasChanges = confirmed.HasChangesFor(State.Vector);
-        isNew = hasChanges || changes.Count > 0;
-        if (isNew)
+        (bool hasChanges, UInt128 before) = (confirmed.HasChangesFor(State.Vector), _confirmedDigest);
+        isNew = changes.Count > 0;
+        if (hasChanges || isNew)
         {
             Rebase(hasChanges ? confirmed : null, changes);
+            isNew |= _confirmedDigest != before;
         }
 
         return default;
@@ -175,6 +211,42 @@ internal sealed class ClientState
 
     private static ChangeStatus StatusIn(DotStore store, ChangeId id) =>
         ClientLedger.StatusOf(store, ClientLedger.Find(store, 0), id);
+
+    private bool HasRoomFor(List<ClientChange> changes)
+    {
+        long bytes = _pending.Bytes;
+        changes.ForEach(change => bytes += change.Bytes.Length);
+        Refused.ForEach(refused => bytes += refused.Change.Bytes.Length);
+        return bytes <= PendingBytesMax;
+    }
+
+    /// <summary>Pushes <see cref="_steps"/> as a chain of changes, or none if one of them cannot be applied.</summary>
+    private OperationRefusal PushSteps(ChangeId id, VersionVector basis, List<int> breaks)
+    {
+        (List<ClientChange> parts, OperationRefusal refusal) = ([], OperationRefusal.None);
+        for (int i = 0; i <= breaks.Count && refusal == OperationRefusal.None; i++)
+        {
+            _mutation.HasReset = false;
+            Range range = (i == 0 ? 0 : breaks[i - 1])..(i == breaks.Count ? _steps.Length : breaks[i]);
+            var part = ClientChange.Parse(
+                ClientChange.Encode(id, i == 0 ? _heads : [parts[^1].Id], basis, _steps.Written[range]));
+
+            // A replica might refuse an ordered part after it has applied the others.
+            refusal = part is null || (part.NeedsOrder && breaks.Count > 0) ? OperationRefusal.TooLarge
+                : !HasRoomFor([part]) ? OperationRefusal.PendingFull
+                : _pending.Push(part);
+
+            // A text is removed by a reset at the replica, whose events are limited only if they are ordered.
+            refusal = refusal != OperationRefusal.None || (_mutation.HasReset && !part!.NeedsOrder)
+                || FitsAtAReplica(part!) ? refusal : OperationRefusal.TooLarge;
+            parts.Add(part!);
+            id = id with { Timestamp = id.Timestamp + 1 };
+        }
+
+        _ = _pending.PopAfter(new ChangeId(ulong.MaxValue, _clock));
+        (refusal == OperationRefusal.None ? parts : []).ForEach(Push);
+        return refusal;
+    }
 
     /// <summary>Whether the recorded events leave room for the ledger, garbage collection and the prefix that a named
     /// document adds to every path.</summary>
@@ -204,9 +276,15 @@ internal sealed class ClientState
             affected += isExact ? 0 : 1;
         }
 
+        for (int i = 0; i < Refused.Count; i++)
+        {
+            Refused[i] = (Refused[i].Code, history.Carry(Refused[i].Change, out _));
+        }
+
         // In the ledger, the old ID's next change would hide lost ones that another client can still deliver.
         (Subject, _writer) = (subject, StateHash.Mix(_writer, subject.Instance) | 1);
         State.Vector.Clear();
+        _basis.Clear();
         Rebase(confirmed, changes);
         return affected;
     }
@@ -217,13 +295,8 @@ internal sealed class ClientState
         changes.Sort(static (one, other) => ChangeId.Compare(one.Id, other.Id));
         if (confirmed is not null)
         {
-            confirmed.JoinInto(State);
-            State.Store.Marked.Clear();
-            State.ReleaseMemory();
-            _ranges = ClientVersion.RangesOf(State.Store);
-            _confirmedTimestamp = ulong.Max(_confirmedTimestamp, confirmed.Timestamp);
-            _clock = ulong.Max(_clock, _confirmedTimestamp);
-            _ = changes.RemoveAll(change => StatusIn(State.Store, change.Id) == ChangeStatus.Applied);
+            Join(confirmed);
+            _ = changes.RemoveAll(TrySettle);
             _heads.Clear();
             _writers.Clear();
         }
@@ -231,11 +304,53 @@ internal sealed class ClientState
         changes.ForEach(Push);
     }
 
+    private void Join(StateDelta confirmed)
+    {
+        foreach (int slot in StateDelta.SlotsByDot(confirmed.Entries, 0))
+        {
+            var dot = new Dot(confirmed.Entries[slot].Dot);
+            _basis[dot.Actor] = ulong.Max(_basis[dot.Actor], dot.Sequence);
+        }
+
+        DotStore before = State.Store;
+        confirmed.JoinInto(State);
+        _basis.Meet(State.Vector);
+        _rangeUpdatesLeft -= State.Store.Changes.Count;
+        if (State.Store == before && _rangeUpdatesLeft > 0)
+        {
+            ClientVersion.Update(_ranges, before);
+        }
+        else
+        {
+            (_ranges, _rangeUpdatesLeft) = (ClientVersion.RangesOf(State.Store), State.Store.Count / 8);
+        }
+
+        State.Store.Commit();
+        State.Store.Marked.Clear();
+        State.ReleaseMemory();
+        _confirmedDigest = State.Store.Digest;
+        _confirmedTimestamp = ulong.Max(_confirmedTimestamp, confirmed.Timestamp);
+        _clock = ulong.Max(_clock, _confirmedTimestamp);
+    }
+
+    /// <summary>Whether the ledger has a change. It is kept if the replica refused it.</summary>
+    private bool TrySettle(ClientChange change)
+    {
+        bool isSettled = StatusIn(State.Store, change.Id) == ChangeStatus.Applied;
+        if (isSettled && ClientLedger.RefusalOf(State.Store, ClientLedger.Find(State.Store, 0), change.Id)
+            is not RefusalCode.None and var code)
+        {
+            Refused.Add((code, change));
+        }
+
+        return isSettled;
+    }
+
     private void Push(ClientChange change)
     {
         // Parents sort first, so one that is not in the ledger by now was confirmed and then lost by the cluster.
         change = change.WithoutParents(id => StatusIn(State.Store, id) == ChangeStatus.New);
-        _pending.Push(change);
+        _ = _pending.Push(change);
         _heads.ExceptWith(change.Parents);
         _ = _heads.Add(change.Id);
         _writers[change.Id.Writer] = change.Id.Timestamp;

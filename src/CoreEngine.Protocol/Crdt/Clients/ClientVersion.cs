@@ -74,6 +74,18 @@ internal sealed class ClientVersion
         return ranges;
     }
 
+    /// <summary>Adds a store's open transaction to ranges that are not empty.</summary>
+    internal static void Update(List<HashedRange> ranges, DotStore store)
+    {
+        foreach (int change in store.Changes)
+        {
+            int slot = change < 0 ? ~change : change;
+            int at = ranges.FindIndex(range => range.Last >= store[slot].Dot);
+            ulong hash = unchecked(change < 0 ? 0 - HashOf(store, slot) : HashOf(store, slot));
+            ranges[at] = ranges[at] with { Hash = unchecked(ranges[at].Hash + hash) };
+        }
+    }
+
     internal bool BelongsTo(DeltaSubject subject) => Subject.Name is null || Subject.Matches(subject);
 
     internal byte[] ToBytes()

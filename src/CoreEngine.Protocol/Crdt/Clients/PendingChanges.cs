@@ -27,12 +27,13 @@ internal sealed class PendingChanges(DocumentState state, Mutation mutation)
     /// <summary>
     /// Applies a change that sorts after all others. If it is refused here, it has no effect for now.
     /// </summary>
-    internal void Push(ClientChange change)
+    internal OperationRefusal Push(ClientChange change)
     {
         ulong first = NextSequence;
-        if (!TryApply(change, first))
+        OperationRefusal refusal = Apply(change, first);
+        if (refusal != OperationRefusal.None)
         {
-            bool isRecorded = TryApply(change.WithoutSteps(), first);
+            bool isRecorded = Apply(change.WithoutSteps(), first) == OperationRefusal.None;
             Invariant.Holds(isRecorded);
         }
 
@@ -42,6 +43,7 @@ internal sealed class PendingChanges(DocumentState state, Mutation mutation)
 
         // A client never folds, and the list would grow with every redo.
         state.Store.Marked.Clear();
+        return refusal;
     }
 
     /// <summary>Undoes the changes that sort after an ID, and returns them, newest first.</summary>
@@ -74,20 +76,20 @@ internal sealed class PendingChanges(DocumentState state, Mutation mutation)
         return undone;
     }
 
-    private bool TryApply(ClientChange change, ulong first)
+    private OperationRefusal Apply(ClientChange change, ulong first)
     {
         ObjectTable objects = state.Store.Objects;
         int ledger = objects.Open(LedgerPath);
         objects.Hold(ledger);
         mutation.Begin(0, first, change.Id.Timestamp);
-        bool isApplied = ClientChangeRule.Apply(mutation, state.Types, change, ledger) == OperationRefusal.None;
-        if (!isApplied)
+        OperationRefusal refusal = ClientChangeRule.Apply(mutation, state.Types, change, ledger);
+        if (refusal != OperationRefusal.None)
         {
             state.Store.RollBack();
         }
 
         objects.Release(ledger);
-        return isApplied;
+        return refusal;
     }
 
     /// <summary>Encodes the older entries that the open transaction has removed.</summary>

@@ -64,20 +64,13 @@ internal sealed class StateDelta
         target.Raw([0, 0, 0, 0]);
     }
 
-    /// <summary>Writes what a client lacks of a state. This visits every entry of the document once.</summary>
+    /// <summary>Writes what a client lacks of a state.</summary>
     /// <param name="root">The document's row; -1 if it is empty.</param>
     /// <param name="succeeds">See <see cref="Succeeds"/>.</param>
     internal static void Write(
         ByteBuffer target, DocumentState state, int root, ClientVersion since, ulong timestamp, ulong succeeds = 0)
     {
-        int lostActor = succeeds == 0 ? 0 : 1;
-        foreach ((int actor, ActorEnd end) in state.Ends)
-        {
-            lostActor = end.IsFinal && since.Vector[actor] > ulong.Max(end.Last, state.Vector[actor])
-                ? actor
-                : lostActor;
-        }
-
+        int lostActor = LostActorOf(state, since.Vector, succeeds);
         if (lostActor == 0 && since.Vector.Includes(state.Vector))
         {
             WriteEmpty(target, state.Vector);
@@ -85,12 +78,29 @@ internal sealed class StateDelta
         }
 
         since = lostActor == 0 ? since : new ClientVersion();
+        DotStore store = state.Store;
+        var absent = new List<(ulong First, ulong Last)>();
+        List<int> sent = store.Journals?.GetValueOrDefault(root)?.ChangedSince(since) is { } changed
+            ? Compare(store, changed, since, absent)
+            : Compare(store, root, since, absent);
+        if (root != 0 && lostActor == 0 && sent.Count + absent.Count == 0)
+        {
+            // Only other named documents have changed, and the client must not come to depend on their events.
+            WriteEmpty(target, since.Vector);
+            return;
+        }
+
         (succeeds == 0 ? since.Vector : new VersionVector { [0] = succeeds }).Write(target);
         state.Vector.Write(target);
         target.Varint(timestamp);
         target.Varint((ulong)lostActor);
-        DotStore store = state.Store;
-        List<int> sent = WriteAbsent(target, store, SlotsByDot(store, root), since);
+        target.Varint((ulong)absent.Count);
+        for (int i = 0; i < absent.Count; i++)
+        {
+            target.Varint(absent[i].First - (i == 0 ? 0 : absent[i - 1].Last));
+            target.Varint(absent[i].Last - absent[i].First);
+        }
+
         target.Varint((ulong)sent.Count);
         var writer = new StateWriter(store.Objects, root);
         foreach (int slot in sent)
@@ -123,7 +133,8 @@ internal sealed class StateDelta
     /// <summary>Whether joining would change a state with this vector.</summary>
     internal bool HasChangesFor(VersionVector vector) => !vector.Includes(To) || Replaces(vector);
 
-    /// <summary>Joins the delta into a state that includes <see cref="From"/>. Consumes the delta.</summary>
+    /// <summary>Joins the delta into a state that includes <see cref="From"/>. Consumes the delta, and leaves
+    /// the store's transaction open.</summary>
     internal void JoinInto(DocumentState state)
     {
         if (Replaces(state.Vector) || state.Vector.Length == 0)
@@ -134,7 +145,7 @@ internal sealed class StateDelta
         }
 
         DotStore store = state.Store;
-        RemoveAbsent(store);
+        RemoveAbsent(store, state.Vector);
         store.BeginCopy(Entries);
         foreach (int slot in SlotsByDot(Entries, 0))
         {
@@ -152,15 +163,45 @@ internal sealed class StateDelta
             }
         }
 
-        store.Commit();
         state.Vector.Join(To);
     }
 
-    /// <summary>For each range whose hash differs, writes the gaps between the entries in it.</summary>
-    /// <returns>The entries to send.</returns>
-    private static List<int> WriteAbsent(ByteBuffer target, DotStore store, List<int> slots, ClientVersion since)
+    private static int LostActorOf(DocumentState state, VersionVector client, ulong succeeds)
     {
-        var absent = new List<(ulong First, ulong Last)>();
+        int lostActor = succeeds == 0 ? 0 : 1;
+        foreach ((int actor, ActorEnd end) in state.Ends)
+        {
+            lostActor = end.IsFinal && client[actor] > ulong.Max(end.Last, state.Vector[actor]) ? actor : lostActor;
+        }
+
+        return lostActor;
+    }
+
+    /// <summary>Divides the dots from a journal into removed ones and the entries to send.</summary>
+    private static List<int> Compare(
+        DotStore store, SortedSet<ulong> changed, ClientVersion since, List<(ulong First, ulong Last)> absent)
+    {
+        var sent = new List<int>();
+        foreach (ulong dot in changed)
+        {
+            int slot = store.Find(dot);
+            AddGap(absent, slot < 0 && since.Vector.Covers(dot), dot - 1, dot);
+            if (slot >= 0 && IsSent(store, slot, since, differs: true))
+            {
+                sent.Add(slot);
+            }
+        }
+
+        return sent;
+    }
+
+    /// <summary>Scans a document. For each range whose hash differs, the gaps between its entries are absent.</summary>
+    /// <returns>The entries to send.</returns>
+    private static List<int> Compare(
+        DotStore store, int root, ClientVersion since, List<(ulong First, ulong Last)> absent)
+    {
+        List<int> slots = SlotsByDot(store, root);
+        ExportJournal.Start(store, root, slots);
         var sent = new List<int>();
         (int start, ulong previous) = (0, 0);
         foreach (HashedRange range in since.Ranges)
@@ -179,8 +220,7 @@ internal sealed class StateDelta
                 ref readonly DotEntry entry = ref store[slots[start]];
                 AddGap(absent, differs, previous, entry.Dot - 1);
                 previous = entry.Dot;
-                if (!since.Vector.Covers(entry.Dot)
-                    || (differs && ClientChange.IsCounter(store.Objects[entry.Object].Kind)))
+                if (IsSent(store, slots[start], since, differs))
                 {
                     sent.Add(slots[start]);
                 }
@@ -190,17 +230,12 @@ internal sealed class StateDelta
             previous = range.Last;
         }
 
-        target.Varint((ulong)absent.Count);
-        previous = 0;
-        foreach ((ulong first, ulong last) in absent)
-        {
-            target.Varint(first - previous);
-            target.Varint(last - first);
-            previous = last;
-        }
-
         return since.Ranges.Count == 0 ? slots : sent;
     }
+
+    private static bool IsSent(DotStore store, int slot, ClientVersion since, bool differs) =>
+        !since.Vector.Covers(store[slot].Dot)
+        || (differs && ClientChange.IsCounter(store.Objects[store[slot].Object].Kind));
 
     private static void AddGap(List<(ulong First, ulong Last)> absent, bool isWanted, ulong after, ulong last)
     {
@@ -213,8 +248,14 @@ internal sealed class StateDelta
     private bool Replaces(VersionVector vector) => _lostActor != 0 && vector[_lostActor] > To[_lostActor];
 
     /// <summary>Removes what the sender has seen and no longer has.</summary>
-    private void RemoveAbsent(DotStore store)
+    private void RemoveAbsent(DotStore store, VersionVector vector)
     {
+        if (From.Includes(vector) && _absent.TrueForAll(static range => range.First == range.Last))
+        {
+            _absent.ForEach(range => _ = To.Covers(range.First) && store.Remove(range.First));
+            return;
+        }
+
         int next = 0;
         foreach (int slot in SlotsByDot(store, 0))
         {

@@ -10,6 +10,9 @@ namespace CoreEngine.Protocol.Crdt.Clients;
 /// <remarks>The caller begins the mutation and rolls it back afterwards.</remarks>
 internal sealed class StepRecorder(DocumentState state, Mutation mutation)
 {
+    /// <summary>A part of a large removal. Its events fit an ordered change.</summary>
+    private const int PartBytes = 16 * 1024;
+
     private readonly ByteBuffer _path = new(64);
     private readonly ByteBuffer _value = new(64);
     private readonly List<ulong> _dots = [];
@@ -18,6 +21,12 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
     private readonly byte[] _tag = new byte[sizeof(ulong)];
     private int _recorded;
 
+    /// <summary>The size of the removals' steps since the last break.</summary>
+    private int _partBytes;
+
+    /// <summary>The ascending offsets in the steps at which a change can be divided. Only removals have them.</summary>
+    internal List<int> Breaks { get; } = [];
+
     private DotStore Store => state.Store;
 
     /// <param name="steps">Receives the steps.</param>
@@ -25,7 +34,8 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
     internal OperationRefusal Record(ReadOnlySpan<byte> operations, ChangeId id, ByteBuffer steps, ByteBuffer results)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(_tag, StateHash.Mix(id.Writer, id.Timestamp));
-        _recorded = 0;
+        (_recorded, _partBytes, int otherBytes) = (0, 0, 0);
+        Breaks.Clear();
         var reader = new ByteReader(operations);
         OperationRefusal refusal = OperationRefusal.None;
         while (refusal == OperationRefusal.None && !reader.IsAtEnd)
@@ -38,14 +48,32 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
             int row = Store.Objects.Open(operation.Path);
             Store.Objects.Hold(row);
             mutation.Object = row;
+            (int start, mutation.HasReset) = (steps.Length, false);
             refusal = Record(operation, steps, out long result);
+            otherBytes += mutation.HasReset ? operation.Value.Length : steps.Length - start;
+            AddBreaks(steps, mutation.HasReset ? start : steps.Length);
             Store.Objects.Release(row);
             results.Varint(Varint.ZigZag(result));
-            bool isTooLarge = mutation.IsOverLimit || steps.Length > ClientChange.BytesMax;
+            bool isTooLarge = mutation.IsOverLimit || otherBytes > ClientChange.BytesMax;
             refusal = refusal == OperationRefusal.None && isTooLarge ? OperationRefusal.TooLarge : refusal;
         }
 
         return refusal;
+    }
+
+    private void AddBreaks(ByteBuffer steps, int start)
+    {
+        var reader = new ByteReader(steps.Written[start..]);
+        for (int at = 0; Operation.TryRead(ref reader, out _); at = reader.Position)
+        {
+            if (_partBytes >= PartBytes)
+            {
+                Breaks.Add(start + at);
+                _partBytes = 0;
+            }
+
+            _partBytes += reader.Position - at;
+        }
     }
 
     private OperationRefusal Record(in Operation operation, ByteBuffer steps, out long result)
@@ -159,12 +187,12 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
         _value.Clear();
         for (int i = 0; i < _dots.Count; i++)
         {
-            _value.Varint(_dots[i] - (i == 0 ? 0 : _dots[i - 1]));
-        }
-
-        if (_dots.Count > 0)
-        {
-            Operation.Write(steps, (OperationCode)ClientStep.Drop, path, default, _value.Written);
+            _value.Varint(_dots[i] - (_value.Length == 0 ? 0 : _dots[i - 1]));
+            if (_value.Length >= PartBytes || i == _dots.Count - 1)
+            {
+                Operation.Write(steps, (OperationCode)ClientStep.Drop, path, default, _value.Written);
+                _value.Clear();
+            }
         }
     }
 

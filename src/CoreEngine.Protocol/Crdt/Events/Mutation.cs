@@ -88,7 +88,10 @@ internal sealed class Mutation(DocumentState state)
     internal bool HasDiscardedEvents => _events.HasDiscarded;
 
     /// <summary>A reset is about to remove entries, however many there are.</summary>
-    internal void BeginReset() => _events.MayDiscard = AllowsAnyReset;
+    internal void BeginReset() => (_events.MayDiscard, HasReset) = (AllowsAnyReset, true);
+
+    /// <summary>Set by <see cref="BeginReset"/>, and cleared by whoever reads it.</summary>
+    internal bool HasReset { get; set; }
 
     /// <summary>Starts a transaction.</summary>
     internal void Begin(int actor, ulong first, ulong timestamp, ulong wallTimestamp = 0)

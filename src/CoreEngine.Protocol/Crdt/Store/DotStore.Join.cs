@@ -32,6 +32,9 @@ internal sealed partial class DotStore
 
     private void JoinOther(DotStore other, CausalContext known, CausalContext theirs)
     {
+        // Entries that are joined in place bypass the journals.
+        Journals = null;
+
         // The fast path compares version vectors only, so it cannot handle gaps.
         bool isWhole = _views.Count == 0 && !known.HasGaps && !theirs.HasGaps;
         bool isCopying = false;

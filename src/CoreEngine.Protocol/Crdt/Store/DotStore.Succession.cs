@@ -36,11 +36,13 @@ internal sealed partial class DotStore
 
         // A field's new timestamp can outrank a concurrent removal.
         Objects[row].Visible -= VisibleAt(slot);
+        Clients.ExportJournal.OnChanged(this, slot, -1);
         value.CopyTo(Open(ref entry)[element.Length..]);
         UInt128 before = entry.Weight;
         entry.Dot = next;
         Objects[row].Visible += VisibleAt(slot);
         entry.Weight = WeightOf(entry);
+        Clients.ExportJournal.OnChanged(this, slot, 1);
         Digest = unchecked(Digest - before + entry.Weight);
         _columns[(int)(next >> Dot.SequenceBits)]!.ReplaceDot(dot, next);
         return true;

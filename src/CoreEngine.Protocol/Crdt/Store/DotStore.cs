@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt.Clients;
 using CoreEngine.Protocol.Crdt.Sequences;
 using CoreEngine.Protocol.Crdt.Types;
 
@@ -57,6 +58,9 @@ internal sealed partial class DotStore
 
     /// <summary>The indexes of the lists and trees that are in use, by row.</summary>
     internal Dictionary<int, SequenceIndex>? Sequences { get; set; }
+
+    /// <summary>The journals of the documents that were exported to clients, by row.</summary>
+    internal Dictionary<int, ExportJournal>? Journals { get; set; }
 
     /// <summary>The number of live entries.</summary>
     internal int Count { get; private set; }
@@ -301,6 +305,7 @@ internal sealed partial class DotStore
         ColumnOf((int)(entry.Dot >> Dot.SequenceBits)).Add(entry.Dot, slot);
         Digest = unchecked(Digest + entry.Weight);
         Count++;
+        ExportJournal.OnChanged(this, slot, 1);
         if (Sequences is not null)
         {
             SequenceIndex.OnChanged(this, slot);
@@ -342,6 +347,7 @@ internal sealed partial class DotStore
         Invariant.Holds(removed == slot);
         Digest = unchecked(Digest - entry.Weight);
         Count--;
+        ExportJournal.OnChanged(this, slot, -1);
         if (Sequences is not null)
         {
             SequenceIndex.OnChanged(this, slot);

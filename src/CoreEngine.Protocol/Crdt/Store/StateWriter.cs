@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
 
@@ -14,21 +15,13 @@ namespace CoreEngine.Protocol.Crdt;
 /// <param name="root">The row below which paths start.</param>
 internal sealed class StateWriter(ObjectTable objects, int root = 0)
 {
-    private readonly System.Collections.Generic.List<int> _written = [];
-    private int[] _numbers = [];
-    private int _objects;
+    private readonly Dictionary<int, int> _numbers = [];
     private ulong _last;
 
     /// <summary>Starts a chunk that can be read without the earlier ones.</summary>
     internal void Begin()
     {
-        foreach (int row in _written)
-        {
-            _numbers[row] = 0;
-        }
-
-        _written.Clear();
-        _objects = 0;
+        _numbers.Clear();
         _last = 0;
     }
 
@@ -37,21 +30,15 @@ internal sealed class StateWriter(ObjectTable objects, int root = 0)
     {
         target.Varint(Varint.ZigZag(unchecked((long)(entry.Dot - _last))));
         _last = entry.Dot;
-        if (entry.Object >= _numbers.Length)
+        if (_numbers.TryGetValue(entry.Object, out int number))
         {
-            Array.Resize(ref _numbers, int.Max(64, 2 * entry.Object));
-        }
-
-        if (_numbers[entry.Object] == 0)
-        {
-            target.Varint((ulong)_objects);
-            _numbers[entry.Object] = ++_objects;
-            _written.Add(entry.Object);
-            objects.WritePath(entry.Object, target, root);
+            target.Varint((ulong)number);
         }
         else
         {
-            target.Varint((ulong)_numbers[entry.Object] - 1);
+            target.Varint((ulong)_numbers.Count);
+            _numbers.Add(entry.Object, _numbers.Count);
+            objects.WritePath(entry.Object, target, root);
         }
 
         target.Byte(entry.Mark);

@@ -234,17 +234,19 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         return end - start;
     }
 
-    /// <summary>Commits changes. One that can never be applied is recorded without its effects, because it would
-    /// otherwise block every later change of its client.</summary>
-    private async Task<DocumentReceipt> CommitAsync(List<ClientChange> batch, int copies)
+    /// <summary>Commits changes. One that cannot be applied would block every later change of its client, so the
+    /// ledger records its refusal instead, from which the client learns to set it aside.</summary>
+    private async Task<DocumentReceipt> CommitAsync(
+        List<ClientChange> batch, int copies, bool mayOrder = true, RefusalCode refused = RefusalCode.None)
     {
         var change = new DocumentChange();
         foreach (ClientChange imported in batch)
         {
-            _ = change.Write(OperationCode.Import, _ledger, [(byte)Mode], imported.Bytes);
+            _ = change.Write(OperationCode.Import, _ledger, [(byte)Mode, (byte)refused], imported.Bytes);
         }
 
-        DocumentReceipt receipt = _isOrdered
+        bool isOrdered = _isOrdered && mayOrder;
+        DocumentReceipt receipt = isOrdered
             ? await document.CommitInOrderAsync(change, null, cancellationToken).ConfigureAwait(false)
             : await document.CommitAsync(change, copies, cancellationToken).ConfigureAwait(false);
         _applied += receipt.Outcome == Outcome.Refused ? 0 : receipt.Sum;
@@ -254,13 +256,23 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             return receipt;
         }
 
-        if (batch.Count == 1)
+        if (batch.Count > 1)
         {
-            _dropped = receipt.Refusal;
-            return await CommitAsync([batch[0].WithoutSteps()], copies).ConfigureAwait(false);
+            receipt = await CommitAsync(batch[..(batch.Count / 2)], 1).ConfigureAwait(false);
+            return IsDone(receipt)
+                ? await CommitAsync(batch[(batch.Count / 2)..], copies).ConfigureAwait(false)
+                : receipt;
         }
 
-        receipt = await CommitAsync(batch[..(batch.Count / 2)], 1).ConfigureAwait(false);
-        return IsDone(receipt) ? await CommitAsync(batch[(batch.Count / 2)..], copies).ConfigureAwait(false) : receipt;
+        if (isOrdered && receipt.Refusal.Code == RefusalCode.ChangeTooLarge && !batch[0].NeedsOrderIn(Mode))
+        {
+            // Its client checked it against the larger limit of an unordered change.
+            return _options.HasFlag(DeltaOptions.InOrder)
+                ? receipt
+                : await CommitAsync(batch, copies, mayOrder: false).ConfigureAwait(false);
+        }
+
+        _dropped = receipt.Refusal;
+        return await CommitAsync([batch[0].WithoutSteps()], copies, mayOrder, _dropped.Code).ConfigureAwait(false);
     }
 }

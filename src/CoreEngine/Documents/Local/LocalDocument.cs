@@ -30,6 +30,9 @@ public readonly record struct LocalResult(Refusal Refusal, long Result = 0)
     /// <summary>After <see cref="HistoryChanged"/>, how many pending changes referred to something that is gone. They
     /// are still delivered, but may remove less or insert elsewhere.</summary>
     public int AffectedChanges { get; init; }
+
+    /// <summary>How many pending changes an import moved to <see cref="LocalDocument.RefusedChanges"/>.</summary>
+    public int RefusedChanges { get; init; }
 }
 
 /// <summary>A document in memory, which needs no engine, disk or network. It exchanges deltas with replicas and with
@@ -67,6 +70,10 @@ public sealed class LocalDocument
     /// <summary>The number of changes, of this or other clients, that no delta from a replica has confirmed.</summary>
     public int PendingChanges => _client.PendingCount;
 
+    /// <summary>The reason for each pending change that a replica could not apply, oldest first. Such a change has no
+    /// effect, and is kept and saved until <see cref="RetryRefused"/> or <see cref="DiscardRefused"/>.</summary>
+    public IReadOnlyList<Refusal> RefusedChanges => _client.Refused.ConvertAll(static one => new Refusal(one.Code));
+
     /// <summary>The clock that timestamps changes. The default is the system clock.</summary>
     public TimeProvider Clock { get; set; } = TimeProvider.System;
 
@@ -74,6 +81,8 @@ public sealed class LocalDocument
     public DocumentView View => new(_client.State, null);
 
     internal ClientState Client => _client;
+
+    private long WallNs => Clock.GetUtcNow().ToUnixTimeMilliseconds() * 1_000_000;
 
     private DocumentMap Top { get; } = new(null, []);
 
@@ -87,6 +96,7 @@ public sealed class LocalDocument
         Refusal refusal = ClientDelta.Parse(saved, atReplica: false, out ClientDelta? delta);
         LocalDocument? document = delta is null ? null : new LocalDocument(delta.Subject.Name, types);
         refusal = document?._client.Import(delta!, out _) ?? refusal;
+        document?._client.Refused.AddRange(delta!.Refused);
         return refusal.Code == RefusalCode.None
             ? document!
             : throw new InvalidDataException($"The bytes are not a whole saved document ({refusal}).");
@@ -144,7 +154,8 @@ public sealed class LocalDocument
 
     /// <summary>Applies a change atomically: all of its operations or none. It is pending until a replica confirms it.
     /// </summary>
-    /// <returns>A refusal as at a replica, ChangeTooLarge above 192 KiB, or TooManyPendingChanges.</returns>
+    /// <returns>A refusal as at a replica, ChangeTooLarge above 192 KiB, or TooManyPendingChanges. A reset or the
+    /// removal of a key may be larger, and then becomes several pending changes.</returns>
     /// <exception cref="ArgumentException">The change uses objects of a <see cref="Document"/>, or a custom type that
     /// this document lacks.</exception>
     public LocalResult Commit(DocumentChange change)
@@ -161,8 +172,7 @@ public sealed class LocalDocument
         }
 
         _results.Clear();
-        long wallNs = Clock.GetUtcNow().ToUnixTimeMilliseconds() * 1_000_000;
-        OperationRefusal refusal = _client.Commit(change.Operations, wallNs, _results);
+        OperationRefusal refusal = _client.Commit(change.Operations, WallNs, _results);
         return refusal == OperationRefusal.None
             ? new LocalResult(default, ChangeResults.Summarize(change.Operations, _results.Written).First)
             : new LocalResult(new Refusal(DocumentCall.CodeOf(refusal)));
@@ -185,8 +195,8 @@ public sealed class LocalDocument
             new Refusal(since is null ? RefusalCode.DeltaInvalid : RefusalCode.DeltaForeign).ToString());
     }
 
-    /// <summary>Returns the whole document with its pending changes, for <see cref="Load"/>.</summary>
-    public byte[] Save() => Export([]);
+    /// <summary>Returns the whole document with its pending and refused changes, for <see cref="Load"/>.</summary>
+    public byte[] Save() => _client.Export(new ClientVersion(), withRefused: true);
 
     /// <summary>Merges a delta from a replica or another client, entirely or not at all. Repeating it is harmless.
     /// </summary>
@@ -194,12 +204,30 @@ public sealed class LocalDocument
     /// if it is refused.</returns>
     public LocalResult Import(ReadOnlySpan<byte> delta)
     {
-        bool isNew = false;
+        (bool isNew, int refused) = (false, _client.Refused.Count);
         Refusal refusal = ClientDelta.Parse(delta, atReplica: false, out ClientDelta? parsed);
         refusal = parsed is null ? refusal : _client.Import(parsed, out isNew);
         int? affected = isNew ? _client.AffectedChanges : null;
-        return new(refusal, isNew ? 1 : 0) { HistoryChanged = affected is not null, AffectedChanges = affected ?? 0 };
+        return new(refusal, isNew ? 1 : 0)
+        {
+            HistoryChanged = affected is not null,
+            AffectedChanges = affected ?? 0,
+            RefusedChanges = _client.Refused.Count - refused,
+        };
     }
+
+    /// <summary>Makes one of <see cref="RefusedChanges"/> pending again. If that is refused, it stays there.</summary>
+    /// <param name="index">Its position in the list.</param>
+    /// <param name="skipOrdered">Leaves out its additions to counters and operations of custom types.</param>
+    /// <exception cref="ArgumentOutOfRangeException">There is no such change.</exception>
+    public LocalResult RetryRefused(int index, bool skipOrdered = false) =>
+        _client.Retry(index, skipOrdered, WallNs) is not OperationRefusal.None and var refusal
+            ? new LocalResult(new Refusal(DocumentCall.CodeOf(refusal)))
+            : default;
+
+    /// <summary>Forgets the change at an index of <see cref="RefusedChanges"/>.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">There is no such change.</exception>
+    public void DiscardRefused(int index) => _client.Refused.RemoveAt(index);
 
     /// <summary>Undoes all pending changes. Those that a replica or another client has imported can come back.
     /// </summary>

@@ -134,6 +134,28 @@ public sealed class ClientScenarioTests
     }
 
     [Fact]
+    public void RefusedChange_RetriedInAnotherHistory_RemovesNothingUnseen()
+    {
+        Fill(1);
+        _client.Pull(_replica);
+        _client.Do([.. Op(Remove, Cart, Name(0)), .. Op(Add, Cart, Name(5))]);
+        byte[] refusal = Op(
+            OperationCode.Import,
+            ClientLedger.PathUnder([]),
+            [0, (byte)RefusalCode.RefusedByType],
+            _client.Pending()[0].WithoutSteps().Bytes);
+        Assert.Equal(default, _replica.State.Execute(refusal, _replica.Clock, new ByteBuffer()));
+        _client.Pull(_replica);
+        Assert.Equal((0, "/cart:Set=[0]"), (_client.PendingCount, Show(_client.State.Store)));
+
+        var restored = new CrdtReplica(1);
+        _ = restored.Do(Cart, Add, Name(9), []);
+        Assert.Equal(RefusalCode.None, _client.Take(restored.DeltaFor(_client, history: 1)));
+        Assert.Equal(OperationRefusal.None, _client.Retry(0, skipsOrdered: false, NsPerMs));
+        Assert.Equal("/cart:Set=[5],[9]", Show(_client.State.Store));
+    }
+
+    [Fact]
     public void DamagedDeltas_AreRefusedOrHarmless()
     {
         Fill(3);

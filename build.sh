@@ -12,7 +12,7 @@
 #   ./build.sh api-docs         builds a browsable API reference into out/api-docs, with docfx
 #   ./build.sh bench [args]     builds, then runs the load tool
 #   ./build.sh bench crdt-peers [sections]
-#                               measures documents beside other CRDT libraries, and at ten times the size
+#                               measures documents beside other CRDT libraries and servers, and at ten times the size
 #   ./build.sh types [args]     builds, then runs the microbenchmarks; args such as --filter '*Page*'
 #   ./build.sh nemesis [--hotstuff] [--fabric] [--minutes M] [--seed S]
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
@@ -128,7 +128,7 @@ platforms() {
 api_docs() {
     local version=2.81.0 work=$root/out/api-docs-work library
     local docfx=$root/out/tools/docfx-$version/docfx
-    build_project src/CoreEngine.Hosting
+    build_project src/CoreEngine.Yjs
     # Building the tool also builds the simulator, and collects the third-party libraries.
     build_project src/CoreEngine.Cli
     [ -x "$docfx" ] || dotnet tool install docfx --version "$version" --tool-path "$(dirname "$docfx")" >&2 \
@@ -136,7 +136,7 @@ api_docs() {
     rm -rf "$work" "$root/out/api-docs"
     mkdir -p "$work/assemblies" "$work/references"
     cp "$root"/tools/api-docs/* "$work"
-    for library in CoreEngine{,.Model,.Protocol,.IO,.Crypto,.Recipes,.Hosting,.Simulation}; do
+    for library in CoreEngine{,.Model,.Protocol,.IO,.Crypto,.Recipes,.Hosting,.Yjs,.Simulation}; do
         cp "$root/src/$library/bin/$configuration/$framework/$library".{dll,xml} "$work/assemblies"
     done
     cp "$root/src/CoreEngine.Cli/bin/$configuration/$framework"/{DistributedLock,K4os,NSec}.*.dll "$work/references"
@@ -230,7 +230,7 @@ upgrade() {
 }
 
 crdt_peers() {
-    if [[ -n ${COREENGINE_DATA:-} && ($# = 0 || " $* " = *" text "*) ]]; then
+    if [[ -n ${COREENGINE_DATA:-} && ($# = 0 || " $* " = *" text "* || " $* " = *" yjs "*) ]]; then
         want "Yjs and Loro cannot be measured" node:nodejs npm:npm
         export COREENGINE_NPM_PEERS=$root/out/npm-peers
         mkdir -p "$COREENGINE_NPM_PEERS"

@@ -99,7 +99,7 @@ package_version() {
 pack() {
     local version
     build_cross_libraries
-    build_project src/CoreEngine.Hosting
+    build_project src/CoreEngine.Yjs
     build_project src/CoreEngine.Cli
     lay_out
     version=$(package_version) || stop "the sources could not be read"

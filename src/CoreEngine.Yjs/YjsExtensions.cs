@@ -25,6 +25,7 @@ public static class YjsExtensions
     /// <param name="options">Authorization and limits.</param>
     /// <exception cref="ArgumentException">The pattern or an option is invalid.</exception>
     /// <exception cref="InvalidOperationException">No engine is registered, or this is the second call.</exception>
+    [SuppressMessage("Reliability", "CA2000", Justification = "the server is disposed when the application stops")]
     public static IEndpointConventionBuilder MapYjs(
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern, YjsOptions? options = null)
     {

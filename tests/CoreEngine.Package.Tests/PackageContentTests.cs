@@ -21,6 +21,7 @@ public class PackageContentTests(Feed feed)
     [InlineData("CoreEngine")]
     [InlineData("CoreEngine.Simulation")]
     [InlineData("CoreEngine.Hosting")]
+    [InlineData("CoreEngine.Yjs")]
     [InlineData("CoreEngine.Recipes", "CoreEngine DistributedLock.Core")]
     [InlineData("CoreEngine.Crypto", "NSec.Cryptography")]
     public async Task A_package_holds_assembly_documentation_and_readme(string project, string extra = "CoreEngine")

@@ -144,6 +144,12 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         {
             outbox.Close(closure);
         }
+        catch (Exception error)
+        {
+            // Whatever prevents a write must close the connection, so that the client sends the update again.
+            room.Server.Telemetry.RoomFailed(error, room.Name);
+            outbox.Close(new(CloseReason.RoomFailed, "The write failed. The replica's log has the cause."));
+        }
     }
 
     private void RemovePresence()

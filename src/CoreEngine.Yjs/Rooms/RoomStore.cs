@@ -2,6 +2,7 @@ using System;
 using System.Buffers.Text;
 using System.Collections.Generic;
 using System.Globalization;
+using System.IO;
 using System.Linq;
 using System.Security.Cryptography;
 using System.Text;
@@ -222,6 +223,11 @@ internal sealed class RoomStore(Document document)
     private void Include(SortedList<string, byte[]> parts)
     {
         byte[] update = parts.Count == 1 ? parts.Values[0] : [.. parts.Values.SelectMany(static part => part)];
+        if (!YjsUpdate.TryValidate(update, out string? error))
+        {
+            throw new IOException($"Entry '{parts.Keys[0]}' of document '{document.Name}' is no Yjs update: {error}.");
+        }
+
         byte[]? before = _relay is not null && parts.Keys[0][0] == 'm' ? _content.StateVector() : null;
         if (_content.Add(update))
         {

@@ -44,7 +44,7 @@ internal sealed partial class RoomTelemetry : IDisposable
     [LoggerMessage(5202, LogLevel.Warning, "Cannot compact room '{Room}', and will retry in a minute: {Detail}")]
     internal partial void CompactionFailed(string room, string detail);
 
-    [LoggerMessage(5203, LogLevel.Error, "Room '{Room}' failed, and its connections are closed.")]
+    [LoggerMessage(5203, LogLevel.Error, "Room '{Room}' cannot be opened, read or written.")]
     internal partial void RoomFailed(Exception error, string room);
 
     [LoggerMessage(EventId = 5200, Message = "Closed a connection to room '{Room}' ({Reason}): {Detail}")]

@@ -1,0 +1,190 @@
+using System;
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
+using System.Linq;
+using System.Net.Http;
+using System.Net.WebSockets;
+using System.Threading.Tasks;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
+using Xunit;
+using static CoreEngine.Yjs.Tests.Rooms.Client;
+
+namespace CoreEngine.Yjs.Tests.Rooms;
+
+public sealed class GuardTests
+{
+    private static readonly YjsOptions ByQuery = new()
+    {
+        Authorize = static (context, _) =>
+            new(Enum.TryParse(context.Request.Query["as"], out YjsAccess access) ? access : YjsAccess.ReadWrite),
+    };
+
+    [Fact]
+    public async Task A_denied_or_read_only_client_cannot_create_or_change_a_room()
+    {
+        await using Site site = await Site.StartAsync(1, ByQuery);
+        Assert.Equal(403, (await site.ConnectAsync(1, "room?as=Denied")).Status);
+        Assert.Equal(403, (await site.ConnectAsync(1, "room?as=7")).Status);
+        Assert.Equal(404, (await site.ConnectAsync(1, "room?as=ReadOnly")).Status);
+        Assert.Empty(await site.Engine(1).Documents.ListAsync());
+
+        (Client writer, Client reader) = (await site.JoinAsync(1), await site.JoinAsync(1, "room?as=ReadOnly"));
+        await reader.UpdateAsync(Typing("no", 2));
+        await reader.SendAsync(Frame([0, 1], Typing("no", 3)));
+        await reader.SyncAsync();
+        Assert.NotEqual(0, reader.Count(2, 0));
+        Assert.Equal(0, reader.Count(0, 0));
+        await writer.UpdateAsync(Typing("yes"));
+        await UntilAsync(() => reader.Has(Typing("yes")));
+        Assert.Equal(Typing("yes"), await site.Engine(1).ReadYjsRoomAsync("room"));
+    }
+
+    [Fact]
+    public async Task Only_the_own_and_the_allowed_origins_connect()
+    {
+        await using Site site = await Site.StartAsync(1, new() { AllowedOrigins = ["https://app.example"] });
+        string own = site.Host(1);
+        foreach (string? origin in new[] { null, $"http://{own}", $"https://{own}", "https://APP.example" })
+        {
+            Assert.Equal(101, (await site.ConnectAsync(1, "room", origin)).Status);
+        }
+
+        foreach (string origin in new[] { "null", "http://app.example", "https://app.example.org", $"http://{own}0" })
+        {
+            Assert.Equal(403, (await site.ConnectAsync(1, "other", origin)).Status);
+        }
+
+        Assert.Equal(["yjs/room"], await site.Engine(1).Documents.ListAsync());
+    }
+
+    [Fact]
+    public async Task A_bad_name_or_a_plain_request_is_rejected()
+    {
+        await using Site site = await Site.StartAsync(1);
+        foreach (string name in new[] { "", "a%0Ab", "a%1B", "a%E2%80%A8b", new string('a', 125), new string('é', 63) })
+        {
+            Assert.Equal(400, (await site.ConnectAsync(1, name)).Status);
+        }
+
+        await site.JoinAsync(1, new string('é', 62));
+        await site.JoinAsync(1, "team/notes");
+        using var http = new HttpClient();
+        using HttpResponseMessage reply = await http.GetAsync(new Uri($"http://{site.Host(1)}/yjs/room"));
+        Assert.Equal(400, (int)reply.StatusCode);
+        Assert.DoesNotContain(site.Lines, static line => line.Any(char.IsControl));
+    }
+
+    [Fact]
+    public async Task A_bad_message_closes_only_its_connection_and_is_not_stored()
+    {
+        await using Site site = await Site.StartAsync(1, new() { MaxMessageBytes = 100_000 });
+        Client bystander = await site.JoinAsync(1);
+        (byte[] Message, int Code)[] cases =
+        [
+            ([], 1007), ([9], 1007), ([0], 1007), ([0, 3, 0], 1007), ([0, 2, 200], 1007), ([3, 0], 1007),
+            ([0, 0, 1, 5], 1007), (Frame([0, 2], Typing("cut").AsSpan(..^2)), 1007),
+            ([.. Frame([0, 2], Typing("trailing")), 0], 1007), (Presence(7, 1, "{"), 1007), (Frame([1], [9]), 1007),
+            (Presence(7, 1, $"\"{new string('x', 70_000)}\""), 1009),
+            (Frame([0, 2], Typing(new string('x', 100_000))), 1009),
+        ];
+        foreach ((byte[] message, int code) in cases)
+        {
+            Client client = await site.JoinAsync(1);
+            await client.SendAsync(message);
+            Assert.Equal(code, await client.ClosedAsync());
+            Assert.NotEmpty(client.CloseText!);
+        }
+
+        Client texting = await site.JoinAsync(1);
+        await texting.UpdateAsync(Typing("valid"));
+        await texting.SendAsync([3], WebSocketMessageType.Text);
+        Assert.Equal(1007, await texting.ClosedAsync());
+        await UntilAsync(() => bystander.Has(Typing("valid")));
+        Assert.Single(await site.EntriesAsync(1));
+        Assert.Empty(bystander.States);
+    }
+
+    [Fact]
+    public async Task A_full_room_refuses_insertions_and_accepts_deletions()
+    {
+        await using Site site = await Site.StartAsync(1, new() { MaxRoomBytes = 10_000 });
+        (Client first, Client second) = (await site.JoinAsync(1), await site.JoinAsync(1));
+        await first.UpdateAsync(Typing(new string('x', 9985)));
+        await first.SyncAsync();
+        await second.UpdateAsync(Typing("too much", 2));
+        Assert.Equal(4413, await second.ClosedAsync());
+        await first.UpdateAsync(Deleting(1, 0, 5000));
+        await first.SyncAsync();
+        await first.UpdateAsync(Typing("fits", 3));
+        await UntilAsync(() => first.Has(Typing("fits", 3)));
+        Assert.False(first.Has(Typing("too much", 2)));
+    }
+
+    [Fact]
+    public async Task A_slow_reader_is_disconnected_and_a_room_above_its_limit_still_loads()
+    {
+        await using Site site = await Site.StartAsync(1, new() { MaxQueuedBytes = 1 << 20 });
+        (Client writer, Client slow) = (await site.JoinAsync(1), await site.ConnectAsync(1));
+
+        // Enough to fill the socket buffers of both sides. Deleting each paste keeps the room small.
+        const int Length = 150_000;
+        for (int client = 1; client <= 120; client++)
+        {
+            byte[] paste = Typing(new string('x', Length), client);
+            await writer.UpdateAsync(paste);
+            await UntilAsync(() => writer.Has(paste));
+            await writer.UpdateAsync(client > 20 ? Deleting(client, 0, Length) : [0, 0]);
+        }
+
+        slow.StartReading();
+        await UntilAsync(() => site.Lines.Any(static line => line.Contains("(SlowReader)", StringComparison.Ordinal)));
+        await writer.SyncAsync();
+        Assert.True((await site.JoinAsync(1)).Has(Typing(new string('x', Length), 20)));
+    }
+
+    [Fact]
+    public async Task Rooms_are_freed_and_closes_are_counted_by_reason()
+    {
+        // No other test has a replica with this ID.
+        await using var site = new Site(0);
+        ConcurrentDictionary<string, long> values = [];
+        using MeterListener listener = Site.Listen(41, values);
+        await site.StartAsync(41);
+        Client[] clients = await Task.WhenAll(site.JoinAsync(41), site.JoinAsync(41), site.JoinAsync(41, "other"));
+        await site.ConnectAsync(41, "room", "https://elsewhere.example");
+        Assert.Equal((2, 3), Gauges());
+        await clients[0].SendAsync([9]);
+        await clients[0].ClosedAsync();
+        clients[0].Dispose();
+        await clients[1].LeaveAsync();
+        clients[2].Dispose();
+        await UntilAsync(() => Gauges() == (0, 0));
+        Assert.Equal((1, 2, 1), (values["Malformed"], values["ClientLeft"], values["403"]));
+
+        (long, long) Gauges()
+        {
+            listener.RecordObservableInstruments();
+            return (values["coreengine.yjs.rooms"], values["coreengine.yjs.connections"]);
+        }
+    }
+
+    [Fact]
+    public async Task Mistakes_in_the_setup_fail_at_once()
+    {
+        await using WebApplication bare = WebApplication.CreateSlimBuilder().Build();
+        Assert.Throws<InvalidOperationException>(() => bare.MapYjs("/{room}"));
+        Assert.Throws<ArgumentException>(() => bare.MapYjs("/{name}"));
+        Assert.Throws<ArgumentOutOfRangeException>(() => bare.MapYjs("/{room}", new() { Copies = 0 }));
+        Assert.Throws<ArgumentOutOfRangeException>(() => bare.MapYjs("/{room}", new() { MaxRoomBytes = 0 }));
+        Assert.All(["*", "app.example", "https://app.example/", "https://app.example:443"], origin =>
+            Assert.Throws<ArgumentException>(() => bare.MapYjs("/{room}", new() { AllowedOrigins = [origin] })));
+
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
+        builder.Services.AddSingleton(cluster[1]);
+        await using WebApplication app = builder.Build();
+        app.MapYjs("/{room}");
+        Assert.Throws<InvalidOperationException>(() => app.MapYjs("/again/{room}"));
+    }
+}

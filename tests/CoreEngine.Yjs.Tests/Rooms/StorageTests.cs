@@ -1,0 +1,219 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Tests.Support;
+using CoreEngine.Yjs.Rooms;
+using Xunit;
+using static CoreEngine.Yjs.Tests.Rooms.Client;
+
+namespace CoreEngine.Yjs.Tests.Rooms;
+
+public sealed class StorageTests
+{
+    [Fact]
+    public async Task An_update_is_relayed_everywhere_and_stored_once()
+    {
+        await using Site site = await Site.StartAsync();
+        Client[] clients = await Task.WhenAll(site.JoinAsync(1), site.JoinAsync(1), site.JoinAsync(3));
+        Client elsewhere = await site.JoinAsync(1, "other");
+        await clients[0].UpdateAsync(Typing("hello"));
+        await UntilAsync(() => clients.All(static client => client.Has(Typing("hello"))));
+        await clients[2].UpdateAsync(Typing("hell"));
+        await clients[2].UpdateAsync([0, 0]);
+        await clients[2].SyncAsync();
+        Assert.Equal(Typing("hello"), Assert.Single(await site.EntriesAsync(3)).Value);
+        Assert.Equal(Typing("hello"), await site.Engine(3).ReadYjsRoomAsync("room"));
+        Assert.Equal(0, elsewhere.Count(0, 2));
+        Assert.Null(await site.Engine(1).ReadYjsRoomAsync("none"));
+        Assert.Equal(["yjs/other", "yjs/room"], await site.Engine(1).Documents.ListAsync());
+    }
+
+    [Fact]
+    public async Task Updates_that_precede_a_close_survive_a_restart_and_a_restore()
+    {
+        await using Site site = await Site.StartAsync(1);
+        (Client writer, Client reader) = (await site.JoinAsync(1), await site.JoinAsync(1));
+        for (int clock = 0; clock < 3000; clock++)
+        {
+            await writer.UpdateAsync(Typing("x", 1, clock));
+        }
+
+        await writer.LeaveAsync();
+        using var backup = new MemoryStream();
+        await site.Engine(1).BackupAsync(backup);
+        Task stopping = site.StopAsync(1);
+        Assert.Equal(1012, await reader.ClosedAsync());
+        reader.Dispose();
+        await stopping;
+        await site.StartAsync(1);
+        Assert.True((await site.JoinAsync(1)).Has(Typing(new string('x', 3000))));
+
+        await using var restored = new Site(1);
+        await restored.RestoreAsync(backup.ToArray());
+        await restored.StartAsync(1);
+        Assert.True((await restored.JoinAsync(1)).Has(Typing(new string('x', 3000))));
+    }
+
+    [Fact]
+    public async Task Deleting_a_room_closes_its_connections_and_a_new_one_starts_empty()
+    {
+        await using Site site = await Site.StartAsync();
+        Client client = await site.JoinAsync(2);
+        await client.UpdateAsync(Typing("old"));
+        await UntilAsync(async () => await site.Engine(1).ReadYjsRoomAsync("room") is { Length: > 2 });
+        await site.Engine(1).Documents.DeleteAsync(YjsExtensions.DocumentPrefix + "room");
+        Assert.Equal(4404, await client.ClosedAsync());
+        Assert.False((await site.JoinAsync(2)).Has(Typing("old")));
+    }
+
+    [Fact]
+    public async Task A_room_that_missed_notices_reads_everything_again()
+    {
+        await using Site site = await Site.StartAsync(1);
+        Client client = await site.JoinAsync(1);
+        (DocumentFields fields, var change) = (await site.FieldsAsync(1), new DocumentChange());
+        Enumerable.Range(0, 5000).ToList().ForEach(clock => change.Set(fields, $"u{clock}", Typing("x", 1, clock)));
+        await (await site.Engine(1).Documents.OpenAsync("yjs/room")).CommitAsync(change);
+        await UntilAsync(() => client.Has(Typing(new string('x', 5000))));
+        await UntilAsync(async () => (await site.EntriesAsync(1)).Count == 1);
+    }
+
+    [Fact]
+    public async Task Deleted_content_is_freed_when_the_last_client_leaves()
+    {
+        await using Site site = await Site.StartAsync(1);
+        Client client = await site.JoinAsync(1);
+        await client.UpdateAsync(Typing(new string('x', 2_000_000)));
+        await client.SyncAsync();
+        await client.UpdateAsync(Deleting(1, 1, 1_999_999));
+        await client.LeaveAsync();
+        await UntilAsync(async () => (await site.EntriesAsync(1)).Values.Sum(static value => value.Length) < 100);
+        Assert.True((await site.JoinAsync(1)).Has(Typing("x")));
+    }
+
+    [Theory]
+    [InlineData(10)]
+    [InlineData(100_000)]
+    public async Task Partitioned_replicas_compact_at_once_and_lose_nothing(int length)
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync();
+        RoomStore[] stores = await Task.WhenAll(new uint[] { 1, 2, 3 }.Select(
+            async id => new RoomStore(await cluster[id].Documents.OpenAsync("yjs/room"))));
+        List<byte[]> typed = [];
+        for (uint round = 1; round <= 3; round++)
+        {
+            cluster.Partition(round);
+            foreach (RoomStore store in stores)
+            {
+                // Each writes its text six times over, longer each time, so that compaction is worth it.
+                string text = new('x', length);
+                for (int part = 1; part <= 6; part++)
+                {
+                    await store.AddAsync(Typing(text + new string('y', part), typed.Count + 1), new());
+                }
+
+                typed.Add(Typing(text + "yyyyyy", typed.Count + 1));
+            }
+
+            await CompactAsync();
+            cluster.Heal();
+        }
+
+        await UntilAsync(async () =>
+        {
+            await CompactAsync();
+            return stores.All(store => store.Read(content => typed.All(it => content.Contains(it))));
+        });
+        for (uint id = 1; id <= 3; id++)
+        {
+            DocumentFields fields = (await cluster[id].Documents.OpenAsync("yjs/room")).Fields("updates");
+            byte[] expected = stores[0].Read(static content => content.Encode());
+            await UntilAsync(async () =>
+            {
+                var fresh = new RoomStore(await cluster[id].Documents.OpenAsync("yjs/room"));
+                await fresh.LoadAsync(default, default);
+                await fresh.CompactAsync(isLast: true);
+                return (await fields.ReadAsync()).Value!.Values.Sum(static it => it.Length) < 2 * expected.Length;
+            });
+            Assert.Equal(expected, await cluster[id].ReadYjsRoomAsync("room"));
+        }
+
+        Task CompactAsync() => Task.WhenAll(stores.Select(static store => Task.Run(async () =>
+        {
+            await store.LoadAsync(default, default);
+            await store.CompactAsync(isLast: true);
+        })));
+    }
+
+    [Fact]
+    public async Task Parts_that_a_crash_left_are_ignored_and_later_removed()
+    {
+        await using Site site = await Site.StartAsync();
+        string recent = $"ub.{DateTimeOffset.UtcNow.ToUnixTimeSeconds()}.2/0000";
+        DocumentFields fields = (await Task.WhenAll(site.Replicas.Select(site.FieldsAsync)))[0];
+        await fields.SetBytesAsync("ua.1000.2/0000", Typing("abandoned").AsSpan(0, 9));
+        await fields.SetBytesAsync(recent, Typing("late").AsSpan(0, 9));
+        Client client = await site.JoinAsync(1);
+        Assert.Equal([0, 0], await site.Engine(1).ReadYjsRoomAsync("room"));
+        await UntilAsync(async () => (await site.EntriesAsync(1)).Keys.SequenceEqual([recent]));
+        await fields.SetBytesAsync(recent[..^1] + "1", Typing("late").AsSpan(9));
+        await UntilAsync(() => client.Has(Typing("late")));
+    }
+
+    [Fact]
+    public async Task An_entry_that_is_no_update_fails_the_room_and_is_kept()
+    {
+        await using Site site = await Site.StartAsync(1);
+        await (await site.FieldsAsync(1)).SetAsync("note", "written by the application");
+        Client client = await site.ConnectAsync(1);
+        client.StartReading();
+        Assert.Equal(1011, await client.ClosedAsync());
+        Assert.Contains(site.Lines, static line => line.StartsWith("Error 5203", StringComparison.Ordinal));
+        IOException error = await Assert.ThrowsAsync<IOException>(() => site.Engine(1).ReadYjsRoomAsync("room"));
+        Assert.Contains("'note'", error.Message, StringComparison.Ordinal);
+        Assert.Single(await site.EntriesAsync(1));
+    }
+
+    [Fact]
+    public async Task An_author_is_disconnected_if_too_few_replicas_store_its_edit()
+    {
+        await using var site = new Site(3, new() { Copies = 3 });
+        site.Options = static options => options with { ProposalTimeout = TimeSpan.FromSeconds(2) };
+        await Task.WhenAll(site.Replicas.Select(site.StartAsync));
+        await Task.WhenAll(site.Replicas.Select(site.FieldsAsync));
+        Client client = await site.JoinAsync(1);
+        await site.StopAsync(3);
+        await client.UpdateAsync(Typing("two copies"));
+        Assert.Equal(1013, await client.ClosedAsync());
+        Assert.True((await site.JoinAsync(1)).Has(Typing("two copies")));
+    }
+
+    [NeedsFact(Need.Mount)]
+    public async Task A_full_disk_disconnects_the_author_and_its_resent_edit_is_stored_later()
+    {
+        await using var site = new Site(1);
+        using var volume = new MountedVolume(site.Directory(1), "tmpfs", "size=32m");
+        await site.StartAsync(1);
+        (Client writer, Client reader) = (await site.JoinAsync(1), await site.JoinAsync(1));
+        volume.Fill();
+        byte[] paste = [];
+        for (int client = 1; !writer.IsClosed; client++)
+        {
+            Assert.InRange(client, 1, 40);
+            await writer.UpdateAsync(paste = Typing(new string('x', 1_000_000), client));
+            await UntilAsync(() => writer.IsClosed || reader.Has(paste));
+        }
+
+        Assert.Equal(1013, await writer.ClosedAsync());
+        await reader.SyncAsync();
+        Assert.False(reader.Has(paste));
+
+        volume.Remount("size=128m");
+        await UntilAsync(async () => (await (await site.Engine(1).Documents.OpenAsync("yjs/room"))
+            .Counter("probe").AddAsync(1)).Outcome == Model.Outcome.Acknowledged);
+        await (await site.JoinAsync(1)).UpdateAsync(paste);
+        await UntilAsync(() => reader.Has(paste));
+    }
+}

@@ -14,7 +14,7 @@ internal static class Node
 
     /// <summary>Starts a script with its three standard streams redirected. The caller ends the process.</summary>
     internal static async Task<Process> StartAsync(string script, params string[] arguments) =>
-        Start("node", await Installed.Value, [script, .. arguments]);
+        Spawn("node", await Installed.Value, [script, .. arguments]);
 
     /// <summary>Runs a script on the given input, asserts that it succeeds, and returns its output.</summary>
     internal static async Task<string> RunAsync(string script, string input, params string[] arguments)
@@ -37,7 +37,7 @@ internal static class Node
         string stamp = Path.Combine(target, "installed.json");
         if (!File.Exists(stamp) || await File.ReadAllTextAsync(stamp) != wanted)
         {
-            using Process npm = Start("npm", target, ["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+            using Process npm = Spawn("npm", target, ["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
             await FinishAsync(npm, "");
             await File.WriteAllTextAsync(stamp, wanted);
         }
@@ -45,7 +45,7 @@ internal static class Node
         return target;
     }
 
-    private static Process Start(string program, string directory, string[] arguments) =>
+    private static Process Spawn(string program, string directory, string[] arguments) =>
         Process.Start(new ProcessStartInfo(program, arguments)
         {
             WorkingDirectory = directory,

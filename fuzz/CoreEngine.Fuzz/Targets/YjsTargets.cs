@@ -54,7 +54,7 @@ internal static class YjsTargets
             return Messages.Read(bytes, out byte[] payload) switch
             {
                 (0, 0) => StateVector(payload),
-                (0, _) => YjsUpdate.TryValidate(payload, out _),
+                (0, _) => YjsUpdate.TryAccept(payload, out _),
                 (1, _) => new Presence(static _ => { }).Replace(new object(), payload),
                 _ => true,
             };

@@ -60,7 +60,7 @@ internal sealed class ClientHistory
             changed |= !ReferenceEquals(before, after);
             if (apply && !ReferenceEquals(before, after))
             {
-                Put(after, overlaps ? held : null);
+                Put(after);
             }
         }
 
@@ -93,9 +93,10 @@ internal sealed class ClientHistory
     private Run? FirstIn(int start, int end) =>
         start < _runs.Max?.End ? _runs.GetViewBetween(At(start), At(end - 1)).Min : null;
 
-    private void Put(Run run, Run? replaced)
+    /// <summary>Adds a run that fills a gap, or lies within one other run.</summary>
+    private void Put(Run run)
     {
-        if (replaced is not null)
+        if (_runs.TryGetValue(run, out Run? replaced))
         {
             _runs.Remove(replaced);
             _ = replaced.Start < run.Start && _runs.Add(replaced.Slice(replaced.Start, run.Start));

@@ -16,23 +16,28 @@ internal static class YjsUpdate
     /// <summary>Clients decode values by recursion.</summary>
     internal const int ValueDepthMax = 256;
 
+    /// <summary>Bounds the memory for one client's update, since a struct of two bytes takes about 160.</summary>
+    internal const int PartsMax = 1_000_000;
+
     private const byte BytesTag = 116;
     private const byte ObjectTag = 118;
 
-    internal static bool TryValidate(ReadOnlySpan<byte> update, [NotNullWhen(false)] out string? error)
-    {
-        error = Read(update, null, null);
-        return error is null;
-    }
+    internal static bool TryValidate(ReadOnlySpan<byte> update, [NotNullWhen(false)] out string? error) =>
+        (error = Read(update, null, null)) is null;
+
+    /// <summary>Also limits the update's parts. A merged room may have more.</summary>
+    internal static bool TryAccept(ReadOnlySpan<byte> update, [NotNullWhen(false)] out string? error) =>
+        (error = Read(update, null, null, PartsMax)) is null;
 
     /// <summary>Adds the update's structs and deleted ranges to the lists. Returns the error, if any.</summary>
-    internal static string? Read(ReadOnlySpan<byte> update, List<Run>? runs, List<(long, int, int)>? deletions)
+    internal static string? Read(
+        ReadOnlySpan<byte> update, List<Run>? runs, List<(long, int, int)>? deletions, long parts = long.MaxValue)
     {
         var reader = new Lib0Reader(update);
         HashSet<long> clients = [];
         for (int left = reader.ReadCount(); left > 0 && reader.Error is null; left--)
         {
-            int structs = reader.ReadCount();
+            int structs = ReadParts(ref reader, ref parts);
             (long client, int clock) = ReadId(ref reader);
             reader.Require(clients.Add(client), "a client's structs are listed twice");
             for (; structs > 0 && reader.Error is null; structs--)
@@ -51,7 +56,7 @@ internal static class YjsUpdate
         {
             long client = reader.ReadNumber();
             reader.Require(clients.Add(client), "a client's deletions are listed twice");
-            for (int ranges = reader.ReadCount(), end = 0; ranges > 0 && reader.Error is null; ranges--)
+            for (int ranges = ReadParts(ref reader, ref parts), end = 0; ranges > 0 && reader.Error is null; ranges--)
             {
                 // A client that has to postpone deletions stores them as unsigned differences.
                 int start = (int)reader.ReadNumber(int.MaxValue);
@@ -62,6 +67,14 @@ internal static class YjsUpdate
         }
 
         return reader.Finish() ? null : reader.Error;
+    }
+
+    private static int ReadParts(ref Lib0Reader reader, ref long allowed)
+    {
+        int count = reader.ReadCount();
+        allowed -= 1L + count;
+        reader.Require(allowed >= 0, "it has more than 1,000,000 clients, structs and deleted ranges");
+        return count;
     }
 
     private static (long Client, int Clock) ReadId(ref Lib0Reader reader) =>

@@ -95,7 +95,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
             case (0, 0):
                 return AnswerAsync(payload);
             case (0, _):
-                _batch.Add(YjsUpdate.TryValidate(payload, out string? why) ? payload : throw Messages.Malformed(why));
+                _batch.Add(YjsUpdate.TryAccept(payload, out string? why) ? payload : throw Messages.Malformed(why));
                 _batchBytes += payload.Length;
                 break;
             case (1, _) when room.Presence.Update(this, payload):

@@ -18,21 +18,20 @@ namespace CoreEngine.Hosting.Tests.Monitoring;
 /// beside the test assembly.</summary>
 [Trait("Category", "Long")]
 [Collection(nameof(PrometheusTests))]
-public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime
+public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime, IDisposable
 {
     private const int Port = 6200;
     private const string Markup = "<img src=x onerror=window.ran=1>";
 
     private readonly ConcurrentQueue<string> _errors = [];
     private readonly ConcurrentQueue<string> _log = [];
-    private ScratchDirectory _data = null!;
+    private readonly ScratchDirectory _data = new(AppContext.BaseDirectory);
     private Process _script = null!;
     private IBrowser _browser = null!;
 
     public async Task InitializeAsync()
     {
         _browser = await BrowserTests.LaunchAsync();
-        _data = new ScratchDirectory(AppContext.BaseDirectory);
         string path = Path.Combine(SourceTree.Root, "src/samples/Editor/run.sh");
         _script = Process.Start(new ProcessStartInfo(path, ["--no-restore", "--no-dependencies"])
         {
@@ -48,10 +47,14 @@ public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime
         await _browser.DisposeAsync();
         _script.Kill(entireProcessTree: true);
         await _script.WaitForExitAsync();
-        _script.Dispose();
-        _data.Dispose();
         output.WriteLine(string.Join('\n', _log));
         Assert.Empty(_errors);
+    }
+
+    public void Dispose()
+    {
+        _script?.Dispose();
+        _data.Dispose();
     }
 
     [ToolFact("chromium", "npm")]

@@ -69,6 +69,18 @@ public sealed class ValidationTests
         Assert.Equal([0, 0], set.Encode());
     });
 
+    [Fact]
+    public void A_client_may_send_a_million_parts()
+    {
+        static byte[] Collected(string count, int structs) =>
+            Hex($"01 {count} 01 00 {string.Concat(Enumerable.Repeat("0001", structs))} 00");
+
+        Assert.True(YjsUpdate.TryAccept(Collected("bf 84 3d", 999_999), out string? error), error);
+        Assert.False(YjsUpdate.TryAccept(Collected("c0 84 3d", 1_000_000), out error));
+        Assert.Contains("more than 1,000,000", error, StringComparison.Ordinal);
+        Assert.True(YjsUpdate.TryValidate(Collected("c0 84 3d", 1_000_000), out error), error);
+    }
+
     [Theory]
     [InlineData("00 00")]
     [InlineData($"{One} 05 {Root} 08 22 5c 75 64 38 33 64 22 00")] // Half a surrogate pair, escaped in JSON.

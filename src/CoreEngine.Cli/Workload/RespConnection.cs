@@ -28,7 +28,7 @@ internal sealed class RespConnection : IDisposable
 
     private readonly Socket _socket;
     private readonly IPEndPoint _endpoint;
-    private readonly TimeSpan _patience;
+    private readonly TimeSpan _timeout;
     private readonly ArrayBufferWriter<byte> _output = new(4096);
     private CancellationTokenSource _timer = new();
     private byte[] _input = new byte[16 * 1024];
@@ -36,20 +36,20 @@ internal sealed class RespConnection : IDisposable
     private int _start;
     private int _end;
 
-    private RespConnection(Socket socket, IPEndPoint endpoint, TimeSpan patience)
+    private RespConnection(Socket socket, IPEndPoint endpoint, TimeSpan timeout)
     {
         _socket = socket;
-        (_endpoint, _patience) = (endpoint, patience);
+        (_endpoint, _timeout) = (endpoint, timeout);
     }
 
-    /// <summary>Connects. <paramref name="patience"/> bounds this and every later wait for a reply.</summary>
+    /// <summary>Connects. <paramref name="timeout"/> bounds this and every later wait for a reply.</summary>
     /// <param name="endpoint">Where the server listens.</param>
-    /// <param name="patience">Bounds the connecting and each wait for a reply.</param>
+    /// <param name="timeout">Bounds the connecting and each wait for a reply.</param>
     /// <param name="stop">Stops the connecting.</param>
     /// <param name="open">Makes the TCP socket; null makes one in the network of this process.</param>
     /// <exception cref="IOException">Nobody answers there.</exception>
     internal static async Task<RespConnection> ConnectAsync(
-        IPEndPoint endpoint, TimeSpan patience, CancellationToken stop, Func<Socket>? open = null)
+        IPEndPoint endpoint, TimeSpan timeout, CancellationToken stop, Func<Socket>? open = null)
     {
         open ??= () => IO.Transport.PeerAddress.CreateSocket(endpoint);
         Socket socket = open();
@@ -57,15 +57,15 @@ internal sealed class RespConnection : IDisposable
         try
         {
             using var timer = CancellationTokenSource.CreateLinkedTokenSource(stop);
-            timer.CancelAfter(patience);
+            timer.CancelAfter(timeout);
             await socket.ConnectAsync(endpoint, timer.Token);
-            return new RespConnection(socket, endpoint, patience);
+            return new RespConnection(socket, endpoint, timeout);
         }
         catch (Exception error) when (error is SocketException or OperationCanceledException)
         {
             socket.Dispose();
             stop.ThrowIfCancellationRequested();
-            throw new IOException($"no connection to {endpoint}: {CauseOf(error, patience)}", error);
+            throw new IOException($"no connection to {endpoint}: {CauseOf(error, timeout)}", error);
         }
     }
 
@@ -100,7 +100,7 @@ internal sealed class RespConnection : IDisposable
             : error.GetBaseException().Message;
 
     /// <summary>The server's address and the cause of an error on this connection.</summary>
-    internal string Describe(Exception error) => $"{_endpoint}: {CauseOf(error, _patience)}";
+    internal string Describe(Exception error) => $"{_endpoint}: {CauseOf(error, _timeout)}";
 
     /// <summary>Encrypts the connection. Only the asynchronous methods may be used afterwards.</summary>
     internal Task StartTlsAsync(SslClientAuthenticationOptions options)
@@ -282,7 +282,7 @@ internal sealed class RespConnection : IDisposable
             _timer = new CancellationTokenSource();
         }
 
-        _timer.CancelAfter(_patience);
+        _timer.CancelAfter(_timeout);
         return _timer.Token;
     }
 

@@ -1,6 +1,7 @@
 using System;
 using System.CommandLine;
 using System.CommandLine.Help;
+using System.Globalization;
 using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Admin;
@@ -16,6 +17,8 @@ internal static class Program
     internal static async Task<int> Main(string[] arguments)
     {
         // A RootCommand would take its name from the assembly.
+        // The tool's output is the same in every locale, also if the environment turns InvariantGlobalization off.
+        CultureInfo.DefaultThreadCurrentCulture = CultureInfo.InvariantCulture;
         var root = new Command("coreengine", "Runs and administers CoreEngine clusters, and its key-value server.")
         {
             new HelpOption(),

@@ -43,7 +43,7 @@ internal static class AdminTool
         transfer.SetAction((parsed, stop) => AskAsync(
             parsed,
             stop,
-            ["TRANSFER", Number(parsed.GetValue(target)), $"{parsed.GetValue(within)}", .. GroupOf(parsed)]));
+            ["TRANSFER", $"{parsed.GetValue(target)}", $"{parsed.GetValue(within)}", .. GroupOf(parsed)]));
         return AdminConnection.AddUrlOptions(new Command("admin", "Administers running replicas.")
         {
             AsJson,
@@ -121,7 +121,7 @@ internal static class AdminTool
         var ids = new Argument<uint[]>("REPLICA") { Description = "One ID, or with a URL several." };
         ids.Arity = ArgumentArity.OneOrMore;
         var remove = new Command("remove", "Removes replicas.") { ids };
-        remove.SetAction((parsed, stop) => AskAsync(parsed, stop, ["REMOVE", .. parsed.GetValue(ids)!.Select(Number)]));
+        remove.SetAction((parsed, stop) => AskAsync(parsed, stop, ["REMOVE", .. parsed.GetValue(ids)!.Select(static id => $"{id}")]));
         return remove;
     }
 
@@ -172,8 +172,6 @@ internal static class AdminTool
                 + "status') and pass --accept-data-loss"));
         return recover;
     }
-
-    private static string Number(uint value) => value.ToString(CultureInfo.InvariantCulture);
 
     private static Task<int> AskAsync(ParseResult parsed, CancellationToken stop, params string[] words) =>
         AskAsync(parsed, words, static reply => reply, stop);

@@ -1,5 +1,4 @@
 using System;
-using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Runtime.InteropServices;
@@ -10,11 +9,9 @@ namespace CoreEngine.Cli.Bench;
 internal static class Machine
 {
     /// <summary>Cores, memory, processor, kernel, runtime: one line.</summary>
-    internal static string Describe() => string.Create(
-        CultureInfo.InvariantCulture,
-        $"{Environment.ProcessorCount} cores ({Processor()}), "
+    internal static string Describe() => $"{Environment.ProcessorCount} cores ({Processor()}), "
         + $"{GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 30} GiB, "
-        + $"kernel {File.ReadAllText("/proc/sys/kernel/osrelease").Trim()}, {RuntimeInformation.FrameworkDescription}");
+        + $"kernel {File.ReadAllText("/proc/sys/kernel/osrelease").Trim()}, {RuntimeInformation.FrameworkDescription}";
 
     private static string Processor()
     {

@@ -1,4 +1,3 @@
-using System.Globalization;
 using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Bench;
@@ -67,8 +66,7 @@ internal sealed record Measurement
         get
         {
             string stopped = Machine.StoppedShare > StoppedShareMax
-                ? string.Create(
-                    CultureInfo.InvariantCulture, $"steal time {Machine.StoppedShare:P0}")
+                ? $"steal time {Machine.StoppedShare:P0}"
                 : "";
             string grown = HasLogGrown ? "the log still grew" : "";
             return stopped.Length > 0 && grown.Length > 0 ? $"{stopped}, {grown}" : stopped + grown;

@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using System.Globalization;
 
 namespace CoreEngine.Cli.Bench;
 
@@ -71,10 +70,8 @@ internal sealed record OpenRun
     }
 
     /// <summary>One line for the reader.</summary>
-    internal string Line => string.Create(
-        CultureInfo.InvariantCulture,
-        $"  open {Offered,12:N0}/s offered {Achieved,12:N0}/s done  p50 {P50Us,9:N1} us  "
-        + $"p99 {P99Us,9:N1} us  p99.9 {P999Us,9:N1} us  {Doubt}");
+    internal string Line => $"  open {Offered,12:N0}/s offered {Achieved,12:N0}/s done  p50 {P50Us,9:N1} us  "
+        + $"p99 {P99Us,9:N1} us  p99.9 {P999Us,9:N1} us  {Doubt}";
 
     /// <summary>Why the point is to be doubted; empty when it is not.</summary>
     internal string Doubt => Violation is not null ? $"BROKEN: {Violation}"

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using CoreEngine.Cli.Bench.Page;
 using CoreEngine.Cli.Server;
@@ -41,10 +40,8 @@ internal static class RemotePage
             ("client", $"version {ServerState.Version}, from {settings.Local?.ToString() ?? "any address"}, "
                 + (settings.Cores.Count > 0 ? $"cores {string.Join(", ", settings.Cores)}" : "any core")),
             ("durability", bench.Durability),
-            ("measured", DateTime.UtcNow.ToString("yyyy-MM-dd HH:mm", CultureInfo.InvariantCulture) + " UTC; "
-                + string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"medians of {settings.Repetitions} repetitions of {settings.Seconds:0.##} s")),
+            ("measured", $"{DateTime.UtcNow:yyyy-MM-dd HH:mm} UTC; "
+                + $"medians of {settings.Repetitions} repetitions of {settings.Seconds:0.##} s"),
         };
         facts.AddRange(bench.Replicas.Select(static replica => (
             $"replica {replica["replica"]}",
@@ -93,18 +90,7 @@ internal static class RemotePage
         ["row", "payload B", "in flight", "per second", "min", "max", "p50 µs", "p99 µs", "remarks"],
         [.. rows.Select(static row => (IReadOnlyList<string>)
         [
-            row.Key.Layer,
-            Whole(row.Key.Payload),
-            Whole(row.Key.Outstanding),
-            Whole(row.Rate),
-            Whole(row.RateRange.Min),
-            Whole(row.RateRange.Max),
-            Fine(row.P50Us),
-            Fine(row.P99Us),
-            row.Remarks,
+            row.Key.Layer, $"{row.Key.Payload:N0}", $"{row.Key.Outstanding:N0}", $"{row.Rate:N0}",
+            $"{row.RateRange.Min:N0}", $"{row.RateRange.Max:N0}", $"{row.P50Us:N1}", $"{row.P99Us:N1}", row.Remarks,
         ])]);
-
-    private static string Whole(double value) => value.ToString("N0", CultureInfo.InvariantCulture);
-
-    private static string Fine(double value) => value.ToString("N1", CultureInfo.InvariantCulture);
 }

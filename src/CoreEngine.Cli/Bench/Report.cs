@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using Spectre.Console;
 
@@ -25,10 +24,9 @@ internal static class Report
     }
 
     /// <summary>One repetition in one line, for the progress.</summary>
-    internal static string Line(Measurement measurement) => string.Create(
-        CultureInfo.InvariantCulture,
+    internal static string Line(Measurement measurement) =>
         $"{measurement.Key,-26} {measurement.Rate,12:N0}/s  p50 {measurement.P50Us,9:N1} us  "
-        + $"p99 {measurement.P99Us,9:N1} us  {Bytes(measurement.BytesPerOp)} B/op  {measurement.Violation}");
+        + $"p99 {measurement.P99Us,9:N1} us  {Bytes(measurement.BytesPerOp)} B/op  {measurement.Violation}";
 
     internal static void WriteTable(IAnsiConsole console, IEnumerable<Row> rows)
     {
@@ -69,22 +67,18 @@ internal static class Report
     [
         row.Key.Layer,
         row.Durability,
-        Number(row.Key.Payload),
-        Number(row.Key.Outstanding),
-        Number(row.Rate),
-        $"{Number(row.RateRange.Min)}-{Number(row.RateRange.Max)}",
-        Fine(row.P50Us),
-        Fine(row.P99Us),
+        $"{row.Key.Payload:N0}",
+        $"{row.Key.Outstanding:N0}",
+        $"{row.Rate:N0}",
+        $"{row.RateRange.Min:N0}-{row.RateRange.Max:N0}",
+        $"{row.P50Us:N1}",
+        $"{row.P99Us:N1}",
         Bytes(row.BytesPerOp) + (row.FollowerBytesPerOp < 0 ? "" : $" ({Bytes(row.FollowerBytesPerOp)})"),
-        row.BytesPerOp < 0 ? "-" : Number(row.Collections),
-        row.CpuUsPerOp < 0 ? "-" : row.CpuUsPerOp.ToString("N2", CultureInfo.InvariantCulture),
-        row.WritesPerSecond < 0 ? "-" : Number(row.WritesPerSecond),
+        row.BytesPerOp < 0 ? "-" : $"{row.Collections:N0}",
+        row.CpuUsPerOp < 0 ? "-" : $"{row.CpuUsPerOp:N2}",
+        row.WritesPerSecond < 0 ? "-" : $"{row.WritesPerSecond:N0}",
         row.Remarks,
     ];
 
-    private static string Number(double value) => value.ToString("N0", CultureInfo.InvariantCulture);
-
-    private static string Fine(double value) => value.ToString("N1", CultureInfo.InvariantCulture);
-
-    private static string Bytes(double value) => value < 0 ? "-" : value.ToString("N3", CultureInfo.InvariantCulture);
+    private static string Bytes(double value) => value < 0 ? "-" : $"{value:N3}";
 }

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 
 namespace CoreEngine.Cli.Bench;
@@ -49,7 +48,7 @@ internal sealed class Row(RowKey key)
             Measurement[] contradicting = [.. _repetitions.Where(static m => m.ContradictsItself)];
             if (contradicting.Length > 0)
             {
-                string seen = string.Join(", ", contradicting.Select(static m => Rounded(m.ConcurrencySeen)));
+                string seen = string.Join(", ", contradicting.Select(static m => $"{m.ConcurrencySeen:0.0}"));
                 remarks.Add($"LITTLE: in flight by rate and latency {seen}");
             }
 
@@ -69,13 +68,11 @@ internal sealed class Row(RowKey key)
 
     internal void Add(Measurement repetition) => _repetitions.Add(repetition);
 
-    private static string Rounded(double value) => value.ToString("0.0", CultureInfo.InvariantCulture);
-
     private static void AddCount(List<string> remarks, long count, string word)
     {
         if (count > 0)
         {
-            remarks.Add(string.Create(CultureInfo.InvariantCulture, $"{count:N0} {word}"));
+            remarks.Add($"{count:N0} {word}");
         }
     }
 

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Net;
@@ -99,10 +98,8 @@ internal sealed class ServerCluster : IDisposable
     internal static string Describe(IEnumerable<ReplicaView?> views) =>
         string.Join("; ", views.Select(static view => view is null
         ? "no answer"
-        : string.Create(
-            CultureInfo.InvariantCulture,
-            $"replica {view.Replica} {view.Role} term {view.Term} E {view.Appended} D {view.Durable} A "
-                + $"{view.Applied} C {view.Committed}")));
+        : $"replica {view.Replica} {view.Role} term {view.Term} E {view.Appended} D {view.Durable} A "
+                + $"{view.Applied} C {view.Committed}"));
 
     /// <summary>Formats an empty or missing data directory, with the build that will run on it.</summary>
     internal void Format(ServerProcess replica)

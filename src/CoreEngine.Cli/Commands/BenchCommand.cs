@@ -185,10 +185,9 @@ internal static class BenchCommand
                 $"replica {replica["replica"]}: {replica.Address}, {replica["role"]}; {replica["backends"]}");
         }
 
-        console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
+        console.WriteLine(
             $"medians of {settings.Repetitions} repetitions of {settings.Seconds:0.##} s, "
-            + $"acknowledged {bench.Durability}"));
+            + $"acknowledged {bench.Durability}");
         Report.WriteTable(console, bench.Rows);
         foreach (OpenRun run in bench.OpenRuns)
         {

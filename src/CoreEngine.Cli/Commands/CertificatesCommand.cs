@@ -1,6 +1,5 @@
 using System;
 using System.CommandLine;
-using System.Globalization;
 using System.IO;
 using System.Security.Cryptography;
 using CoreEngine.IO.Transport.Tls;
@@ -96,20 +95,18 @@ internal static class CertificatesCommand
             files.Issue(cluster, replica, life);
         }
 
-        Console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
+        Console.WriteLine(
             $"{(isNew ? "created a CA and" : "renewed")} the certificates of replicas 1 to {replicas} of cluster "
-            + $"{cluster} in {directory}, valid for {life.TotalDays:0} days"));
+            + $"{cluster} in {directory}, valid for {life.TotalDays:0} days");
         Console.WriteLine(
             "for testing only: anyone who can read authority.key can issue certificates that the replicas trust");
         if (isNew)
         {
             Console.WriteLine();
             Console.WriteLine("next: add this to the configuration of replica 1, and likewise for the others:");
-            Console.WriteLine(string.Create(
-                CultureInfo.InvariantCulture,
+            Console.WriteLine(
                 $"  \"tlsCertificate\": \"{files.Of(1).Certificate}\", \"tlsKey\": \"{files.Of(1).Key}\", "
-                + $"\"tlsTrust\": \"{files.Trust}\""));
+                + $"\"tlsTrust\": \"{files.Trust}\"");
         }
 
         return ExitCode.Ok;

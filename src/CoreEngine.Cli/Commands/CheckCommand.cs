@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.CommandLine;
-using System.Globalization;
 using System.Linq;
 using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
@@ -70,11 +69,10 @@ internal static class CheckCommand
 
         HistoryFiles.Export(events, edn, porcupine);
         LinearizabilityVerdict verdict = LinearizabilityChecker.Check(events);
-        Console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
+        Console.WriteLine(
             $"{Name(verdict.Verdict)}: {verdict.Operations} operations ({verdict.Unknowns} of unknown outcome) on "
                 + $"{verdict.Keys} keys, "
-            + $"{verdict.Steps} steps"));
+            + $"{verdict.Steps} steps");
         Console.WriteLine(verdict.Explanation);
         return verdict.Verdict == Verdict.Linearizable ? ExitCode.Ok : ExitCode.Fault;
     }

@@ -1,5 +1,4 @@
 using System;
-using System.Globalization;
 using System.IO;
 
 namespace CoreEngine.Cli.Commands;
@@ -33,5 +32,5 @@ internal static class DataDirectory
     }
 
     private static string HomeOf(string directory, int shard) =>
-        Path.Combine(directory, string.Create(CultureInfo.InvariantCulture, $"shard-{shard}"));
+        Path.Combine(directory, $"shard-{shard}");
 }

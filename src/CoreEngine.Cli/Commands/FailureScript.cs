@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.IO;
 using CoreEngine.Simulation;
 using CoreEngine.Simulation.Faults;
@@ -15,9 +14,7 @@ internal static class FailureScript
     /// <returns>The path of the script; null when the run did not fail.</returns>
     internal static string? Write(TextWriter output, SimulatorOptions options, string directory)
     {
-        output.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
-            $"shrinking seed {options.Seed}, for at most {ShrinkBudget.Usual.WallMax.TotalSeconds} s ..."));
+        output.WriteLine($"shrinking seed {options.Seed}, for at most {ShrinkBudget.Usual.WallMax.TotalSeconds} s ...");
         if (Shrinker.Run(options, ShrinkBudget.Usual) is not { } shrunk)
         {
             output.WriteLine("the seed does not fail: nothing to shrink");
@@ -26,7 +23,7 @@ internal static class FailureScript
 
         string script = TextOf(shrunk);
         string path = Path.Combine(
-            directory, string.Create(CultureInfo.InvariantCulture, $"simulate-{options.Seed}.plan"));
+            directory, $"simulate-{options.Seed}.plan");
         File.WriteAllText(path, script);
         output.WriteLine(script);
         output.WriteLine(
@@ -38,14 +35,13 @@ internal static class FailureScript
     {
         FaultPlan plan = shrunk.Plan;
         FaultPlan original = shrunk.Original;
-        CultureInfo culture = CultureInfo.InvariantCulture;
         return PlanText.Write(
             plan,
             $"{shrunk.Result.Failure!.Monitor.Name}: {shrunk.Result.Failure.Text.ReplaceLineEndings(" ")}",
-            string.Create(culture, $"shrunk in {shrunk.Runs} runs{(shrunk.IsExhausted ? ", all of its budget" : "")}"),
-            string.Create(culture, $"faults {plan.Faults.Count} of {original.Faults.Count}"),
-            string.Create(culture, $"operations {plan.Operations.Count} of {original.Operations.Count}"),
-            string.Create(culture, $"replicas {plan.Replicas} of {original.Replicas}"),
-            string.Create(culture, $"seconds {plan.FaultsNs / 1e9:F3} of {original.FaultsNs / 1e9:F3}"));
+            $"shrunk in {shrunk.Runs} runs{(shrunk.IsExhausted ? ", all of its budget" : "")}",
+            $"faults {plan.Faults.Count} of {original.Faults.Count}",
+            $"operations {plan.Operations.Count} of {original.Operations.Count}",
+            $"replicas {plan.Replicas} of {original.Replicas}",
+            $"seconds {plan.FaultsNs / 1e9:F3} of {original.FaultsNs / 1e9:F3}");
     }
 }

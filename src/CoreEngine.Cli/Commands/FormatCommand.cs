@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.CommandLine;
-using System.Globalization;
 using System.IO;
 using System.Security.Cryptography;
 using CoreEngine.Model;
@@ -62,8 +61,7 @@ internal static class FormatCommand
         foreach (string directory in directories)
         {
             Engine.Format(directory, cluster, next, segmentBytes, shards);
-            Console.WriteLine(string.Create(
-                CultureInfo.InvariantCulture, $"formatted {directory} as replica {next} of cluster {cluster}"));
+            Console.WriteLine($"formatted {directory} as replica {next} of cluster {cluster}");
             next++;
         }
 
@@ -112,16 +110,15 @@ internal static class FormatCommand
     {
         Console.WriteLine();
         Console.WriteLine("next: one configuration file per replica (the commented sample is replica.json), with");
-        Console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture, $"  \"directory\": \"{directories[0]}\", \"cluster\": \"{cluster}\""));
+        Console.WriteLine($"  \"directory\": \"{directories[0]}\", \"cluster\": \"{cluster}\"");
         if (segmentBytes != SegmentBytesDefault)
         {
-            Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  \"segmentBytes\": {segmentBytes}"));
+            Console.WriteLine($"  \"segmentBytes\": {segmentBytes}");
         }
 
         if (shards != 1)
         {
-            Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"  \"shards\": {shards}"));
+            Console.WriteLine($"  \"shards\": {shards}");
         }
 
         Console.WriteLine("then: coreengine run --config replica.json");

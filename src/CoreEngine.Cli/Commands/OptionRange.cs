@@ -18,7 +18,7 @@ internal static class OptionRange
             && given.ToDouble(CultureInfo.InvariantCulture) is var value && !(value >= low && value <= high))
         {
             throw new BadInputException(
-                string.Create(CultureInfo.InvariantCulture, $"{option.Name}: is {given}; use {low} to {high}"));
+                $"{option.Name}: is {given}; use {low} to {high}");
         }
     }
 }

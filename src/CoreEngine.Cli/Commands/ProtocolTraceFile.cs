@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Text;
@@ -84,9 +83,8 @@ internal static class ProtocolTraceFile
             throw new BadInputException($"the trace {names} is empty");
         }
 
-        Console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
-            $"{monitor.Lines} steps, {monitor.TermsLed} terms led, {monitor.Committed} entries committed"));
+        Console.WriteLine(
+            $"{monitor.Lines} steps, {monitor.TermsLed} terms led, {monitor.Committed} entries committed");
         Console.WriteLine(monitor.Violation is { } violation
             ? $"VIOLATION: {names}, {violation}"
             : "every step is allowed");

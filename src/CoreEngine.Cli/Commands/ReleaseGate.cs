@@ -46,8 +46,7 @@ internal sealed class ReleaseGate(string path, double hours, int jobs)
             _cpu += runs.Cpu;
             Note();
             double percent = 100 * _totals.VirtualNs / HourNs / hours;
-            Console.WriteLine(string.Create(
-                CultureInfo.InvariantCulture, $"{percent:F2} %: {_totals.Progress(_wall, _cpu)}"));
+            Console.WriteLine($"{percent:F2} %: {_totals.Progress(_wall, _cpu)}");
         }
 
         Console.WriteLine(string.Join(Environment.NewLine, _totals.Details()));
@@ -121,7 +120,7 @@ internal sealed class ReleaseGate(string path, double hours, int jobs)
     {
         if (_totals.Failed is null)
         {
-            string times = string.Create(CultureInfo.InvariantCulture, $"{_wall:c} {_cpu:c}");
+            string times = $"{_wall:c} {_cpu:c}";
             File.WriteAllLines($"{path}.new", [Heading, Program(), times, .. TotalsText.Write(_totals)]);
             File.Move($"{path}.new", path, overwrite: true);
         }

@@ -1,5 +1,4 @@
 using System;
-using System.Globalization;
 using CoreEngine.Diagnostics;
 
 namespace CoreEngine.Cli.Commands;
@@ -13,7 +12,7 @@ internal sealed class ReplicaConsole : IDisposable
 
     /// <summary>Writes a line to standard error, with a timestamp.</summary>
     internal void Log(string line) =>
-        _error.Write(string.Create(CultureInfo.InvariantCulture, $"{DateTime.UtcNow:HH:mm:ss.fff} {line}"));
+        _error.Write($"{DateTime.UtcNow:HH:mm:ss.fff} {line}");
 
     /// <summary>Writes a line to standard error.</summary>
     internal void Error(string line) => _error.Write(line);

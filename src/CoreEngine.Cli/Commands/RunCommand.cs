@@ -1,6 +1,5 @@
 using System;
 using System.CommandLine;
-using System.Globalization;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
@@ -150,11 +149,10 @@ internal static class RunCommand
             console.Log($"serving remote clients at {server.Endpoint} {security.Risk} (remoteClientsInPlaintext)");
         }
 
-        console.Print(string.Create(
-            CultureInfo.InvariantCulture,
+        console.Print(
             $"{ServerProcess.ReadyWord} replica {engine.Replica} serves clients at {server.Endpoint}, "
             + $"replicas at {config.Listen}, "
-            + $"acknowledges at {group.Durability}"));
+            + $"acknowledges at {group.Durability}");
         return await ServeAsync(engine, group, console, stop);
     }
 
@@ -167,8 +165,7 @@ internal static class RunCommand
         await stopped.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (stop.IsCancellationRequested)
         {
-            console.Print(string.Create(
-                CultureInfo.InvariantCulture, $"stopping: replica {engine.Replica} is finishing its requests"));
+            console.Print($"stopping: replica {engine.Replica} is finishing its requests");
             return null;
         }
 

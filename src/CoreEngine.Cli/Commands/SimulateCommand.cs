@@ -1,7 +1,6 @@
 using System;
 using System.CommandLine;
 using System.Diagnostics;
-using System.Globalization;
 using System.IO;
 using CoreEngine.Simulation;
 using CoreEngine.Simulation.Faults;
@@ -26,10 +25,9 @@ internal static class SimulateCommand
     }
 
     /// <summary>How to see a seed again.</summary>
-    internal static string Replay(SimulatorOptions options) => string.Create(
-        CultureInfo.InvariantCulture,
+    internal static string Replay(SimulatorOptions options) =>
         $"coreengine simulate --seed {options.Seed} --seconds {options.FaultsNs / Second}"
-        + $"{DocumentsFlag(options)} --trace");
+        + $"{DocumentsFlag(options)} --trace";
 
     /// <summary>What says that there were documents; empty when there were none.</summary>
     internal static string DocumentsFlag(SimulatorOptions options) => options.HasDocument ? " --documents" : "";
@@ -151,7 +149,7 @@ internal static class SimulateCommand
             EventsMax = parsed.GetValue(arguments.Steps) ?? long.MaxValue,
             HashEvery = hashEvery,
             HashWriter = static (events, hash) => Console.WriteLine(
-                string.Create(CultureInfo.InvariantCulture, $"after {events} events: hash {hash:x16}")),
+                $"after {events} events: hash {hash:x16}"),
         };
     }
 
@@ -172,8 +170,7 @@ internal static class SimulateCommand
         totals.Add(result);
         Console.WriteLine(totals.Progress(Stopwatch.GetElapsedTime(start), Environment.CpuUsage.TotalTime));
         Console.WriteLine(string.Join(Environment.NewLine, totals.Details()));
-        Console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture, $"seed {result.Seed}: hash {result.Hash:x16} after {result.Events} events"));
+        Console.WriteLine($"seed {result.Seed}: hash {result.Hash:x16} after {result.Events} events");
         if (result.Failure is null)
         {
             return ExitCode.Ok;

@@ -1,6 +1,5 @@
 using System;
 using System.CommandLine;
-using System.Globalization;
 using System.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
@@ -29,16 +28,15 @@ internal static class VerifyCommand
     {
         var audit = new LogAudit();
         LogVerdict verdict = audit.Scan(directory);
-        Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{directory}: {verdict.Report}"));
+        Console.WriteLine($"{directory}: {verdict.Report}");
         foreach (string note in verdict.Report.Notes)
         {
             Console.WriteLine($"note: {note}");
         }
 
-        Console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
+        Console.WriteLine(
             $"intact: {verdict.Report.Batches} batches, {verdict.Report.Records} records; "
-            + $"torn: {verdict.Torn}; corrupt: {verdict.Corruptions.Count}"));
+            + $"torn: {verdict.Torn}; corrupt: {verdict.Corruptions.Count}");
         foreach (LogCorruption damage in verdict.Corruptions)
         {
             Console.WriteLine($"corrupt: {damage}");

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using System.Net;
 using System.Threading;
@@ -29,11 +28,10 @@ internal sealed class DemoClients : IDisposable
     internal IReadOnlyList<string> Histories => _histories;
 
     /// <summary>What they are, for the report.</summary>
-    internal static string Description => string.Create(
-        CultureInfo.InvariantCulture,
+    internal static string Description =>
         $"{ProcessCount} processes with {CheckedPerProcess} checked clients (1 operation in flight) and "
             + $"{LoadPerProcess} load clients "
-        + $"({Pipeline} in flight, 16-byte values) each");
+        + $"({Pipeline} in flight, 16-byte values) each";
 
     /// <summary>First process id that no client process uses.</summary>
     internal static int FreeProcessId => (ProcessCount + 1) * ProcessSpan;
@@ -102,17 +100,17 @@ internal sealed class DemoClients : IDisposable
 
     private void Add(DemoDirectory directory, IReadOnlyList<IPEndPoint> endpoints, int number)
     {
-        string history = directory.File(string.Create(CultureInfo.InvariantCulture, $"history-{number}.jsonl"));
-        string log = directory.File(string.Create(CultureInfo.InvariantCulture, $"client-{number}.log"));
+        string history = directory.File($"history-{number}.jsonl");
+        string log = directory.File($"client-{number}.log");
 
         // Each process begins with another replica, so that all of them serve clients, followers too.
         string replicas = string.Join(',', endpoints.Skip(number).Concat(endpoints.Take(number)));
         string[] arguments =
         [
             "client", "--connect", replicas, "--seconds", "0", "--history", history,
-            "--clients", Text(CheckedPerProcess), "--keys", "48", "--reads", "45", "--think-ms", "2",
-            "--seed", Text(number), "--process-base", Text(number * ProcessSpan),
-            "--load", Text(LoadPerProcess), "--pipeline", Text(Pipeline),
+            "--clients", $"{CheckedPerProcess}", "--keys", "48", "--reads", "45", "--think-ms", "2",
+            "--seed", $"{number}", "--process-base", $"{number * ProcessSpan}",
+            "--load", $"{LoadPerProcess}", "--pipeline", $"{Pipeline}",
         ];
         _histories.Add(history);
         var line = new ProgressLine();
@@ -132,8 +130,6 @@ internal sealed class DemoClients : IDisposable
             _totals.Add(line);
         }
     }
-
-    private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
 }
 
 /// <summary>Sums of what client processes reported.</summary>

@@ -1,5 +1,4 @@
 using System;
-using System.Globalization;
 using System.IO;
 
 namespace CoreEngine.Cli.Demo;
@@ -68,8 +67,7 @@ internal sealed class DemoDirectory
         }
     }
 
-    private static string Name() => string.Create(
-        CultureInfo.InvariantCulture, $"demo-{DateTime.UtcNow:yyyyMMdd-HHmmss}-{Environment.ProcessId}");
+    private static string Name() => $"demo-{DateTime.UtcNow:yyyyMMdd-HHmmss}-{Environment.ProcessId}";
 
     private static string FileSystemOf(string path) => new DriveInfo(path).DriveFormat;
 

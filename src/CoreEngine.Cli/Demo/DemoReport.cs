@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.IO;
 using System.Linq;
 using CoreEngine.Cli.Cluster;
@@ -57,10 +56,9 @@ internal static class DemoReport
         Line(output, string.Empty, $"pipelined, a whole batch:                 {Quantiles(steady.Loaded)}");
     }
 
-    private static string Quantiles(Latencies histogram) => string.Create(
-        CultureInfo.InvariantCulture,
+    private static string Quantiles(Latencies histogram) =>
         $"p50 {histogram.PercentileUs(0.5) / 1e3:0.00} ms, p99 {histogram.PercentileUs(0.99) / 1e3:0.00} ms, p99.9 "
-            + $"{histogram.PercentileUs(0.999) / 1e3:0.00} ms");
+            + $"{histogram.PercentileUs(0.999) / 1e3:0.00} ms";
 
     private static void WriteFailovers(TextWriter output, DemoResults results)
     {
@@ -167,5 +165,5 @@ internal static class DemoReport
     }
 
     private static void Line(TextWriter output, string label, string text) =>
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{label,-11} {text}"));
+        output.WriteLine($"{label,-11} {text}");
 }

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics;
-using System.Globalization;
 using System.Linq;
 using System.Net;
 using System.Threading;
@@ -41,9 +40,8 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     internal async Task<DemoResults> RunAsync(CancellationToken stop)
     {
         _cluster = DemoCluster.Format(directory.Path, options.Tls, hotStuff: options.Byzantine);
-        screen.Note(string.Create(
-            CultureInfo.InvariantCulture,
-            $"formatted {Cluster.Replicas.Count} data directories in {directory.Path} ({directory.FileSystem})"));
+        screen.Note(
+            $"formatted {Cluster.Replicas.Count} data directories in {directory.Path} ({directory.FileSystem})");
         if (options.Tls)
         {
             screen.Note("links: TLS 1.3, with a temporary certificate for each replica");
@@ -157,10 +155,9 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
             stop);
         _results.CatchUp = Stopwatch.GetElapsedTime(start);
         _results.CatchUpEntries = goal;
-        screen.Note(string.Create(
-            CultureInfo.InvariantCulture,
+        screen.Note(
             $"replica {replica.Replica} restarted and holds all {goal} entries committed before, "
-                + $"{_results.CatchUp.TotalSeconds:0.00} s after its start"));
+                + $"{_results.CatchUp.TotalSeconds:0.00} s after its start");
     }
 
     private async Task KillAllAsync(CancellationToken stop)
@@ -171,9 +168,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         await Cluster.KillAsync();
         screen.Note("SIGKILL to all three replicas");
         await Cluster.StartAsync();
-        string name = string.Create(
-            CultureInfo.InvariantCulture,
-            $"all three killed and restarted, each replaying {held:N0} entries");
+        string name = $"all three killed and restarted, each replaying {held:N0} entries";
         await MeasureAsync(name, killed, Cluster.Endpoints, stop);
         await Task.Delay(options.Part(AfterAllPart), stop);
     }
@@ -184,9 +179,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         long written = await LeaderProbe.WaitForWriteAsync(endpoints, Patience, stop);
         var window = new FailoverWindow(name, killed, written);
         _results.Windows.Add(window);
-        screen.Note(string.Create(
-            CultureInfo.InvariantCulture,
-            $"writes are acknowledged again {window.Length.TotalMilliseconds:0} ms after the kill"));
+        screen.Note($"writes are acknowledged again {window.Length.TotalMilliseconds:0} ms after the kill");
     }
 
     /// <summary>Stops the clients, reads everything back, compares the replicas, judges the history.</summary>

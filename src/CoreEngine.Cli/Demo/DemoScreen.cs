@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics;
-using System.Globalization;
 using System.Linq;
 using System.Net;
 using System.Threading;
@@ -28,8 +27,7 @@ internal sealed class DemoScreen
     /// <summary>Says that something happened.</summary>
     internal void Note(string text)
     {
-        string line = string.Create(
-            CultureInfo.InvariantCulture, $"{Stopwatch.GetElapsedTime(_start).TotalSeconds,6:0.0} s  {text}");
+        string line = $"{Stopwatch.GetElapsedTime(_start).TotalSeconds,6:0.0} s  {text}";
         lock (_lock)
         {
             _notes.Enqueue(line);
@@ -96,13 +94,11 @@ internal sealed class DemoScreen
 
         ClientTotals delta = before is null ? now : now.Since(before);
         before = now;
-        _rates = string.Create(
-            CultureInfo.InvariantCulture,
-            $"{delta.Answered / period.TotalSeconds,9:N0} ops/s, "
+        _rates = $"{delta.Answered / period.TotalSeconds,9:N0} ops/s, "
             + $"single p50 {delta.Single.PercentileUs(0.5) / 1e3:0.00} ms "
             + $"p99 {delta.Single.PercentileUs(0.99) / 1e3:0.00} ms; checked so far: {now.Counts.Ok:N0} ok, "
                 + $"{now.Counts.Fail:N0} failed, "
-            + $"{now.Counts.Unknown:N0} unknown");
+            + $"{now.Counts.Unknown:N0} unknown";
     }
 
     private Rows Render(ReplicaView?[] views)
@@ -111,7 +107,7 @@ internal sealed class DemoScreen
         for (int i = 0; i < views.Length; i++)
         {
             ReplicaView? view = views[i];
-            string name = (i + 1).ToString(CultureInfo.InvariantCulture);
+            string name = $"{i + 1}";
             if (view is null)
             {
                 table.AddRow(name, "[red]no answer[/]", string.Empty, string.Empty, string.Empty, string.Empty,
@@ -121,8 +117,8 @@ internal sealed class DemoScreen
 
             string role = view.IsLeader ? "[green]leader[/]" : view.Role;
             table.AddRow(
-                name, role, Text(view.Term), view.Mode, Text(view.Appended), Text(view.Durable), Text(view.Applied),
-                Text(view.Committed));
+                name, role, $"{view.Term}", view.Mode, $"{view.Appended}", $"{view.Durable}", $"{view.Applied}",
+                $"{view.Committed}");
         }
 
         var rows = new List<IRenderable> { table, new Text(_rates) };
@@ -139,8 +135,6 @@ internal sealed class DemoScreen
 
     private static string Summary(ReplicaView?[] views) =>
         string.Join(", ", views.Select(static (view, place) => view is null
-        ? string.Create(CultureInfo.InvariantCulture, $"replica {place + 1} down")
-        : string.Create(CultureInfo.InvariantCulture, $"replica {view.Replica} {view.Role} C {view.Committed}")));
-
-    private static string Text(ulong number) => number.ToString(CultureInfo.InvariantCulture);
+        ? $"replica {place + 1} down"
+        : $"replica {view.Replica} {view.Role} C {view.Committed}"));
 }

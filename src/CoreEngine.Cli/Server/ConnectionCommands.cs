@@ -77,7 +77,7 @@ internal static class ConnectionCommands
         }
 
         string text = result.IsGranted
-            ? string.Create(CultureInfo.InvariantCulture, $"{result.Guarantee} at t{result.Term}/i{result.Index}")
+            ? $"{result.Guarantee} at t{result.Term}/i{result.Index}"
             : $"refused: {result.Refusal}";
         output.Bulk(Encoding.UTF8.GetBytes(text));
     }

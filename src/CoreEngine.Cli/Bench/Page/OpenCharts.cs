@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 
 namespace CoreEngine.Cli.Bench.Page;
@@ -29,24 +28,12 @@ internal static class OpenCharts
             "in flight, counted", "by Little's law", "warnings"],
         [.. runs.Select(static run => (IReadOnlyList<string>)
         [
-            Whole(run.Offered),
-            Whole(run.Achieved),
-            Fine(run.P50Us),
-            Fine(run.P90Us),
-            Fine(run.P99Us),
-            Fine(run.P999Us),
-            Fine(run.MeanUs),
-            Fine(run.LateP99Us),
-            Fine(run.UnderWay),
-            Fine(run.UnderWayByLaw),
-            run.Doubt.Length == 0 ? "-" : run.Doubt,
+            $"{run.Offered:N0}", $"{run.Achieved:N0}", $"{run.P50Us:N1}", $"{run.P90Us:N1}",
+            $"{run.P99Us:N1}", $"{run.P999Us:N1}", $"{run.MeanUs:N1}", $"{run.LateP99Us:N1}",
+            $"{run.UnderWay:N1}", $"{run.UnderWayByLaw:N1}", run.Doubt.Length == 0 ? "-" : run.Doubt,
         ])]);
 
     private static ChartSeries Line(IReadOnlyList<OpenRun> runs, string name, int color, Func<OpenRun, double> value) =>
         new(name, color, IsDashed: false, [.. runs.Select(run =>
             new ChartPoint(run.Offered, value(run), Doubt: run.Doubt))]);
-
-    private static string Whole(double value) => value.ToString("N0", CultureInfo.InvariantCulture);
-
-    private static string Fine(double value) => value.ToString("N1", CultureInfo.InvariantCulture);
 }

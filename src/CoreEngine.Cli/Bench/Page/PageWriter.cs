@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.IO;
 using System.Net;
 using System.Text;
@@ -16,27 +15,27 @@ internal static class PageWriter
         var html = new StringBuilder();
         html.Append("<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n")
             .Append("<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n")
-            .Append(CultureInfo.InvariantCulture, $"<title>{Escaped(page.Title)}</title>\n")
-            .Append(CultureInfo.InvariantCulture, $"<style>\n{PageStyle.Css}</style>\n</head>\n<body>\n<main>\n")
-            .Append(CultureInfo.InvariantCulture, $"<h1>{Escaped(page.Title)}</h1>\n")
-            .Append(CultureInfo.InvariantCulture, $"<p class=\"head\">{Escaped(page.Lead)}</p>\n");
+            .Append($"<title>{Escaped(page.Title)}</title>\n")
+            .Append($"<style>\n{PageStyle.Css}</style>\n</head>\n<body>\n<main>\n")
+            .Append($"<h1>{Escaped(page.Title)}</h1>\n")
+            .Append($"<p class=\"head\">{Escaped(page.Lead)}</p>\n");
         foreach (string warning in page.Warnings)
         {
-            html.Append(CultureInfo.InvariantCulture, $"<p class=\"warning\">{Escaped(warning)}</p>\n");
+            html.Append($"<p class=\"warning\">{Escaped(warning)}</p>\n");
         }
 
         html.Append("<dl>\n");
         foreach ((string name, string value) in page.Facts)
         {
-            html.Append(CultureInfo.InvariantCulture, $"<dt>{Escaped(name)}</dt><dd>{Escaped(value)}</dd>\n");
+            html.Append($"<dt>{Escaped(name)}</dt><dd>{Escaped(value)}</dd>\n");
         }
 
         html.Append("</dl>\n");
         foreach (Chart chart in page.Charts)
         {
-            html.Append(CultureInfo.InvariantCulture, $"<section>\n<h2>{Escaped(chart.Title)}</h2>\n")
-                .Append(CultureInfo.InvariantCulture, $"<p>{Escaped(chart.Text)}</p>\n")
-                .Append(CultureInfo.InvariantCulture, $"<figure>\n{ChartDrawing.Draw(chart)}</figure>\n</section>\n");
+            html.Append($"<section>\n<h2>{Escaped(chart.Title)}</h2>\n")
+                .Append($"<p>{Escaped(chart.Text)}</p>\n")
+                .Append($"<figure>\n{ChartDrawing.Draw(chart)}</figure>\n</section>\n");
         }
 
         foreach (PageTable table in page.Tables)
@@ -49,11 +48,11 @@ internal static class PageWriter
 
     private static void WriteTable(StringBuilder html, PageTable table)
     {
-        html.Append(CultureInfo.InvariantCulture, $"<section>\n<h2>{Escaped(table.Title)}</h2>\n<div class=\"scroll\">")
+        html.Append($"<section>\n<h2>{Escaped(table.Title)}</h2>\n<div class=\"scroll\">")
             .Append("<table>\n<thead><tr>");
         foreach (string column in table.Columns)
         {
-            html.Append(CultureInfo.InvariantCulture, $"<th>{Escaped(column)}</th>");
+            html.Append($"<th>{Escaped(column)}</th>");
         }
 
         html.Append("</tr></thead>\n<tbody>\n");
@@ -62,7 +61,7 @@ internal static class PageWriter
             html.Append("<tr>");
             foreach (string cell in row)
             {
-                html.Append(CultureInfo.InvariantCulture, $"<td>{Escaped(cell)}</td>");
+                html.Append($"<td>{Escaped(cell)}</td>");
             }
 
             html.Append("</tr>\n");

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.IO;
 using System.Linq;
 
@@ -109,5 +108,5 @@ internal static class MergeReport
         string.Join("  ", views.Select(static view => $"replica {view.Replica} {view.Digest[..16]}"));
 
     private static void Line(TextWriter output, string label, string text) =>
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{label,-11} {text}"));
+        output.WriteLine($"{label,-11} {text}");
 }

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics;
-using System.Globalization;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -91,14 +90,13 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
         }
 
         _ = await first.NumberAsync("C.SADD", Cart, "bread", "milk", "tea");
-        _ = await first.NumberAsync("C.FILL", Stock, Text(Pieces));
-        _ = await first.NumberAsync("C.GRANT", Stock, Text(views[1].Actor), Text(RightsOfSecond));
-        _ = await first.NumberAsync("C.GRANT", Stock, Text(views[2].Actor), Text(RightsOfLast));
+        _ = await first.NumberAsync("C.FILL", Stock, $"{Pieces}");
+        _ = await first.NumberAsync("C.GRANT", Stock, $"{views[1].Actor}", $"{RightsOfSecond}");
+        _ = await first.NumberAsync("C.GRANT", Stock, $"{views[2].Actor}", $"{RightsOfLast}");
         views = await WaitAsync(AreEqual, "the replicas did not converge", stop);
-        screen.Note(string.Create(
-            CultureInfo.InvariantCulture,
+        screen.Note(
             $"all have {views[0].Entries:N0} entries and {Pieces} pieces in stock, with rights to take "
-            + $"{string.Join(", ", views.Select(static view => view.Rights))} of them"));
+            + $"{string.Join(", ", views.Select(static view => view.Rights))} of them");
     }
 
     private async Task CutAsync(CancellationToken stop)
@@ -176,8 +174,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
 
         // A client of the replica that was away goes on at another one, and sees what it did.
         _results.TokenReply = await _editors[0].TextAsync("C.WAIT", token);
-        screen.Note(string.Create(
-            CultureInfo.InvariantCulture, $"all converged {_results.MergeTime.TotalMilliseconds:0} ms later"));
+        screen.Note($"all converged {_results.MergeTime.TotalMilliseconds:0} ms later");
         screen.Note(MergeScreen.Summary(_results.Merged));
     }
 
@@ -218,6 +215,4 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
 
     private static string Short(string? error) =>
         error is null ? "OK" : error.Length <= 60 ? error : error[..60] + "...";
-
-    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 }

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics;
-using System.Globalization;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -18,8 +17,7 @@ internal sealed class MergeScreen
     /// <summary>Says that something happened; the table, where there is one, stays below.</summary>
     internal void Note(string text)
     {
-        string line = string.Create(
-            CultureInfo.InvariantCulture, $"{Stopwatch.GetElapsedTime(_start).TotalSeconds,6:0.0} s  {text}");
+        string line = $"{Stopwatch.GetElapsedTime(_start).TotalSeconds,6:0.0} s  {text}";
         if (_isLive)
         {
             AnsiConsole.WriteLine(line);
@@ -68,12 +66,12 @@ internal sealed class MergeScreen
         {
             string color = areEqual ? "green" : "yellow";
             table.AddRow(
-                Text(view.Replica),
-                view.Links == 0 ? "[red]nobody[/]" : Text(view.Links),
-                Text(view.Cart.Count),
-                Text(view.Visits),
-                Text(view.Left),
-                Text(view.Rights),
+                $"{view.Replica}",
+                view.Links == 0 ? "[red]nobody[/]" : $"{view.Links}",
+                $"{view.Cart.Count}",
+                $"{view.Visits}",
+                $"{view.Left}",
+                $"{view.Rights}",
                 $"[{color}]{view.Digest[..12]}[/]");
         }
 
@@ -82,9 +80,5 @@ internal sealed class MergeScreen
 
     /// <summary>Replicas in one line.</summary>
     internal static string Summary(IEnumerable<DocumentView> views) => string.Join("; ", views.Select(static view =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"replica {view.Replica} visits {view.Visits} left {view.Left} {view.Digest[..8]}")));
-
-    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+        $"replica {view.Replica} visits {view.Visits} left {view.Left} {view.Digest[..8]}"));
 }

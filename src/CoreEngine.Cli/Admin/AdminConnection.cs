@@ -20,11 +20,8 @@ internal static class AdminConnection
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
-    private static readonly Option<string> Connect = new("--connect")
-    {
-        Description = "A replica's client address, as HOST:PORT.",
-        Required = true,
-    };
+    private static readonly Option<string> Connect =
+        Syntax.Required<string>("--connect", "A replica's client address, as HOST:PORT.");
 
     private static readonly Option<string> Address = new("--connect", "--url")
     {

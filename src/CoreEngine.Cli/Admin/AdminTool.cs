@@ -26,24 +26,16 @@ internal static class AdminTool
     };
 
     private static readonly Option<string?> GroupName =
-        new("--group") { Description = "With a URL: only this group. Default: all groups." };
+        Syntax.Option<string?>("--group", "With a URL: only this group. Default: all groups.");
 
     internal static Command Create()
     {
-        var target = new Option<uint>("--to")
-        {
-            Description = "The ID of the new leader. Default: the most suitable other replica.",
-        };
-        var within = new Option<int>("--within-ms")
-        {
-            Description = "Timeout in milliseconds, after which the current leader stays.",
-            DefaultValueFactory = _ => 5000,
-        };
-        var transfer = new Command("transfer", "Hands leadership to another replica.") { target, within, GroupName };
-        transfer.SetAction((parsed, stop) => AskAsync(
-            parsed,
-            stop,
-            ["TRANSFER", $"{parsed.GetValue(target)}", $"{parsed.GetValue(within)}", .. GroupOf(parsed)]));
+        var target = Syntax.Option<uint>("--to", "The ID of the new leader. Default: the most suitable other replica.");
+        var within =
+            Syntax.Option<int>("--within-ms", 5000, "Timeout in milliseconds, after which the current leader stays.");
+        Command transfer = Ask(
+            new("transfer", "Hands leadership to another replica.") { target, within, GroupName },
+            parsed => [$"{parsed.GetValue(target)}", $"{parsed.GetValue(within)}", .. GroupOf(parsed)]);
         return AdminConnection.AddUrlOptions(new Command("admin", "Administers running replicas.")
         {
             AsJson,
@@ -58,17 +50,20 @@ internal static class AdminTool
         });
     }
 
-    private static Command Plain(string name, string description)
+    private static Command Plain(string name, string description) => Ask(new(name, description), static _ => []);
+
+    /// <summary>Makes a command send its own name, followed by its arguments.</summary>
+    private static Command Ask(Command command, Func<ParseResult, IEnumerable<string>> arguments)
     {
-        var command = new Command(name, description);
-        command.SetAction((parsed, stop) => AskAsync(parsed, stop, name.ToUpperInvariant()));
+        command.SetAction((parsed, stop) =>
+            AskAsync(parsed, [command.Name.ToUpperInvariant(), .. arguments(parsed)], static reply => reply, stop));
         return command;
     }
 
     private static Command Proof()
     {
-        var index = new Option<ulong?>("--index") { Description = "The write's log index. Default: the latest write." };
-        var file = new Option<string>("--out") { Description = "The file to create.", Required = true };
+        var index = Syntax.Option<ulong?>("--index", "The write's log index. Default: the latest write.");
+        var file = Syntax.Required<string>("--out", "The file to create.");
         var proof = new Command("proof", "Exports proof of a write, for 'verify-certificate'.") { index, file };
         proof.SetAction((parsed, stop) => AskAsync(
             parsed,
@@ -80,7 +75,7 @@ internal static class AdminTool
 
     private static Command Evidence()
     {
-        var folder = new Option<string?>("--out") { Description = "Also exports the evidence to this directory." };
+        var folder = Syntax.Option<string?>("--out", "Also exports the evidence to this directory.");
         var evidence = new Command("evidence", "HotStuff: lists the members caught equivocating.") { folder };
         evidence.SetAction((parsed, stop) => AskAsync(
             parsed, ["EVIDENCE"], reply => Exports.SaveEvidence(reply, parsed.GetValue(folder)), stop));
@@ -90,9 +85,9 @@ internal static class AdminTool
     private static Command RotateKey()
     {
         var file = new Argument<string>("FILE") { Description = "The member's new .pub file." };
-        var rotate = new Command("rotate-key", "HotStuff: approves a member's new key.") { file };
-        rotate.SetAction((parsed, stop) => AskAsync(parsed, stop, "ROTATE-KEY", KeyOf(parsed.GetRequiredValue(file))));
-        return rotate;
+        return Ask(
+            new("rotate-key", "HotStuff: approves a member's new key.") { file },
+            parsed => [KeyOf(parsed.GetRequiredValue(file))]);
     }
 
     private static string KeyOf(string file) => KeyInput.Read(() => KeyFiles.LoadMember(file)).ToString();
@@ -104,25 +99,17 @@ internal static class AdminTool
             Description = "The ID of a replica that waits to join, and its peer HOST:PORT. With a URL, several pairs.",
             Arity = new(2, ArgumentArity.OneOrMore.MaximumNumberOfValues),
         };
-        var key = new Option<string?>("--key") { Description = "HotStuff: the replica's .pub file." };
-        var add = new Command("add", "Adds replicas. With Raft they are learners until they catch up.") { pairs, key };
-        add.SetAction((parsed, stop) => AskAsync(
-            parsed,
-            stop,
-            [
-                "ADD", .. parsed.GetRequiredValue(pairs),
-                .. parsed.GetValue(key) is { } file ? [KeyOf(file)] : Array.Empty<string>(),
-            ]));
-        return add;
+        var key = Syntax.Option<string?>("--key", "HotStuff: the replica's .pub file.");
+        return Ask(
+            new("add", "Adds replicas. With Raft they are learners until they catch up.") { pairs, key },
+            parsed => parsed.GetRequiredValue(pairs).Concat(parsed.GetValue(key) is { } file ? [KeyOf(file)] : []));
     }
 
     private static Command Remove()
     {
         var ids = new Argument<uint[]>("REPLICA") { Description = "One ID, or with a URL several." };
         ids.Arity = ArgumentArity.OneOrMore;
-        var remove = new Command("remove", "Removes replicas.") { ids };
-        remove.SetAction((parsed, stop) => AskAsync(parsed, stop, ["REMOVE", .. parsed.GetValue(ids)!.Select(static id => $"{id}")]));
-        return remove;
+        return Ask(new("remove", "Removes replicas.") { ids }, parsed => parsed.GetValue(ids)!.Select(id => $"{id}"));
     }
 
     private static Command Replace()
@@ -135,46 +122,34 @@ internal static class AdminTool
         ];
         var replace = new Command("replace", "With a URL: replaces a replica.");
         Array.ForEach(arguments, replace.Add);
-        replace.SetAction((parsed, stop) =>
-            AskAsync(parsed, stop, ["REPLACE", .. arguments.Select(parsed.GetRequiredValue)]));
-        return replace;
+        return Ask(replace, parsed => arguments.Select(parsed.GetRequiredValue));
     }
 
-    private static Command Snapshot()
-    {
-        var snapshot = new Command("snapshot", "Makes the replica write a snapshot and trim its log.") { GroupName };
-        snapshot.SetAction((parsed, stop) => AskAsync(parsed, stop, ["SNAPSHOT", .. GroupOf(parsed)]));
-        return snapshot;
-    }
+    private static Command Snapshot() =>
+        Ask(new("snapshot", "Makes the replica write a snapshot and trim its log.") { GroupName }, GroupOf);
 
     private static Command Rebuild()
     {
-        var group = new Option<string>("--group") { Description = "The group's name.", Required = true };
-        var rebuild = new Command("rebuild", "With a URL: replaces this replica's state with a peer's.") { group };
-        rebuild.SetAction((parsed, stop) => AskAsync(parsed, stop, "REBUILD", parsed.GetRequiredValue(group)));
-        return rebuild;
+        var group = Syntax.Required<string>("--group", "The group's name.");
+        return Ask(
+            new("rebuild", "With a URL: replaces this replica's state with a peer's.") { group },
+            parsed => [parsed.GetRequiredValue(group)]);
     }
 
     private static string[] GroupOf(ParseResult parsed) => parsed.GetValue(GroupName) is { } name ? [name] : [];
 
     private static Command ForceRecover()
     {
-        var accept = new Option<bool>("--accept-data-loss")
-        {
-            Description = "Confirms that writes stored only on the lost replicas will be lost.",
-        };
+        var accept = Syntax.Option<bool>(
+            "--accept-data-loss", "Confirms that writes stored only on the lost replicas will be lost.");
         var recover = new Command(
             "force-recover", "Makes this replica the only member after a permanent loss of quorum.") { accept };
-        recover.SetAction((parsed, stop) => parsed.GetValue(accept)
-            ? AskAsync(parsed, stop, "FORCE-RECOVER", "accept-data-loss")
+        return Ask(recover, parsed => parsed.GetValue(accept)
+            ? ["accept-data-loss"]
             : throw new BadInputException(
                 "forced recovery may lose acknowledged writes; choose the survivor with the longest log (see 'admin "
                 + "status') and pass --accept-data-loss"));
-        return recover;
     }
-
-    private static Task<int> AskAsync(ParseResult parsed, CancellationToken stop, params string[] words) =>
-        AskAsync(parsed, words, static reply => reply, stop);
 
     /// <param name="export">Turns a successful reply into the JSON to show.</param>
     private static async Task<int> AskAsync(

@@ -21,10 +21,8 @@ internal static class BackupCommands
     internal static Command CreateBackup()
     {
         var file = new Argument<string>("FILE") { Description = "The file to create." };
-        var stale = new Option<bool>("--allow-stale")
-        {
-            Description = "Saves what the replica has applied, without a quorum. Recent writes may be missing.",
-        };
+        var stale = Syntax.Option<bool>(
+            "--allow-stale", "Saves what the replica has applied, without a quorum. Recent writes may be missing.");
         var command = new Command("backup", "Downloads and verifies a backup of a running replica.") { file, stale };
         command.SetAction((parsed, _) => BackUpAsync(parsed, parsed.GetRequiredValue(file), parsed.GetValue(stale)));
         return AdminConnection.AddUrlOptions(command);
@@ -33,20 +31,18 @@ internal static class BackupCommands
     internal static Command CreateRestore()
     {
         var file = new Argument<string>("FILE") { Description = "The backup, or - for standard input." };
-        var config = new Option<string?>("--config") { Description = "The key-value server's configuration." };
-        var from = new Option<string?>("--from-cluster")
-        {
-            Description = "The backup's cluster name or ID, if the restored cluster has a new one.",
-        };
+        var config = Syntax.Option<string?>("--config", "The key-value server's configuration.");
+        var from = Syntax.Option<string?>(
+            "--from-cluster", "The backup's cluster name or ID, if the restored cluster has a new one.");
         var command = new Command(
             "restore", "Creates a data directory from a backup. Run it for every initial member, instead of 'format'.")
         {
             file, config, from,
-            new Option<string?>("--directory") { Description = "For a hosted service: the data directory to create." },
-            new Option<uint>("--replica") { Description = "With --directory: the replica ID." },
-            new Option<string?>("--cluster") { Description = "With --directory: the cluster. Default: the backup's." },
-            new Option<int?>("--shards") { Description = "With --directory: the service's Shards. Default: 1." },
-            new Option<long?>("--segment-bytes") { Description = "With --directory: its SegmentBytes, if it sets it." },
+            Syntax.Option<string?>("--directory", "For a hosted service: the data directory to create."),
+            Syntax.Option<uint>("--replica", "With --directory: the replica ID."),
+            Syntax.Option<string?>("--cluster", "With --directory: the cluster. Default: the backup's."),
+            Syntax.Option<int?>("--shards", "With --directory: the service's Shards. Default: 1."),
+            Syntax.Option<long?>("--segment-bytes", "With --directory: its SegmentBytes, if it sets it."),
         };
         command.SetAction((parsed, _) => RestoreAsync(
             parsed,

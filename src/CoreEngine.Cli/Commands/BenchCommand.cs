@@ -19,23 +19,14 @@ namespace CoreEngine.Cli.Commands;
 /// <summary><c>coreengine bench --peers</c>: drives replicas that run elsewhere, shows what a client sees.</summary>
 internal static class BenchCommand
 {
-    private static readonly Option<string> Peers = new("--peers")
-    {
-        Description = "Client addresses of all replicas: ADDRESS:PORT, separated by commas. SETs go to the leader.",
-        Required = true,
-    };
+    private static readonly Option<string> Peers = Syntax.Required<string>(
+        "--peers", "Client addresses of all replicas: ADDRESS:PORT, separated by commas. SETs go to the leader.");
 
-    private static readonly Option<double> Seconds = new("--seconds")
-    {
-        Description = "Seconds to measure each row.",
-        DefaultValueFactory = static _ => 5,
-    };
+    private static readonly Option<double> Seconds =
+        Syntax.Option<double>("--seconds", 5, "Seconds to measure each row.");
 
-    private static readonly Option<int> Repetitions = new("--repetitions")
-    {
-        Description = "Number of repetitions; the median is reported.",
-        DefaultValueFactory = static _ => 3,
-    };
+    private static readonly Option<int> Repetitions =
+        Syntax.Option<int>("--repetitions", 3, "Number of repetitions; the median is reported.");
 
     private static readonly Option<int[]> Payloads = new("--payloads")
     {
@@ -51,23 +42,19 @@ internal static class BenchCommand
         DefaultValueFactory = static _ => [1, 16, 64, 256, 1024, 4096],
     };
 
-    private static readonly Option<string?> Cores = new("--cores")
-    {
-        Description = "CPU cores for the load threads, such as 2,3 or 4-7. To pin a replica's shards, set \"cores\" in "
-            + "its configuration.",
-    };
+    private static readonly Option<string?> Cores = Syntax.Option<string?>(
+        "--cores",
+        "CPU cores for the load threads, such as 2,3 or 4-7. To pin a replica's shards, set \"cores\" in "
+        + "its configuration.");
 
-    private static readonly Option<string?> Bind = new("--bind")
-    {
-        Description = "The name or local address of the network interface to send from.",
-    };
+    private static readonly Option<string?> Bind =
+        Syntax.Option<string?>("--bind", "The name or local address of the network interface to send from.");
 
-    private static readonly Option<FileInfo?> Page = new("--report")
-    {
-        Description = "Also runs open-loop tests and writes an HTML report with charts to this file.",
-    };
+    private static readonly Option<FileInfo?> Page = Syntax.Option<FileInfo?>(
+        "--report", "Also runs open-loop tests and writes an HTML report with charts to this file.");
 
-    private static readonly Option<FileInfo?> Json = new("--json") { Description = "Writes the rows to this file." };
+    private static readonly Option<FileInfo?> Json =
+        Syntax.Option<FileInfo?>("--json", "Writes the rows to this file.");
 
     internal static Command Create()
     {
@@ -205,12 +192,10 @@ internal static class BenchCommand
         int repetitions = parsed.GetValue(Repetitions);
         int[] payloads = parsed.GetRequiredValue(Payloads);
         int[] outstanding = parsed.GetRequiredValue(Outstanding);
-        Check(seconds is >= 0.1 and <= 3600, "--seconds: use 0.1 to 3600");
-        Check(repetitions is >= 1 and <= 100, "--repetitions: use 1 to 100");
-        Check(Array.TrueForAll(payloads, static value => value is >= 16 and <= 65_000), "--payloads: use 16 to 65000");
-        Check(
-            Array.TrueForAll(outstanding, static value => value is >= 1 and <= 65_536),
-            "--outstanding: use 1 to 65536");
+        Syntax.Check(seconds is >= 0.1 and <= 3600, "--seconds: use 0.1 to 3600");
+        Syntax.Check(repetitions is >= 1 and <= 100, "--repetitions: use 1 to 100");
+        Syntax.Check(payloads.All(static value => value is >= 16 and <= 65_000), "--payloads: use 16 to 65000");
+        Syntax.Check(outstanding.All(static value => value is >= 1 and <= 65_536), "--outstanding: use 1 to 65536");
         return new RemoteBenchSettings
         {
             Peers = EndpointText.ResolveAll("--peers", parsed.GetRequiredValue(Peers)),
@@ -222,13 +207,5 @@ internal static class BenchCommand
             Local = parsed.GetValue(Bind) is { } bind ? ReadBind(bind) : null,
             WithOpenLoops = parsed.GetValue(Page) is not null,
         };
-    }
-
-    private static void Check(bool holds, string complaint)
-    {
-        if (!holds)
-        {
-            throw new BadInputException(complaint);
-        }
     }
 }

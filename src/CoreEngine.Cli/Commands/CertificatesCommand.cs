@@ -15,34 +15,15 @@ internal static class CertificatesCommand
 
     internal static Command Create()
     {
-        var cluster = new Option<string>("--cluster")
-        {
-            Description = "The cluster's name, or the ID that 'coreengine format' printed.",
-            Required = true,
-        };
-        var replicas = new Option<int>("--replicas")
-        {
-            Description = "Issues certificates for replicas 1 to this ID.",
-            DefaultValueFactory = static _ => 3,
-        };
-        var directory = new Option<string>("--out")
-        {
-            Description = "The output directory, created if missing.",
-            DefaultValueFactory = static _ => "certificates",
-        };
-        var days = new Option<int>("--days")
-        {
-            Description = "Validity period in days.",
-            DefaultValueFactory = static _ => 90,
-        };
-        var newAuthority = new Option<bool>("--new-authority")
-        {
-            Description = "Only creates a new CA and adds it to trust.pem. Later runs issue certificates from it.",
-        };
-        var dropOld = new Option<bool>("--drop-old-authorities")
-        {
-            Description = "Only removes older CAs from trust.pem.",
-        };
+        var cluster =
+            Syntax.Required<string>("--cluster", "The cluster's name, or the ID that 'coreengine format' printed.");
+        var replicas = Syntax.Option<int>("--replicas", 3, "Issues certificates for replicas 1 to this ID.");
+        var directory = Syntax.Option<string>("--out", "certificates", "The output directory, created if missing.");
+        var days = Syntax.Option<int>("--days", 90, "Validity period in days.");
+        var newAuthority = Syntax.Option<bool>(
+            "--new-authority",
+            "Only creates a new CA and adds it to trust.pem. Later runs issue certificates from it.");
+        var dropOld = Syntax.Option<bool>("--drop-old-authorities", "Only removes older CAs from trust.pem.");
         var command = new Command(
             "certificates",
             "Creates a test CA and a certificate for each replica. Run it again to renew the certificates.")
@@ -51,9 +32,9 @@ internal static class CertificatesCommand
         };
         command.SetAction(parsed => Run(
             FormatCommand.ReadCluster(cluster.Name, parsed.GetRequiredValue(cluster))!.Value,
-            InRange("--replicas", parsed.GetRequiredValue(replicas), ReplicasTop),
+            parsed.RequireRange(replicas, 1, ReplicasTop),
             parsed.GetRequiredValue(directory),
-            TimeSpan.FromDays(InRange("--days", parsed.GetRequiredValue(days), DaysTop)),
+            TimeSpan.FromDays(parsed.RequireRange(days, 1, DaysTop)),
             parsed.GetValue(newAuthority),
             parsed.GetValue(dropOld)));
         return command;
@@ -133,8 +114,4 @@ internal static class CertificatesCommand
         Console.WriteLine("trust.pem now contains only the current CA");
         return ExitCode.Ok;
     }
-
-    private static int InRange(string option, int value, int top) => value >= 1 && value <= top
-        ? value
-        : throw new BadInputException($"{option}: is {value}; use 1 to {top}");
 }

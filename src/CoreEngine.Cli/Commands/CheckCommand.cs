@@ -23,11 +23,9 @@ internal static class CheckCommand
                 + "history. Traces of replicas on one machine are merged by time.",
             AllowMultipleArgumentsPerToken = true,
         };
-        var edn = new Option<string?>("--edn") { Description = "Also writes the history to this file as Jepsen EDN." };
-        var porcupine = new Option<string?>("--porcupine")
-        {
-            Description = "Also writes the history as Porcupine operations, in JSON Lines, to this file.",
-        };
+        var edn = Syntax.Option<string?>("--edn", "Also writes the history to this file as Jepsen EDN.");
+        var porcupine = Syntax.Option<string?>(
+            "--porcupine", "Also writes the history as Porcupine operations, in JSON Lines, to this file.");
         var command = new Command(
             "check", "Checks a history for linearizability or serializability, or validates a protocol trace.")
         {

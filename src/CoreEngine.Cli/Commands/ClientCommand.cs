@@ -12,38 +12,30 @@ internal static class ClientCommand
     private const int CountMax = 10_000;
     private const int BytesMax = 256 * 1024;
 
-    private static readonly Option<string> Connect = new("--connect")
-    {
-        Description = "Replicas as ADDRESS:PORT, separated by commas.",
-        Required = true,
-    };
+    private static readonly Option<string> Connect =
+        Syntax.Required<string>("--connect", "Replicas as ADDRESS:PORT, separated by commas.");
 
     private static readonly Option<int> Seconds =
-        Number("--seconds", 10, "Duration in seconds; 0 runs until standard input closes.");
+        Syntax.Option("--seconds", 10, "Duration in seconds; 0 runs until standard input closes.");
     private static readonly Option<int> Clients =
-        Number("--clients", 4, "Number of checked clients, which record one operation at a time.");
-    private static readonly Option<int> Keys = Number("--keys", 32, "Number of keys for checked clients.");
-    private static readonly Option<int> Reads = Number("--reads", 50, "Percentage of reads.");
-    private static readonly Option<int> Seed = Number("--seed", 1, "Random seed for the workload.");
+        Syntax.Option("--clients", 4, "Number of checked clients, which record one operation at a time.");
+    private static readonly Option<int> Keys = Syntax.Option("--keys", 32, "Number of keys for checked clients.");
+    private static readonly Option<int> Reads = Syntax.Option("--reads", 50, "Percentage of reads.");
+    private static readonly Option<int> Seed = Syntax.Option("--seed", 1, "Random seed for the workload.");
     private static readonly Option<int> ProcessBase =
-        Number("--process-base", 0, "First process id in the history; unique among client processes.");
+        Syntax.Option("--process-base", 0, "First process id in the history; unique among client processes.");
     private static readonly Option<int> ThinkMs =
-        Number("--think-ms", 0, "Pause of a checked client after each operation.");
+        Syntax.Option("--think-ms", 0, "Pause of a checked client after each operation.");
     private static readonly Option<int> Load =
-        Number("--load", 0, "Number of unrecorded, pipelining load clients; they use separate keys.");
+        Syntax.Option("--load", 0, "Number of unrecorded, pipelining load clients; they use separate keys.");
     private static readonly Option<int> Pipeline =
-        Number("--pipeline", 16, "Operations that a load client keeps in flight.");
-    private static readonly Option<int> ValueBytes = Number("--value-bytes", 16, "Value size for load clients.");
-    private static readonly Option<string?> History = new("--history")
-    {
-        Description = "Where the history is recorded (JSON Lines).",
-    };
+        Syntax.Option("--pipeline", 16, "Operations that a load client keeps in flight.");
+    private static readonly Option<int> ValueBytes = Syntax.Option("--value-bytes", 16, "Value size for load clients.");
+    private static readonly Option<string?> History =
+        Syntax.Option<string?>("--history", "Where the history is recorded (JSON Lines).");
 
-    private static readonly Option<string> Prefix = new("--prefix")
-    {
-        Description = "Key prefix for checked clients. No other client may write these keys.",
-        DefaultValueFactory = _ => "checked:",
-    };
+    private static readonly Option<string> Prefix = Syntax.Option<string>(
+        "--prefix", "checked:", "Key prefix for checked clients. No other client may write these keys.");
 
     internal static Command Create()
     {
@@ -55,9 +47,6 @@ internal static class ClientCommand
         command.SetAction((parsed, _) => RunAsync(ReadOptions(parsed)));
         return command;
     }
-
-    private static Option<int> Number(string name, int value, string description) =>
-        new(name) { Description = description, DefaultValueFactory = _ => value };
 
     private static async Task<int> RunAsync(WorkloadOptions options)
     {
@@ -71,31 +60,20 @@ internal static class ClientCommand
         return ExitCode.Ok;
     }
 
-    private static WorkloadOptions ReadOptions(ParseResult parsed)
+    private static WorkloadOptions ReadOptions(ParseResult parsed) => new()
     {
-        int Value(Option<int> option, int low, int high)
-        {
-            int value = parsed.GetRequiredValue(option);
-            return value >= low && value <= high
-                ? value
-                : throw new BadInputException($"{option.Name}: is {value}; use {low} to {high}");
-        }
-
-        return new WorkloadOptions
-        {
-            Endpoints = EndpointText.ResolveAll("--connect", parsed.GetRequiredValue(Connect)),
-            Duration = TimeSpan.FromSeconds(Value(Seconds, 0, 86_400)),
-            Clients = Value(Clients, 0, CountMax),
-            Keys = Value(Keys, 1, CountMax),
-            ReadPercent = Value(Reads, 0, 100),
-            Seed = (ulong)Value(Seed, 0, int.MaxValue),
-            ProcessBase = Value(ProcessBase, 0, int.MaxValue / 2),
-            Think = TimeSpan.FromMilliseconds(Value(ThinkMs, 0, 60_000)),
-            LoadClients = Value(Load, 0, CountMax),
-            Pipeline = Value(Pipeline, 1, CountMax),
-            ValueBytes = Value(ValueBytes, 0, BytesMax),
-            History = parsed.GetValue(History),
-            Prefix = parsed.GetRequiredValue(Prefix),
-        };
-    }
+        Endpoints = EndpointText.ResolveAll("--connect", parsed.GetRequiredValue(Connect)),
+        Duration = TimeSpan.FromSeconds(parsed.RequireRange(Seconds, 0, 86_400)),
+        Clients = parsed.RequireRange(Clients, 0, CountMax),
+        Keys = parsed.RequireRange(Keys, 1, CountMax),
+        ReadPercent = parsed.RequireRange(Reads, 0, 100),
+        Seed = (ulong)parsed.RequireRange(Seed, 0, int.MaxValue),
+        ProcessBase = parsed.RequireRange(ProcessBase, 0, int.MaxValue / 2),
+        Think = TimeSpan.FromMilliseconds(parsed.RequireRange(ThinkMs, 0, 60_000)),
+        LoadClients = parsed.RequireRange(Load, 0, CountMax),
+        Pipeline = parsed.RequireRange(Pipeline, 1, CountMax),
+        ValueBytes = parsed.RequireRange(ValueBytes, 0, BytesMax),
+        History = parsed.GetValue(History),
+        Prefix = parsed.GetRequiredValue(Prefix),
+    };
 }

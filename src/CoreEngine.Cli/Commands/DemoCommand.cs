@@ -19,39 +19,21 @@ internal static class DemoCommand
 
     internal static Command Create()
     {
-        var seconds = new Option<int>("--seconds")
-        {
-            Description = "Seconds of client load, not counting elections and restarts.",
-            DefaultValueFactory = _ => 20,
-        };
-        var history = new Option<string?>("--history")
-        {
-            Description = "Where the merged history of the checked clients is written.",
-        };
-        var keep = new Option<string?>("--keep")
-        {
-            Description = "A directory for data, logs and histories, kept afterwards.",
-        };
-        var tls = new Option<bool>("--tls")
-        {
-            Description = "Uses TLS 1.3 between replicas, with certificates created for this run.",
-        };
-        var documents = new Option<bool>("--crdt")
-        {
-            Description = "Runs the CRDT demo instead: replicas edit a document during a partition, then merge.",
-        };
-        var text = new Option<bool>("--text")
-        {
-            Description = "Runs the text demo instead: replicas type into one text during a partition, then merge.",
-        };
-        var byzantine = new Option<bool>("--byzantine")
-        {
-            Description = "Runs four HotStuff replicas instead, one of which equivocates, and prints the evidence.",
-        };
-        var bank = new Option<bool>("--bank")
-        {
-            Description = "Runs bank transfers on five replicas instead, through a shard split, kills and a partition.",
-        };
+        var seconds =
+            Syntax.Option<int>("--seconds", 20, "Seconds of client load, not counting elections and restarts.");
+        var history =
+            Syntax.Option<string?>("--history", "Where the merged history of the checked clients is written.");
+        var keep = Syntax.Option<string?>("--keep", "A directory for data, logs and histories, kept afterwards.");
+        var tls =
+            Syntax.Option<bool>("--tls", "Uses TLS 1.3 between replicas, with certificates created for this run.");
+        var documents = Syntax.Option<bool>(
+            "--crdt", "Runs the CRDT demo instead: replicas edit a document during a partition, then merge.");
+        var text = Syntax.Option<bool>(
+            "--text", "Runs the text demo instead: replicas type into one text during a partition, then merge.");
+        var byzantine = Syntax.Option<bool>(
+            "--byzantine", "Runs four HotStuff replicas instead, one of which equivocates, and prints the evidence.");
+        var bank = Syntax.Option<bool>(
+            "--bank", "Runs bank transfers on five replicas instead, through a shard split, kills and a partition.");
         var command =
             new Command("demo", "Runs three replicas under load, kills them and checks the clients' history.")
         {

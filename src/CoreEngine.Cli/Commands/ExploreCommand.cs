@@ -15,29 +15,26 @@ internal static class ExploreCommand
 
     internal static Command Create()
     {
-        Option<int> terms = Number("--terms", "Highest term of an election, 1 to 7.", Defaults.TermMax);
-        Option<int> timeouts = Number("--timeouts", "Election timeouts and step-downs.", Defaults.Timeouts);
-        Option<int> entries = Number("--entries", "Commands, not counting no-op entries.", Defaults.Entries);
-        Option<int> crashes = Number("--crashes", "Crashes that lose unwritten state.", Defaults.Crashes);
-        Option<int> duplicates = Number("--duplicates", "Messages that arrive twice.", Defaults.Duplicates);
-        Option<int> drops = Number("--drops", "Explicit drops (any message may also never arrive).", Defaults.Drops);
-        Option<int> heartbeats = Number("--heartbeats", "Leader heartbeats.", Defaults.Heartbeats);
-        Option<int> resends = Number("--resends", "Retransmissions.", Defaults.Resends);
-        var members = new Option<string>("--members")
-        {
-            Description = $"Membership scenario: {string.Join(", ", PlanNames())}.",
-            DefaultValueFactory = static _ => MemberPlan.Fixed.Name,
-        };
-        Option<int> changes = Number("--changes", "Membership changes.", Defaults.Changes);
-        Option<int> snapshots = Number("--snapshots", "Snapshots; each trims the log.", Defaults.Snapshots);
-        Option<int> transfers = Number("--transfers", "Snapshots that a leader sends.", Defaults.Transfers);
-        Option<int> flight = Number("--in-flight", "Messages in flight, 2 to 48.", Defaults.InFlightMax);
-        Option<int> batch = Number("--batch", "Entries in one message.", Defaults.AppendEntriesMax);
-        Option<int> depth = Number("--depth", "Maximum search depth.", int.MaxValue);
-        Option<int> states = Number("--states-max", "Distinct states.", Defaults.StatesMax);
-        var minutes = new Option<double?>("--minutes") { Description = "Time limit in minutes." };
-        var writes = new Option<bool>("--writes-apart") { Description = "Every completion of a write is a step." };
-        var preVotes = new Option<bool>("--pre-votes") { Description = "Explores the messages of pre-votes too." };
+        var terms = Syntax.Option("--terms", Defaults.TermMax, "Highest term of an election, 1 to 7.");
+        var timeouts = Syntax.Option("--timeouts", Defaults.Timeouts, "Election timeouts and step-downs.");
+        var entries = Syntax.Option("--entries", Defaults.Entries, "Commands, not counting no-op entries.");
+        var crashes = Syntax.Option("--crashes", Defaults.Crashes, "Crashes that lose unwritten state.");
+        var duplicates = Syntax.Option("--duplicates", Defaults.Duplicates, "Messages that arrive twice.");
+        var drops = Syntax.Option("--drops", Defaults.Drops, "Explicit drops (any message may also never arrive).");
+        var heartbeats = Syntax.Option("--heartbeats", Defaults.Heartbeats, "Leader heartbeats.");
+        var resends = Syntax.Option("--resends", Defaults.Resends, "Retransmissions.");
+        var members = Syntax.Option<string>(
+            "--members", MemberPlan.Fixed.Name, $"Membership scenario: {string.Join(", ", PlanNames())}.");
+        var changes = Syntax.Option("--changes", Defaults.Changes, "Membership changes.");
+        var snapshots = Syntax.Option("--snapshots", Defaults.Snapshots, "Snapshots; each trims the log.");
+        var transfers = Syntax.Option("--transfers", Defaults.Transfers, "Snapshots that a leader sends.");
+        var flight = Syntax.Option("--in-flight", Defaults.InFlightMax, "Messages in flight, 2 to 48.");
+        var batch = Syntax.Option("--batch", Defaults.AppendEntriesMax, "Entries in one message.");
+        var depth = Syntax.Option("--depth", int.MaxValue, "Maximum search depth.");
+        var states = Syntax.Option("--states-max", Defaults.StatesMax, "Distinct states.");
+        var minutes = Syntax.Option<double?>("--minutes", "Time limit in minutes.");
+        var writes = Syntax.Option<bool>("--writes-apart", "Every completion of a write is a step.");
+        var preVotes = Syntax.Option<bool>("--pre-votes", "Explores the messages of pre-votes too.");
         var command = new Command("explore", "Tries every order of events on a few real Raft cores, within bounds.")
         {
             terms, timeouts, entries, crashes, duplicates, drops, heartbeats, resends, flight, batch, depth, states,
@@ -61,21 +58,14 @@ internal static class ExploreCommand
             AppendEntriesMax = In("--batch", parsed.GetValue(batch), 1, 8),
             DepthMax = In("--depth", parsed.GetValue(depth), 1, int.MaxValue),
             StatesMax = In("--states-max", parsed.GetValue(states), 1, 400_000_000),
-            TimeMax = TimeOf(parsed, minutes),
+            TimeMax = parsed.RequireRange(minutes, 0, OptionRange.MinutesMax) is { } limit
+                ? TimeSpan.FromMinutes(limit)
+                : TimeSpan.MaxValue,
             WritesApart = parsed.GetValue(writes),
             PreVotes = parsed.GetValue(preVotes),
         }));
         return command;
     }
-
-    private static TimeSpan TimeOf(ParseResult parsed, Option<double?> minutes)
-    {
-        parsed.RequireRange(minutes, 0, OptionRange.MinutesMax);
-        return parsed.GetValue(minutes) is { } limit ? TimeSpan.FromMinutes(limit) : TimeSpan.MaxValue;
-    }
-
-    private static Option<int> Number(string name, string description, int value) =>
-        new(name) { Description = description, DefaultValueFactory = _ => value };
 
     private static IEnumerable<string> PlanNames() => MemberPlan.All.Select(static plan => plan.Name);
 

@@ -21,17 +21,11 @@ internal static class FeedCommand
 
     internal static Command Create()
     {
-        var after = new Option<string>("--after")
-        {
-            Description = "The position of the last line that you have, a log index, or 'now'. 0 is the start.",
-            DefaultValueFactory = static _ => "0",
-        };
-        var follow = new Option<bool>("--follow") { Description = "Waits for new commands until it is interrupted." };
-        var json = new Option<bool>("--json") { Description = "Prints one JSON object per line." };
-        var stale = new Option<bool>("--allow-stale")
-        {
-            Description = "Starts without a quorum. Recent writes may be missing.",
-        };
+        var after = Syntax.Option<string>(
+            "--after", "0", "The position of the last line that you have, a log index, or 'now'. 0 is the start.");
+        var follow = Syntax.Option<bool>("--follow", "Waits for new commands until it is interrupted.");
+        var json = Syntax.Option<bool>("--json", "Prints one JSON object per line.");
+        var stale = Syntax.Option<bool>("--allow-stale", "Starts without a quorum. Recent writes may be missing.");
         var command = new Command("feed", "Prints the committed commands of a running replica's key-value store.")
         {
             after, follow, json, stale,

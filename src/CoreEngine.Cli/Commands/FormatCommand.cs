@@ -21,24 +21,14 @@ internal static class FormatCommand
             Description = "Empty or missing directories. Several become replicas 1, 2, ... of one cluster.",
             Arity = ArgumentArity.OneOrMore,
         };
-        var replica = new Option<uint?>("--replica")
-        {
-            Description = "The replica ID, from 1. Only with a single DIR. Default: 1.",
-        };
-        var cluster = new Option<string?>("--cluster")
-        {
-            Description = "The cluster's name, or its ID of 32 hexadecimal digits. Default: a new random ID.",
-        };
-        var segmentBytes = new Option<long>("--segment-bytes")
-        {
-            Description = "Log segment size, a multiple of 1 MiB. Must match segmentBytes in the configuration.",
-            DefaultValueFactory = _ => SegmentBytesDefault,
-        };
-        var shards = new Option<int>("--shards")
-        {
-            Description = "Number of shards, each with a log and a thread. Must match shards in the configuration.",
-            DefaultValueFactory = _ => 1,
-        };
+        var replica = Syntax.Option<uint?>("--replica", "The replica ID, from 1. Only with a single DIR. Default: 1.");
+        var cluster = Syntax.Option<string?>(
+            "--cluster", "The cluster's name, or its ID of 32 hexadecimal digits. Default: a new random ID.");
+        var segmentBytes = Syntax.Option<long>(
+            "--segment-bytes", SegmentBytesDefault,
+            "Log segment size, a multiple of 1 MiB. Must match segmentBytes in the configuration.");
+        var shards = Syntax.Option<int>(
+            "--shards", 1, "Number of shards, each with a log and a thread. Must match shards in the configuration.");
         var command = new Command("format", "Prepares data directories for the replicas of a cluster.")
         {
             directories, replica, cluster, segmentBytes, shards,
@@ -75,35 +65,17 @@ internal static class FormatCommand
 
     private static void Verify(string[] directories, uint? replica, long segmentBytes, int shards)
     {
-        if (replica == 0)
-        {
-            throw new BadInputException("--replica: is 0; replica IDs start at 1");
-        }
-
-        if (replica is not null && directories.Length > 1)
-        {
-            throw new BadInputException("--replica: needs a single DIR; several directories get the IDs 1, 2, ...");
-        }
-
-        if (segmentBytes < 1024 * 1024 || segmentBytes % (1024 * 1024) != 0)
-        {
-            throw new BadInputException($"--segment-bytes: is {segmentBytes}, must be a multiple of 1048576 (1 MiB)");
-        }
-
-        if (shards is < 1 or > ShardsTop)
-        {
-            throw new BadInputException($"--shards: is {shards}, must be from 1 to {ShardsTop}");
-        }
-
+        Syntax.Check(replica != 0, "--replica: is 0; replica IDs start at 1");
+        Syntax.Check(
+            replica is null || directories.Length <= 1,
+            "--replica: needs a single DIR; several directories get the IDs 1, 2, ...");
+        Syntax.Check(
+            segmentBytes >= 1024 * 1024 && segmentBytes % (1024 * 1024) == 0,
+            $"--segment-bytes: is {segmentBytes}, must be a multiple of 1048576 (1 MiB)");
+        Syntax.Check(shards is >= 1 and <= ShardsTop, $"--shards: is {shards}, must be from 1 to {ShardsTop}");
         var seen = new HashSet<string>(StringComparer.Ordinal);
-        foreach (string directory in directories)
-        {
-            if (!seen.Add(Path.GetFullPath(directory)))
-            {
-                throw new BadInputException(
-                    $"DIR: {directory} is listed twice; each replica needs its own directory");
-            }
-        }
+        string? twice = Array.Find(directories, directory => !seen.Add(Path.GetFullPath(directory)));
+        Syntax.Check(twice is null, $"DIR: {twice} is listed twice; each replica needs its own directory");
     }
 
     private static void ShowNext(string[] directories, ClusterId cluster, long segmentBytes, int shards)

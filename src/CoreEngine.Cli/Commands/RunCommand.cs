@@ -25,19 +25,12 @@ internal static class RunCommand
 
     internal static Command Create()
     {
-        var config = new Option<string>("--config")
-        {
-            Description = "The replica's configuration: JSON with comments, see the sample replica.json.",
-            Required = true,
-        };
-        var trace = new Option<string?>("--protocol-trace")
-        {
-            Description = "Appends the protocol's steps to this file, for 'check --trace'. Slow: for tests.",
-        };
-        var join = new Option<bool>("--join")
-        {
-            Description = "Joins a running cluster: waits until 'coreengine admin add' adds this replica.",
-        };
+        var config = Syntax.Required<string>(
+            "--config", "The replica's configuration: JSON with comments, see the sample replica.json.");
+        var trace = Syntax.Option<string?>(
+            "--protocol-trace", "Appends the protocol's steps to this file, for 'check --trace'. Slow: for tests.");
+        var join = Syntax.Option<bool>(
+            "--join", "Joins a running cluster: waits until 'coreengine admin add' adds this replica.");
         var withParent = new Option<bool>("--stop-with-parent")
         {
             Description = "Stops when standard input closes, so that the replica cannot outlive its parent.",

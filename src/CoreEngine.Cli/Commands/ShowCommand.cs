@@ -15,11 +15,8 @@ internal static class ShowCommand
             Description = "The demonstration to run. Omit it to list them.",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var seed = new Option<ulong>("--seed")
-        {
-            Description = "Random seed; the same seed gives the same output.",
-            DefaultValueFactory = _ => Demonstrator.DefaultSeed,
-        };
+        var seed = Syntax.Option<ulong>(
+            "--seed", Demonstrator.DefaultSeed, "Random seed; the same seed gives the same output.");
         var command = new Command("show", "Demonstrates results from distributed systems theory in the simulator.")
         {
             word, seed,

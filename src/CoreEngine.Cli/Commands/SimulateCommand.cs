@@ -57,16 +57,14 @@ internal static class SimulateCommand
 
     private static int Run(SimulateArguments arguments, ParseResult parsed)
     {
-        int faultSeconds = parsed.GetValue(arguments.Seconds);
-        int jobs = parsed.GetValue(arguments.Jobs);
+        int faultSeconds = parsed.RequireRange(arguments.Seconds, 1, 1_000_000);
+        int jobs = parsed.RequireRange(arguments.Jobs, 1, 1024);
         string directory = parsed.GetValue(arguments.Save)!;
-        parsed.RequireRange(arguments.Seconds, 1, 1_000_000);
-        parsed.RequireRange(arguments.Jobs, 1, 1024);
         parsed.RequireRange(arguments.Seeds, 1, int.MaxValue);
         parsed.RequireRange(arguments.Steps, 0, long.MaxValue);
         parsed.RequireRange(arguments.Minutes, 0, OptionRange.MinutesMax);
         parsed.RequireRange(arguments.Hours, 0, 1_000_000);
-        Check(Directory.Exists(directory), $"there is no directory '{directory}' for --save; make it first");
+        Syntax.Check(Directory.Exists(directory), $"there is no directory '{directory}' for --save; make it first");
         if (parsed.GetValue(arguments.Byzantine))
         {
             return RunByzantine(arguments, parsed, faultSeconds);
@@ -75,7 +73,7 @@ internal static class SimulateCommand
         if (parsed.GetValue(arguments.Gate))
         {
             double hours = parsed.GetValue(arguments.Hours);
-            Check(hours > 0, "--hours must be above 0");
+            Syntax.Check(hours > 0, "--hours must be above 0");
             return new ReleaseGate(parsed.GetValue(arguments.Notes)!, hours, jobs).Run();
         }
 
@@ -86,7 +84,7 @@ internal static class SimulateCommand
                 RunOne(one with { Protocol = emit }, parsed.GetValue(arguments.Trace), shrunk));
         }
 
-        Check(
+        Syntax.Check(
             parsed.GetValue(arguments.Protocol) is null,
             "--protocol-trace records a single run: specify --seed S or --plan FILE");
 
@@ -100,7 +98,7 @@ internal static class SimulateCommand
             arguments.Plan, arguments.Shrink, arguments.Steps, arguments.Protocol, arguments.Documents, arguments.Gate,
         ];
         Option? given = Array.Find(raftOnly, option => parsed.GetResult(option) is { Implicit: false });
-        Check(given is null, $"{given?.Name} does not work with --byzantine; omit one of them");
+        Syntax.Check(given is null, $"{given?.Name} does not work with --byzantine; omit one of them");
         if (OneOf(arguments, parsed, faultSeconds) is not { } one)
         {
             return RunMany(arguments, parsed, faultSeconds);
@@ -114,7 +112,7 @@ internal static class SimulateCommand
     {
         double? soak = parsed.GetValue(arguments.Minutes);
         int? count = parsed.GetValue(arguments.Seeds);
-        Check(
+        Syntax.Check(
             soak is not null || count is not null,
             "specify --seed S, --plan FILE, --seeds N, --minutes M or --release-gate");
         bool isDrawn = soak is not null && parsed.GetResult(arguments.First) is null or { Implicit: true };
@@ -137,9 +135,9 @@ internal static class SimulateCommand
     {
         ulong? seed = parsed.GetValue(arguments.Seed);
         string? path = parsed.GetValue(arguments.Plan);
-        Check(seed is null || path is null, "--plan contains its own seed; omit --seed");
+        Syntax.Check(seed is null || path is null, "--plan contains its own seed; omit --seed");
         long hashEvery = parsed.GetValue(arguments.HashEvery) ?? long.MaxValue;
-        Check(hashEvery > 0, "--hash-every must be at least 1");
+        Syntax.Check(hashEvery > 0, "--hash-every must be at least 1");
         SimulatorOptions? one = path is not null ? OptionsOfPlan(path)
             : seed is { } number ? new SimulatorOptions { Seed = number, FaultsNs = faultSeconds * Second }
             : null;
@@ -151,14 +149,6 @@ internal static class SimulateCommand
             HashWriter = static (events, hash) => Console.WriteLine(
                 $"after {events} events: hash {hash:x16}"),
         };
-    }
-
-    private static void Check(bool holds, string complaint)
-    {
-        if (!holds)
-        {
-            throw new BadInputException(complaint);
-        }
     }
 
     /// <param name="directory">For the script, when a failure is to be shrunk; null when not.</param>

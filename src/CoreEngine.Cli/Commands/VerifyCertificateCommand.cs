@@ -25,10 +25,8 @@ internal static class VerifyCertificateCommand
             Required = true,
             AllowMultipleArgumentsPerToken = true,
         };
-        var export = new Option<string?>("--export")
-        {
-            Description = "A directory for a valid proof's command.bin, checkpoint.bin and checkpoint.sig.",
-        };
+        var export = Syntax.Option<string?>(
+            "--export", "A directory for a valid proof's command.bin, checkpoint.bin and checkpoint.sig.");
         var command = new Command("verify-certificate", "Verifies a commit proof or exported evidence offline.")
         {
             file, keys, export,

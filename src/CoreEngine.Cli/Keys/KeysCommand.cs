@@ -19,27 +19,17 @@ internal static class KeysCommand
         Recursive = true,
     };
 
-    private static readonly Option<uint> Replica =
-        new("--replica") { Description = "The replica's ID.", Required = true };
+    private static readonly Option<uint> Replica = Syntax.Required<uint>("--replica", "The replica's ID.");
 
-    private static readonly Option<string?> Members = new("--members")
-    {
-        Description = "The concatenated .pub files of the current members. Default: members.pem in the key directory.",
-    };
+    private static readonly Option<string?> Members = Syntax.Option<string?>(
+        "--members", "The concatenated .pub files of the current members. Default: members.pem in the key directory.");
 
     internal static Command Create()
     {
-        var replicas = new Option<int>("--replicas")
-        {
-            Description = "Creates keys for replicas 1 to this ID.",
-            DefaultValueFactory = static _ => 4,
-        };
-        var import = new Option<string?>("--import") { Description = "Uses this Ed25519 private key (PKCS #8 PEM)." };
-        var exchange = new Option<string>("--exchange")
-        {
-            Description = "A directory for the members' messages, shared or copied between them. It holds no secret.",
-            Required = true,
-        };
+        var replicas = Syntax.Option<int>("--replicas", 4, "Creates keys for replicas 1 to this ID.");
+        var import = Syntax.Option<string?>("--import", "Uses this Ed25519 private key (PKCS #8 PEM).");
+        var exchange = Syntax.Required<string>(
+            "--exchange", "A directory for the members' messages, shared or copied between them. It holds no secret.");
         var add = new Command("add", "Creates one replica's first or next key.") { Replica, import };
         var deal = new Command("deal", "Creates a threshold key and all of its shares on this machine.") { Members };
         var dkg = new Command("dkg", "Takes this replica's next step in creating a threshold key without a dealer.")

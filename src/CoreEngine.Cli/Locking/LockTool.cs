@@ -30,28 +30,16 @@ internal static class LockTool
         Arity = ArgumentArity.OneOrMore,
     };
 
-    private static readonly Option<string> Connect = new("--connect")
-    {
-        Description = "Client addresses as HOST:PORT, separated by commas. Name several to survive the loss of one.",
-        Required = true,
-    };
+    private static readonly Option<string> Connect = Syntax.Required<string>(
+        "--connect", "Client addresses as HOST:PORT, separated by commas. Name several to survive the loss of one.");
 
-    private static readonly Option<double?> WaitSeconds = new("--timeout")
-    {
-        Description = $"Seconds to wait before exiting with {TimedOut}; 0 does not wait. Default: forever.",
-    };
+    private static readonly Option<double?> WaitSeconds = Syntax.Option<double?>(
+        "--timeout", $"Seconds to wait before exiting with {TimedOut}; 0 does not wait. Default: forever.");
 
-    private static readonly Option<double> LeaseSeconds = new("--lease")
-    {
-        Description = "Seconds for which the lock stays taken if this process dies or is cut off.",
-        DefaultValueFactory = static _ => 10,
-    };
+    private static readonly Option<double> LeaseSeconds = Syntax.Option<double>(
+        "--lease", 10, "Seconds for which the lock stays taken if this process dies or is cut off.");
 
-    private static readonly Option<int> Count = new("--count")
-    {
-        Description = "How many may hold the lock at once.",
-        DefaultValueFactory = static _ => 1,
-    };
+    private static readonly Option<int> Count = Syntax.Option<int>("--count", 1, "How many may hold the lock at once.");
 
     internal static Command Create()
     {

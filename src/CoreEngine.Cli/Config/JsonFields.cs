@@ -98,53 +98,41 @@ internal ref struct JsonFields
         _peer = null;
     }
 
-    internal string Text()
+    internal string Text() =>
+        _json.TokenType == JsonTokenType.String && _json.GetString() is { Length: > 0 } text
+            ? text
+            : Reject("must be a non-empty string", string.Empty);
+
+    /// <summary>One of several words. After a complaint, the value of the first.</summary>
+    internal T Choice<T>(params (string Word, T Value)[] choices)
     {
-        if (_json.TokenType == JsonTokenType.String && _json.GetString() is { Length: > 0 } text)
+        string text = Text();
+        int found = Array.FindIndex(choices, choice => choice.Word == text);
+        if (found < 0)
         {
-            return text;
+            string[] words = Array.ConvertAll(choices, static choice => $"\"{choice.Word}\"");
+            Complain($"must be {string.Join(", ", words[..^1])} or {words[^1]}");
         }
 
-        Reject("must be a non-empty string");
-        return string.Empty;
+        return choices[int.Max(found, 0)].Value;
     }
 
-    internal IPEndPoint Endpoint()
-    {
-        if (_json.TokenType == JsonTokenType.String
-            && EndpointText.TryParse(_json.GetString()!, out IPEndPoint? endpoint))
-        {
-            return endpoint;
-        }
-
-        Reject($"is not an address; {EndpointText.Remedy}");
-        return new IPEndPoint(IPAddress.Loopback, 0);
-    }
+    internal IPEndPoint Endpoint() =>
+        _json.TokenType == JsonTokenType.String && EndpointText.TryParse(_json.GetString()!, out IPEndPoint? endpoint)
+            ? endpoint
+            : Reject($"is not an address; {EndpointText.Remedy}", new IPEndPoint(IPAddress.Loopback, 0));
 
     /// <summary>An address to connect to, which may have a host name.</summary>
-    internal EndPoint RemoteEndpoint()
-    {
-        if (_json.TokenType == JsonTokenType.String
-            && EndpointText.TryParseRemote(_json.GetString()!, out EndPoint? endpoint))
-        {
-            return endpoint;
-        }
-
-        Reject($"is not an address; {EndpointText.RemoteRemedy}");
-        return new IPEndPoint(IPAddress.Loopback, 0);
-    }
+    internal EndPoint RemoteEndpoint() =>
+        _json.TokenType == JsonTokenType.String && EndpointText.TryParseRemote(_json.GetString()!, out var endpoint)
+            ? endpoint
+            : Reject($"is not an address; {EndpointText.RemoteRemedy}", new IPEndPoint(IPAddress.Loopback, 0));
 
     /// <summary>A value that is true or false; else complains.</summary>
-    internal bool Flag()
-    {
-        if (_json.TokenType is JsonTokenType.True or JsonTokenType.False)
-        {
-            return _json.GetBoolean();
-        }
-
-        Reject("must be true or false");
-        return false;
-    }
+    internal bool Flag() =>
+        _json.TokenType is JsonTokenType.True or JsonTokenType.False
+            ? _json.GetBoolean()
+            : Reject("must be true or false", false);
 
     /// <summary>A list of whole numbers; else complains.</summary>
     internal List<int> Wholes()
@@ -152,8 +140,7 @@ internal ref struct JsonFields
         var numbers = new List<int>();
         if (!BeginArray())
         {
-            Reject("must be a list of whole numbers, such as [2, 3]");
-            return numbers;
+            return Reject("must be a list of whole numbers, such as [2, 3]", numbers);
         }
 
         while (_json.Read() && _json.TokenType != JsonTokenType.EndArray)
@@ -166,27 +153,22 @@ internal ref struct JsonFields
 
     internal int Whole() => (int)Number(int.MinValue, int.MaxValue);
 
-    internal long Number(long low, long high)
-    {
-        if (_json.TokenType == JsonTokenType.Number && _json.TryGetInt64(out long number) && number >= low
-            && number <= high)
-        {
-            return number;
-        }
-
-        Reject($"must be a whole number from {low} to {high}");
-        return 0;
-    }
+    internal long Number(long low, long high) =>
+        _json.TokenType == JsonTokenType.Number && _json.TryGetInt64(out long number) && number >= low && number <= high
+            ? number
+            : Reject($"must be a whole number from {low} to {high}", 0);
 
     internal void Skip() => _json.Skip();
 
     internal readonly void Complain(string complaint) => _complaints.Add(Setting, complaint, Line());
 
     /// <summary>The value is of a wrong kind: it is passed over whole, so that reading goes on behind it.</summary>
-    private void Reject(string complaint)
+    /// <summary>Complains about the current value and skips it. Reading continues with the placeholder.</summary>
+    internal T Reject<T>(string complaint, T placeholder)
     {
         Complain(complaint);
         _json.Skip();
+        return placeholder;
     }
 
     private readonly int Line()

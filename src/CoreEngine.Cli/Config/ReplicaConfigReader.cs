@@ -24,6 +24,15 @@ internal static class ReplicaConfigReader
         + "protocol, keys, roundsPerLeader, "
         + "allowUnauthenticatedPeers";
 
+    private static readonly (string, DiskRing)[] Rings =
+        [("auto", DiskRing.Auto), ("portable", DiskRing.Portable), ("io_uring", DiskRing.IoUring)];
+
+    private static readonly (string, PeerTransport)[] Transports =
+    [
+        ("auto", PeerTransport.Auto), ("pipelines", PeerTransport.Pipelines), ("io_uring", PeerTransport.IoUring),
+        ("fabric", PeerTransport.Fabric),
+    ];
+
     /// <summary>Reads and checks a file. A relative data directory is meant from where the file stands.</summary>
     /// <exception cref="BadInputException">Names everything that is wrong, with the remedies.</exception>
     internal static ReplicaConfig Load(string path, bool needsDirectory = true)
@@ -122,123 +131,36 @@ internal static class ReplicaConfigReader
                 "tlsTrust" => config with { TlsTrust = fields.Text() },
                 "tlsReloadSeconds" => config with { TlsReloadSeconds = fields.Whole() },
                 "maxMemoryBytes" => config with { MaxMemoryBytes = fields.Number(1 << 20, 1 << 30) },
-                _ => ReadRetention(ref fields, config, key),
+                "retainLogSeconds" => config with { RetainLogSeconds = fields.Number(0, int.MaxValue) },
+                "retainLogBytes" => config with { RetainLogBytes = fields.Number(0, long.MaxValue) },
+                "protocol" => config with { IsHotStuff = fields.Choice(("raft", false), ("hotstuff", true)) },
+                "keys" => config with { Keys = fields.Text() },
+                "roundsPerLeader" => config with { RoundsPerLeader = (int)fields.Number(0, int.MaxValue) },
+                "allowUnauthenticatedPeers" => config with { AllowUnauthenticatedPeers = fields.Flag() },
+                "clientTlsCertificate" => config with { ClientTlsCertificate = fields.Text() },
+                "clientTlsKey" => config with { ClientTlsKey = fields.Text() },
+                "clientPasswordFile" => config with { ClientPasswordFile = fields.Text() },
+                "adminPasswordFile" => config with { AdminPasswordFile = fields.Text() },
+                "peerTransport" => config with { PeerTransport = fields.Choice(Transports) },
+                "fabricProvider" => config with { FabricProvider = fields.Text() },
+                "fabricInterface" => config with { FabricInterface = fields.Text() },
+                "trustedNetwork" => config with { TrustedNetwork = fields.Flag() },
+                "heartbeatMs" => config with { HeartbeatMs = fields.Whole() },
+                "electionMinMs" => config with { ElectionMinMs = fields.Whole() },
+                "electionMaxMs" => config with { ElectionMaxMs = fields.Whole() },
+                "proposalTimeoutMs" => config with { ProposalTimeoutMs = fields.Whole() },
+                "spinMicros" => config with { SpinMicros = fields.Whole() },
+                "gatherMicros" => config with { GatherMicros = fields.Whole() },
+                "segmentBytes" => config with { SegmentBytes = fields.Number(0, long.MaxValue) },
+                "shards" => config with { Shards = fields.Whole() },
+                "diskRing" => config with { DiskRing = fields.Choice(Rings) },
+                "join" => config with { Join = fields.Flag() },
+                "connectionsMax" => config with { ConnectionsMax = fields.Whole() },
+                _ => fields.Reject($"is not a known setting; remove it, or use one of: {Keys}", config),
             };
         }
 
         return config;
-    }
-
-    private static ReplicaConfig ReadRetention(ref JsonFields fields, ReplicaConfig config, string key) => key switch
-    {
-        "retainLogSeconds" => config with { RetainLogSeconds = fields.Number(0, int.MaxValue) },
-        "retainLogBytes" => config with { RetainLogBytes = fields.Number(0, long.MaxValue) },
-        _ => ReadSigning(ref fields, config, key),
-    };
-
-    private static ReplicaConfig ReadSigning(ref JsonFields fields, ReplicaConfig config, string key) => key switch
-    {
-        "protocol" => config with { IsHotStuff = ReadIsHotStuff(ref fields) },
-        "keys" => config with { Keys = fields.Text() },
-        "roundsPerLeader" => config with { RoundsPerLeader = (int)fields.Number(0, int.MaxValue) },
-        "allowUnauthenticatedPeers" => config with { AllowUnauthenticatedPeers = fields.Flag() },
-        _ => ReadClientPort(ref fields, config, key),
-    };
-
-    private static ReplicaConfig ReadClientPort(ref JsonFields fields, ReplicaConfig config, string key) => key switch
-    {
-        "clientTlsCertificate" => config with { ClientTlsCertificate = fields.Text() },
-        "clientTlsKey" => config with { ClientTlsKey = fields.Text() },
-        "clientPasswordFile" => config with { ClientPasswordFile = fields.Text() },
-        "adminPasswordFile" => config with { AdminPasswordFile = fields.Text() },
-        _ => ReadNetwork(ref fields, config, key),
-    };
-
-    private static ReplicaConfig ReadNetwork(ref JsonFields fields, ReplicaConfig config, string key) => key switch
-    {
-        "peerTransport" => config with { PeerTransport = ReadTransport(ref fields) },
-        "fabricProvider" => config with { FabricProvider = fields.Text() },
-        "fabricInterface" => config with { FabricInterface = fields.Text() },
-        "trustedNetwork" => config with { TrustedNetwork = fields.Flag() },
-        _ => ReadLimits(ref fields, config, key),
-    };
-
-    private static bool ReadIsHotStuff(ref JsonFields fields)
-    {
-        string protocol = fields.Text();
-        if (protocol is not ("raft" or "hotstuff"))
-        {
-            fields.Complain("must be \"raft\" or \"hotstuff\"");
-        }
-
-        return protocol == "hotstuff";
-    }
-
-    private static ReplicaConfig ReadLimits(ref JsonFields fields, ReplicaConfig config, string key)
-    {
-        switch (key)
-        {
-            case "heartbeatMs":
-                return config with { HeartbeatMs = fields.Whole() };
-            case "electionMinMs":
-                return config with { ElectionMinMs = fields.Whole() };
-            case "electionMaxMs":
-                return config with { ElectionMaxMs = fields.Whole() };
-            case "proposalTimeoutMs":
-                return config with { ProposalTimeoutMs = fields.Whole() };
-            case "spinMicros":
-                return config with { SpinMicros = fields.Whole() };
-            case "gatherMicros":
-                return config with { GatherMicros = fields.Whole() };
-            case "segmentBytes":
-                return config with { SegmentBytes = fields.Number(0, long.MaxValue) };
-            case "shards":
-                return config with { Shards = fields.Whole() };
-            case "diskRing":
-                return config with { DiskRing = ReadRing(ref fields) };
-            case "join":
-                return config with { Join = fields.Flag() };
-            case "connectionsMax":
-                return config with { ConnectionsMax = fields.Whole() };
-            default:
-                fields.Complain($"is not a known setting; remove it, or use one of: {Keys}");
-                fields.Skip();
-                return config;
-        }
-    }
-
-    private static DiskRing ReadRing(ref JsonFields fields)
-    {
-        switch (fields.Text())
-        {
-            case "auto":
-                return DiskRing.Auto;
-            case "portable":
-                return DiskRing.Portable;
-            case "io_uring":
-                return DiskRing.IoUring;
-            default:
-                fields.Complain("must be \"auto\", \"portable\" or \"io_uring\"");
-                return DiskRing.Auto;
-        }
-    }
-
-    private static PeerTransport ReadTransport(ref JsonFields fields)
-    {
-        switch (fields.Text())
-        {
-            case "auto":
-                return PeerTransport.Auto;
-            case "pipelines":
-                return PeerTransport.Pipelines;
-            case "io_uring":
-                return PeerTransport.IoUring;
-            case "fabric":
-                return PeerTransport.Fabric;
-            default:
-                fields.Complain("must be \"auto\", \"pipelines\", \"io_uring\" or \"fabric\"");
-                return PeerTransport.Auto;
-        }
     }
 
     private static ClusterId? ReadCluster(ref JsonFields fields)
@@ -257,9 +179,7 @@ internal static class ReplicaConfigReader
         var peers = new List<Peer>();
         if (!fields.BeginArray())
         {
-            fields.Complain("must be a list: [ { \"replica\": 2, \"address\": \"127.0.0.1:7102\" }, ... ]");
-            fields.Skip();
-            return peers;
+            return fields.Reject("must be a list: [ { \"replica\": 2, \"address\": \"127.0.0.1:7102\" }, ... ]", peers);
         }
 
         while (fields.NextObject())

@@ -27,16 +27,7 @@ internal sealed record RemoteReplica(IPEndPoint Address, IReadOnlyDictionary<str
         {
             using var link = RespConnection.Connect(address, local);
             link.Send("INFO");
-            var lines = new Dictionary<string, string>(StringComparer.Ordinal);
-            foreach (string line in (link.Read().String ?? "").Split('\n', StringSplitOptions.TrimEntries))
-            {
-                int colon = line.IndexOf(':', StringComparison.Ordinal);
-                if (colon > 0)
-                {
-                    lines[line[..colon]] = line[(colon + 1)..];
-                }
-            }
-
+            Dictionary<string, string> lines = RespReply.FieldsOf(link.Read().String ?? "");
             return lines.ContainsKey("coreengine_version")
                 ? new RemoteReplica(address, lines)
                 : throw new IOException($"{address} replies to INFO but is not a CoreEngine replica");
@@ -52,8 +43,7 @@ internal sealed record RemoteReplica(IPEndPoint Address, IReadOnlyDictionary<str
 /// <summary>Replicas that run somewhere.</summary>
 internal sealed class RemoteCluster(IReadOnlyList<IPEndPoint> peers, IPAddress? local)
 {
-    private static readonly TimeSpan LeaderPatience = TimeSpan.FromSeconds(15);
-    private static readonly TimeSpan AgreePatience = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Asks all; every one must answer.</summary>
@@ -64,46 +54,42 @@ internal sealed class RemoteCluster(IReadOnlyList<IPEndPoint> peers, IPAddress? 
     /// <exception cref="IOException">None does.</exception>
     internal RemoteReplica Leader(CancellationToken cancellationToken)
     {
-        long started = Stopwatch.GetTimestamp();
-        IReadOnlyList<RemoteReplica> all;
-        do
-        {
-            all = AskAll();
-            if (all.FirstOrDefault(static replica => replica.IsLeader) is { } leader)
-            {
-                return leader;
-            }
-        }
-        while (!cancellationToken.WaitHandle.WaitOne(Pace) && Stopwatch.GetElapsedTime(started) < LeaderPatience);
-
-        cancellationToken.ThrowIfCancellationRequested();
+        IReadOnlyList<RemoteReplica> all = AskUntil(static all => all.Any(static it => it.IsLeader), cancellationToken);
         string seen = string.Join("; ", all.Select(static replica =>
             $"{replica.Address} is {replica["role"]}, knows leader {replica["leader"]}, mode {replica["mode"]}"));
-        throw new IOException($"none of these replicas is the leader: {seen}. List all replicas in --peers");
+        return all.FirstOrDefault(static replica => replica.IsLeader)
+            ?? throw new IOException($"none of these replicas is the leader: {seen}. List all replicas in --peers");
     }
 
     /// <summary>Waits until the replicas hold the same index, and compares their states there.</summary>
     /// <returns>What differs; null when nothing does.</returns>
     internal string? Compare(CancellationToken cancellationToken)
     {
-        long started = Stopwatch.GetTimestamp();
-        IReadOnlyList<RemoteReplica> all;
-        do
+        IReadOnlyList<RemoteReplica> all = AskUntil(static all => Agree(all, "state_index"), cancellationToken);
+        if (!Agree(all, "state_index"))
         {
-            all = AskAll();
-            if (all.Select(static replica => replica["state_index"]).Distinct().Count() == 1)
-            {
-                return all.Select(static replica => replica["state_digest"]).Distinct().Count() == 1
-                    ? null
-                    : $"the replicas differ: {States(all)}";
-            }
+            return $"the replicas did not reach the same index within {Timeout.TotalSeconds} s: {States(all)}";
         }
-        while (!cancellationToken.WaitHandle.WaitOne(Pace) && Stopwatch.GetElapsedTime(started) < AgreePatience);
 
-        cancellationToken.ThrowIfCancellationRequested();
-        return $"the replicas did not reach the same index within {AgreePatience.TotalSeconds} s: {States(all)}";
+        return Agree(all, "state_digest") ? null : $"the replicas differ: {States(all)}";
     }
+
+    private static bool Agree(IReadOnlyList<RemoteReplica> all, string field) =>
+        all.DistinctBy(replica => replica[field]).Count() == 1;
 
     private static string States(IReadOnlyList<RemoteReplica> all) => string.Join("; ", all.Select(static replica =>
         $"{replica.Address} at {replica["state_index"]} {replica["state_digest"]}"));
+
+    /// <summary>The first answers that satisfy the condition, or the last ones before the timeout.</summary>
+    private IReadOnlyList<RemoteReplica> AskUntil(Predicate<IReadOnlyList<RemoteReplica>> holds, CancellationToken stop)
+    {
+        long started = Stopwatch.GetTimestamp();
+        IReadOnlyList<RemoteReplica> all;
+        while (!holds(all = AskAll()) && Stopwatch.GetElapsedTime(started) < Timeout)
+        {
+            Stretch.Pass(Pace.TotalSeconds, stop);
+        }
+
+        return all;
+    }
 }

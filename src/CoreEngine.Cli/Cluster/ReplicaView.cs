@@ -1,6 +1,6 @@
-using System;
 using System.Collections.Generic;
 using System.Globalization;
+using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Cluster;
 
@@ -40,16 +40,7 @@ internal sealed record ReplicaView
     /// <summary>Reads the reply; null when it is none of ours.</summary>
     internal static ReplicaView? Parse(uint replica, string info)
     {
-        var fields = new Dictionary<string, string>(StringComparer.Ordinal);
-        foreach (string line in info.Split("\r\n"))
-        {
-            int colon = line.IndexOf(':', StringComparison.Ordinal);
-            if (colon > 0)
-            {
-                fields[line[..colon]] = line[(colon + 1)..];
-            }
-        }
-
+        Dictionary<string, string> fields = RespReply.FieldsOf(info);
         if (!fields.TryGetValue("role", out string? role) || !fields.TryGetValue("state_digest", out string? digest))
         {
             return null;

@@ -1,5 +1,7 @@
 using System;
+using System.Collections.Generic;
 using System.IO;
+using CoreEngine.IO.Snapshots;
 
 namespace CoreEngine.Cli.Commands;
 
@@ -29,6 +31,14 @@ internal static class DataDirectory
             throw new BadInputException(
                 $"{directory} does not exist; name a replica's data directory (\"directory\" in its configuration)");
         }
+    }
+
+    /// <summary>Prints a line for each snapshot, and returns whether all are intact.</summary>
+    internal static bool ReportSnapshots(string directory)
+    {
+        List<SnapshotVerdict> verdicts = [.. SnapshotInspector.Verify(directory)];
+        verdicts.ForEach(static verdict => Console.WriteLine(SnapshotInspector.Describe(verdict)));
+        return verdicts.TrueForAll(static verdict => verdict.IsIntact);
     }
 
     private static string HomeOf(string directory, int shard) =>

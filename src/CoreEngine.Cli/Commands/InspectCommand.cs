@@ -1,7 +1,6 @@
 using System;
 using System.CommandLine;
 using CoreEngine.IO.Log;
-using CoreEngine.IO.Snapshots;
 
 namespace CoreEngine.Cli.Commands;
 
@@ -27,12 +26,7 @@ internal static class InspectCommand
         var audit = new LogAudit();
         _ = audit.Scan(directory);
         isSound &= audit.Report(Console.Out);
-        foreach (SnapshotVerdict verdict in SnapshotInspector.Verify(directory))
-        {
-            Console.WriteLine(SnapshotInspector.Describe(verdict));
-            isSound &= verdict.IsIntact;
-        }
-
+        isSound &= DataDirectory.ReportSnapshots(directory);
         return isSound ? ExitCode.Ok : ExitCode.Fault;
     }
 }

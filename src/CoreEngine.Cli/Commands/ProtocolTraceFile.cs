@@ -17,40 +17,13 @@ internal static class ProtocolTraceFile
     /// <param name="run">Is given what takes the events, or null; returns the exit code.</param>
     internal static int Write(string? path, Func<Action<ProtocolEvent>?, int> run)
     {
-        if (path is null)
-        {
-            return run(null);
-        }
-
-        StreamWriter writer;
-        try
-        {
-            writer = new StreamWriter(path);
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            throw new BadInputException($"cannot write the protocol trace: {error.Message}", error);
-        }
-
-        using (writer)
-        {
-            return run(traced => writer.WriteLine(ProtocolTraceWriter.Write(traced)));
-        }
+        using StreamWriter? writer = Open(path, static file => new StreamWriter(file));
+        return run(writer is null ? null : traced => writer.WriteLine(ProtocolTraceWriter.Write(traced)));
     }
 
     /// <summary>Opens the trace of a replica of its own process; null for none.</summary>
     /// <exception cref="BadInputException">The file cannot be written.</exception>
-    internal static ProcessTrace? Append(string? path)
-    {
-        try
-        {
-            return path is null ? null : ProcessTrace.Append(path);
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            throw new BadInputException($"cannot write the protocol trace: {error.Message}", error);
-        }
-    }
+    internal static ProcessTrace? Append(string? path) => Open(path, ProcessTrace.Append);
 
     /// <summary>Judges a trace, or the traces of several replicas of one machine, merged by time.</summary>
     /// <returns>The exit code: 1 when a step is not allowed.</returns>
@@ -89,6 +62,18 @@ internal static class ProtocolTraceFile
             ? $"VIOLATION: {names}, {violation}"
             : "every step is allowed");
         return monitor.Violation is null ? ExitCode.Ok : ExitCode.Fault;
+    }
+
+    private static T? Open<T>(string? path, Func<string, T> open)
+    {
+        try
+        {
+            return path is null ? default : open(path);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            throw new BadInputException($"cannot write the protocol trace: {error.Message}", error);
+        }
     }
 
     /// <summary>All lines but a last one that a kill cut off, which is told.</summary>

@@ -2,7 +2,6 @@ using System;
 using System.CommandLine;
 using System.IO;
 using CoreEngine.IO.Log;
-using CoreEngine.IO.Snapshots;
 
 namespace CoreEngine.Cli.Commands;
 
@@ -44,13 +43,7 @@ internal static class VerifyCommand
 
         bool isCertified = audit.Report(Console.Out);
         Console.WriteLine(isCertified ? verdict.Message : "The log does not match its signatures.");
-        bool isSound = verdict.IsIntact && isCertified;
-        foreach (SnapshotVerdict snapshot in SnapshotInspector.Verify(directory))
-        {
-            Console.WriteLine(SnapshotInspector.Describe(snapshot));
-            isSound &= snapshot.IsIntact;
-        }
-
-        return isSound ? ExitCode.Ok : ExitCode.Fault;
+        bool areSnapshotsIntact = DataDirectory.ReportSnapshots(directory);
+        return verdict.IsIntact && isCertified && areSnapshotsIntact ? ExitCode.Ok : ExitCode.Fault;
     }
 }

@@ -165,7 +165,7 @@ internal sealed class ClientTotals
     internal ClientTotals Since(ClientTotals earlier)
     {
         var delta = Copy();
-        delta._counts.Subtract(earlier._counts);
+        delta._counts.Add(earlier._counts, factor: -1);
         delta.Single.Add(earlier.Single, factor: -1);
         delta.Loaded.Add(earlier.Loaded, factor: -1);
         return delta;

@@ -29,13 +29,14 @@ internal static class DemoReport
         WriteReplicas(output, results, directory);
         WriteHistory(output, results, options);
         results.Evidence.ForEach(line => Line(output, line.Label, line.Text));
-        List<string> failures = [.. FindFailures(results)];
-        output.WriteLine();
-        foreach (string failure in failures)
-        {
-            output.WriteLine($"FAILED: {failure}");
-        }
+        return Conclude(output, [.. FindFailures(results)]);
+    }
 
+    /// <summary>Prints the failures and the verdict, and returns the failures.</summary>
+    internal static List<string> Conclude(TextWriter output, List<string> failures)
+    {
+        output.WriteLine();
+        failures.ForEach(failure => output.WriteLine($"FAILED: {failure}"));
         output.WriteLine(failures.Count == 0 ? "demo: all is well" : "demo: FAILED");
         return failures;
     }
@@ -164,6 +165,5 @@ internal static class DemoReport
         }
     }
 
-    private static void Line(TextWriter output, string label, string text) =>
-        output.WriteLine($"{label,-11} {text}");
+    internal static void Line(TextWriter output, string label, string text) => output.WriteLine($"{label,-11} {text}");
 }

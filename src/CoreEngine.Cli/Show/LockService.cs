@@ -1,10 +1,13 @@
 using System;
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections.Generic;
+using System.IO;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Recipes.Encoding;
 
 namespace CoreEngine.Cli.Show;
 
@@ -12,9 +15,7 @@ namespace CoreEngine.Cli.Show;
 /// <remarks>A command is <c>u32 client | u32 lease in ms</c>, little endian; 0 ms gives the lock back.</remarks>
 internal sealed class LockService : IStateMachine
 {
-    private readonly Dictionary<ulong, int> _places = [];
-    private LockDecision[] _decisions = new LockDecision[4];
-    private int _count;
+    private readonly Dictionary<ulong, bool> _decisions = [];
     private uint _holder;
     private long _expiresMs;
 
@@ -34,7 +35,7 @@ internal sealed class LockService : IStateMachine
     }
 
     /// <summary>What became of the request at an index: the index is the fence of its grant.</summary>
-    internal bool IsGranted(ulong index) => _decisions[_places[index]].IsGranted;
+    internal bool IsGranted(ulong index) => _decisions[index];
 
     /// <inheritdoc/>
     public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
@@ -52,43 +53,43 @@ internal sealed class LockService : IStateMachine
                 _expiresMs = nowMs + leaseMs;
             }
 
-            Note(new LockDecision(entry.Index, isFree));
+            _decisions.Add(entry.Index, isFree);
             StateDigest = unchecked((StateDigest * 31) + entry.Index + client + (isFree ? 1UL << 40 : 0));
         }
     }
 
     /// <inheritdoc/>
-    /// <remarks>Decisions are never taken back: those before a length are the same for ever, so the view is that
-    /// length.</remarks>
-    public ISnapshot Capture() =>
-        new LockSnapshot(_decisions.AsMemory(0, _count), _holder, _expiresMs, StateDigest);
+    /// <remarks><c>u64 count | u64 holder | u64 expires in ms | u64 digest</c>, then <c>u64 index | u64 granted</c>
+    /// for each request.</remarks>
+    public ISnapshot Capture()
+    {
+        var writer = new ArrayBufferWriter<byte>();
+        Array.ForEach([(ulong)_decisions.Count, _holder, (ulong)_expiresMs, StateDigest], writer.WriteUInt64);
+        foreach ((ulong index, bool isGranted) in _decisions)
+        {
+            writer.WriteUInt64(index);
+            writer.WriteUInt64(isGranted ? 1UL : 0);
+        }
+
+        return new BytesSnapshot(writer.WrittenMemory);
+    }
 
     /// <inheritdoc/>
     public async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
     {
-        LockSnapshot read = await LockSnapshot.ReadAsync(reader, cancellationToken).ConfigureAwait(false);
-        _places.Clear();
-        _count = 0;
-
-        // Never into the old array: a view may still be written from it.
-        _decisions = new LockDecision[int.Max(4, read.Decisions.Length)];
-        foreach (LockDecision decision in read.Decisions.ToArray())
+        ReadOnlyMemory<byte> bytes = await BytesSnapshot.ReadAsync(reader, cancellationToken).ConfigureAwait(false);
+        var fields = new WireReader(bytes.Span);
+        (ulong count, ulong holder, ulong expiresMs) = (fields.ReadUInt64(), fields.ReadUInt64(), fields.ReadUInt64());
+        StateDigest = fields.ReadUInt64();
+        _decisions.Clear();
+        for (ulong i = 0; i < count && !fields.HasFailed; i++)
         {
-            Note(decision);
+            _decisions[fields.ReadUInt64()] = fields.ReadUInt64() != 0;
         }
 
-        (_holder, _expiresMs, StateDigest) = (read.Holder, read.ExpiresMs, read.Digest);
-    }
-
-    private void Note(LockDecision decision)
-    {
-        if (_count == _decisions.Length)
-        {
-            Array.Resize(ref _decisions, 2 * _count);
-        }
-
-        _places.Add(decision.Index, _count);
-        _decisions[_count++] = decision;
+        (_holder, _expiresMs) = !fields.HasFailed && holder <= uint.MaxValue && expiresMs <= long.MaxValue
+            ? ((uint)holder, (long)expiresMs)
+            : throw new InvalidDataException("the lock's snapshot is truncated or malformed");
     }
 }
 

@@ -17,34 +17,16 @@ internal sealed class CheckedClient(
     /// <summary>After a refusal: the group has no leader at the moment, asking at once again helps nobody.</summary>
     private static readonly TimeSpan RefusalPause = TimeSpan.FromMilliseconds(10);
 
-    private RespConnection? _connection;
     private int _process = ids.Next();
 
     /// <summary>Works until stopped; the operation in flight is finished first.</summary>
-    internal async Task RunAsync(CancellationToken stop)
-    {
-        try
+    internal Task RunAsync(CancellationToken stop) => dialer.RunAsync(
+        async connection =>
         {
-            while (!stop.IsCancellationRequested)
-            {
-                _connection ??= await dialer.ConnectAsync(stop);
-                bool isAnswered = await StepAsync(_connection);
-                TimeSpan pause = isAnswered ? options.Think : RefusalPause;
-                if (pause > TimeSpan.Zero)
-                {
-                    await Task.Delay(pause, stop);
-                }
-            }
-        }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
-        {
-            // Stopped while it paused or looked for a replica: no operation is in flight.
-        }
-        finally
-        {
-            _connection?.Dispose();
-        }
-    }
+            TimeSpan pause = await StepAsync(connection) ? options.Think : RefusalPause;
+            await Task.Delay(pause, stop);
+        },
+        stop);
 
     /// <summary>One operation. False when it was refused or its outcome is unknown.</summary>
     private async Task<bool> StepAsync(RespConnection connection)
@@ -65,7 +47,7 @@ internal sealed class CheckedClient(
         catch (IOException)
         {
             // The operation was on its way when the connection broke: it may take effect, or not.
-            DropConnection();
+            dialer.DropConnection();
         }
 
         history?.Complete(_process, type, operation.Function, operation.Key, value, operation.Expected);
@@ -103,12 +85,5 @@ internal sealed class CheckedClient(
                 _process = ids.Next();
                 break;
         }
-    }
-
-    private void DropConnection()
-    {
-        _connection?.Dispose();
-        _connection = null;
-        dialer.Rotate();
     }
 }

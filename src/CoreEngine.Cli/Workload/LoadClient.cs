@@ -2,6 +2,7 @@ using System;
 using System.Buffers.Text;
 using System.Diagnostics;
 using System.IO;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -16,49 +17,17 @@ internal sealed class LoadClient(WorkloadOptions options, int number, ReplicaDia
     private const int KeysPerClient = 1000;
 
     private readonly Prng _prng = new(options.Seed ^ ((ulong)(uint)number << 32) ^ 0x10AD);
-    private readonly byte[] _value = NewValue(options.ValueBytes);
+    private readonly byte[] _value = [.. Enumerable.Repeat((byte)'v', options.ValueBytes)];
     private readonly byte[] _key = new byte[64];
 
     /// <summary>Works until stopped; the batch in flight is finished first.</summary>
-    internal async Task RunAsync(CancellationToken stop)
-    {
-        RespConnection? connection = null;
-        try
-        {
-            while (!stop.IsCancellationRequested)
-            {
-                connection ??= await dialer.ConnectAsync(stop);
-                if (!await StepAsync(connection))
-                {
-                    connection.Dispose();
-                    connection = null;
-                    dialer.Rotate();
-                }
-            }
-        }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
-        {
-            // Stopped while it looked for a replica: nothing is in flight.
-        }
-        finally
-        {
-            connection?.Dispose();
-        }
-    }
-
-    private static byte[] NewValue(int length)
-    {
-        byte[] value = new byte[length];
-        value.AsSpan().Fill((byte)'v');
-        return value;
-    }
+    internal Task RunAsync(CancellationToken stop) => dialer.RunAsync(StepAsync, stop);
 
     /// <summary>One batch. False when the connection broke.</summary>
-    private async Task<bool> StepAsync(RespConnection connection)
+    private async Task StepAsync(RespConnection connection)
     {
         long start = Stopwatch.GetTimestamp();
         int ok = 0;
-        int errors = 0;
         try
         {
             bool isRead = _prng.Chance(options.ReadPercent, 100);
@@ -68,22 +37,17 @@ internal sealed class LoadClient(WorkloadOptions options, int number, ReplicaDia
             }
 
             await connection.FlushAsync();
-            while (ok + errors < options.Pipeline)
+            for (int i = 0; i < options.Pipeline; i++)
             {
-                RespReply reply = await connection.ReadAsync();
-                bool isError = reply.Type == RespReplyType.Error;
-                errors += isError ? 1 : 0;
-                ok += isError ? 0 : 1;
+                ok += (await connection.ReadAsync()).Type == RespReplyType.Error ? 0 : 1;
             }
         }
         catch (IOException)
         {
-            tally.AddLoad(ok, options.Pipeline - ok, Stopwatch.GetElapsedTime(start).Ticks * 100);
-            return false;
+            dialer.DropConnection();
         }
 
-        tally.AddLoad(ok, errors, Stopwatch.GetElapsedTime(start).Ticks * 100);
-        return true;
+        tally.AddLoad(ok, options.Pipeline - ok, Stopwatch.GetElapsedTime(start).Ticks * 100);
     }
 
     private void AddCommand(RespConnection connection, bool isRead)

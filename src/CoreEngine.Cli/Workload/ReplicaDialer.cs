@@ -15,6 +15,7 @@ internal sealed class ReplicaDialer(
     /// <summary>Between two rounds over all replicas.</summary>
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
 
+    private RespConnection? _connection;
     private int _at = preferred % endpoints.Count;
 
     /// <summary>Where the last connection went, or the next attempt will go.</summary>
@@ -22,6 +23,34 @@ internal sealed class ReplicaDialer(
 
     /// <summary>The replica at hand broke: begin with the next.</summary>
     internal void Rotate() => _at = (_at + 1) % endpoints.Count;
+
+    /// <summary>Repeats a step until stopped, and connects when needed. The step in flight is finished first.</summary>
+    internal async Task RunAsync(Func<RespConnection, Task> step, CancellationToken stop)
+    {
+        try
+        {
+            while (!stop.IsCancellationRequested)
+            {
+                await step(_connection ??= await ConnectAsync(stop));
+            }
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            // Stopped while it paused or looked for a replica: no operation is in flight.
+        }
+        finally
+        {
+            _connection?.Dispose();
+        }
+    }
+
+    /// <summary>The connection broke: the next step gets one to another replica.</summary>
+    internal void DropConnection()
+    {
+        _connection?.Dispose();
+        _connection = null;
+        Rotate();
+    }
 
     /// <summary>Connects to the first replica that answers; tries until stopped.</summary>
     /// <exception cref="OperationCanceledException">Stopped.</exception>

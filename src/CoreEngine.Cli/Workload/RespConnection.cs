@@ -8,6 +8,7 @@ using System.Net.Sockets;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Resp;
 
 namespace CoreEngine.Cli.Workload;
 
@@ -157,24 +158,17 @@ internal sealed class RespConnection : IDisposable
     internal void Shutdown() => _socket.Shutdown(SocketShutdown.Send);
 
     /// <summary>Begins a command of so many parts.</summary>
-    internal void Begin(int parts) => WriteHeader((byte)'*', parts);
+    internal void Begin(int parts) => new RespWriter(_output).Array(parts);
 
     /// <summary>Adds a part of the command.</summary>
-    internal void Add(ReadOnlySpan<byte> part)
-    {
-        WriteHeader((byte)'$', part.Length);
-        _output.Write(part);
-        _output.Write("\r\n"u8);
-    }
+    internal void Add(ReadOnlySpan<byte> part) => new RespWriter(_output).Bulk(part);
 
     /// <summary>Adds a part of the command.</summary>
     internal void Add(string part)
     {
-        int length = Encoding.UTF8.GetByteCount(part);
-        WriteHeader((byte)'$', length);
-        Encoding.UTF8.GetBytes(part, _output.GetSpan(length));
-        _output.Advance(length);
-        _output.Write("\r\n"u8);
+        byte[] bytes = ArrayPool<byte>.Shared.Rent(Encoding.UTF8.GetByteCount(part));
+        Add(bytes.AsSpan(0, Encoding.UTF8.GetBytes(part, bytes)));
+        ArrayPool<byte>.Shared.Return(bytes);
     }
 
     /// <summary>Sends one command and waits for its reply.</summary>
@@ -246,16 +240,6 @@ internal sealed class RespConnection : IDisposable
         }
     }
 
-    private void WriteHeader(byte type, int number)
-    {
-        Span<byte> span = _output.GetSpan(16);
-        span[0] = type;
-        bool fits = Utf8Formatter.TryFormat(number, span[1..], out int length);
-        Model.Invariant.Holds(fits);
-        "\r\n"u8.CopyTo(span[(1 + length)..]);
-        _output.Advance(length + 3);
-    }
-
     private async ValueTask ReceiveAsync()
     {
         int received;
@@ -315,25 +299,19 @@ internal sealed class RespConnection : IDisposable
         }
 
         ReadOnlyMemory<byte> text = _input.AsMemory(_start + 1, line - 1);
-        switch (bytes[0])
+        if (bytes[0] == '$')
         {
-            case (byte)'+':
-                reply = new RespReply(RespReplyType.Simple, 0, text);
-                break;
-            case (byte)'-':
-                reply = new RespReply(RespReplyType.Error, 0, text);
-                break;
-            case (byte)':':
-                reply = new RespReply(RespReplyType.Integer, Number(text.Span), default);
-                break;
-            case (byte)'*':
-                reply = new RespReply(RespReplyType.Array, Number(text.Span), default);
-                break;
-            case (byte)'$':
-                return TryParseBulk(Number(text.Span), line + 2, out reply);
-            default:
-                throw new IOException($"unexpected reply type {bytes[0]}");
+            return TryParseBulk(Number(text.Span), line + 2, out reply);
         }
+
+        reply = (char)bytes[0] switch
+        {
+            '+' => new RespReply(RespReplyType.Simple, 0, text),
+            '-' => new RespReply(RespReplyType.Error, 0, text),
+            ':' => new RespReply(RespReplyType.Integer, Number(text.Span), default),
+            '*' => new RespReply(RespReplyType.Array, Number(text.Span), default),
+            _ => throw new IOException($"unexpected reply type {bytes[0]}"),
+        };
 
         _start += line + 2;
         return true;

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Text;
 
 namespace CoreEngine.Cli.Workload;
@@ -24,4 +25,19 @@ internal readonly record struct RespReply(RespReplyType Type, long Integer, Read
 
     /// <summary>True for an error that begins with this word.</summary>
     internal bool IsError(ReadOnlySpan<byte> word) => Type == RespReplyType.Error && Text.Span.StartsWith(word);
+
+    /// <summary>Reads the <c>name:value</c> lines of a reply to INFO.</summary>
+    internal static Dictionary<string, string> FieldsOf(string info)
+    {
+        var fields = new Dictionary<string, string>(StringComparer.Ordinal);
+        foreach (string line in info.Split('\n', StringSplitOptions.TrimEntries))
+        {
+            if (line.Split(':', 2) is [not "" and var name, var value])
+            {
+                fields[name] = value;
+            }
+        }
+
+        return fields;
+    }
 }

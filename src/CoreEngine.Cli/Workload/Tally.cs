@@ -92,23 +92,13 @@ internal record struct TallyCounts
     /// <summary>Unchecked operations answered by an error, or lost with their connection.</summary>
     internal long LoadErrors;
 
-    internal void Add(in TallyCounts other)
+    internal void Add(in TallyCounts other, int factor = 1)
     {
-        Ok += other.Ok;
-        Reads += other.Reads;
-        Fail += other.Fail;
-        Unknown += other.Unknown;
-        Load += other.Load;
-        LoadErrors += other.LoadErrors;
-    }
-
-    internal void Subtract(in TallyCounts earlier)
-    {
-        Ok -= earlier.Ok;
-        Reads -= earlier.Reads;
-        Fail -= earlier.Fail;
-        Unknown -= earlier.Unknown;
-        Load -= earlier.Load;
-        LoadErrors -= earlier.LoadErrors;
+        Ok += factor * other.Ok;
+        Reads += factor * other.Reads;
+        Fail += factor * other.Fail;
+        Unknown += factor * other.Unknown;
+        Load += factor * other.Load;
+        LoadErrors += factor * other.LoadErrors;
     }
 }

@@ -4,6 +4,8 @@ using System.Text.Unicode;
 
 namespace CoreEngine.Recipes.Encoding;
 
+internal delegate T ItemReader<out T>(ref WireReader reader);
+
 /// <summary>Reads what <see cref="WireWriter"/> wrote, and never throws.</summary>
 /// <remarks>After a malformed field, every read returns zero or empty. Read all fields, then check
 /// <see cref="IsComplete"/> before using any of them.</remarks>
@@ -78,6 +80,18 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
         ReadOnlySpan<byte> text = ReadBytes(maxBytes);
         Require(Utf8.IsValid(text));
         return HasFailed ? "" : System.Text.Encoding.UTF8.GetString(text);
+    }
+
+    internal T[] ReadList<T>(int max, ItemReader<T> read)
+    {
+        int count = ReadCount(max);
+        T[] items = count == 0 ? [] : new T[count];
+        for (int i = 0; i < count; i++)
+        {
+            items[i] = read(ref this);
+        }
+
+        return items;
     }
 
     private ReadOnlySpan<byte> Take(int length)

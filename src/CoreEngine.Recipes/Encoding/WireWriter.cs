@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Collections.Generic;
 using System.Text;
 
 namespace CoreEngine.Recipes.Encoding;
@@ -59,5 +60,15 @@ internal static class WireWriter
         int length = Utf8.GetByteCount(text);
         writer.WriteCount(length);
         writer.Advance(Utf8.GetBytes(text, writer.GetSpan(length)));
+    }
+
+    internal static void WriteList<T>(
+        this IBufferWriter<byte> writer, IReadOnlyList<T> items, Action<IBufferWriter<byte>, T> write)
+    {
+        writer.WriteCount(items.Count);
+        for (int i = 0; i < items.Count; i++)
+        {
+            write(writer, items[i]);
+        }
     }
 }

@@ -93,13 +93,8 @@ internal abstract record ControlCommand
             var epoch = DispatcherEpoch.Read(ref reader);
             int effects = (int)reader.ReadVarint(OutboxLimits.EffectsMax);
             int bytes = (int)reader.ReadVarint(OutboxLimits.BytesMax);
-            var reports = new DeliveryReport[reader.ReadCount(ReportsMax)];
-            foreach (ref DeliveryReport report in reports.AsSpan())
-            {
-                report = new(
-                    EffectPosition.Read(ref reader), (long)reader.ReadVarint(long.MaxValue), Parking.Read(ref reader));
-            }
-
+            DeliveryReport[] reports = reader.ReadList(ReportsMax, static (ref WireReader item) => new DeliveryReport(
+                EffectPosition.Read(ref item), (long)item.ReadVarint(long.MaxValue), Parking.Read(ref item)));
             return new(epoch, effects, bytes, reports);
         }
 
@@ -140,17 +135,11 @@ internal abstract record ControlCommand
     {
         private protected override CommandKind Kind => CommandKind.Attest;
 
-        internal static Attest Read(ref WireReader reader)
-        {
-            var epoch = DispatcherEpoch.Read(ref reader);
-            var hashes = new Digest[reader.ReadCount(EffectBatch.EffectsMax)];
-            foreach (ref Digest hash in hashes.AsSpan())
-            {
-                hash = new(reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt64());
-            }
+        internal static Attest Read(ref WireReader reader) =>
+            new(DispatcherEpoch.Read(ref reader), reader.ReadList(EffectBatch.EffectsMax, ReadHash));
 
-            return new(epoch, hashes);
-        }
+        private static Digest ReadHash(ref WireReader reader) =>
+            new(reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt64(), reader.ReadUInt64());
 
         private protected override void WriteFields(IBufferWriter<byte> writer)
         {

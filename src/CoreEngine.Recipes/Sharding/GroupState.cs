@@ -78,12 +78,8 @@ internal sealed record GroupState(Placement Self, RangeTable<uint> Owned, Transf
     internal static ReadOnlyMemory<byte> EncodeAll(IReadOnlyList<GroupState> groups)
     {
         var writer = new ArrayBufferWriter<byte>();
-        writer.WriteCount(groups.Count);
-        foreach (GroupState group in groups)
-        {
-            (group with { Transfer = group.Transfer with { Slice = default, Cursor = default } }).Write(writer);
-        }
-
+        writer.WriteList(groups, static (target, group) =>
+            (group with { Transfer = group.Transfer with { Slice = default, Cursor = default } }).Write(target));
         return writer.WrittenMemory;
     }
 

@@ -66,7 +66,7 @@ internal sealed record MapState
                 ? new(reader.ReadMoveId(), reader.ReadRange(), reader.ReadUInt32(), reader.ReadUInt32(),
                     (StoreRefusalCode)reader.ReadByte())
                 : null,
-            Finished = ReadFinished(ref reader),
+            Finished = [.. reader.ReadList(MaxFinished, ReadFinished)],
             IsRestoring = reader.Rest is [1] && reader.ReadBool(),
         };
         return reader.IsComplete ? map : null;
@@ -80,12 +80,7 @@ internal sealed record MapState
         writer.WriteVarint(OutdatedBy);
         writer.WriteVarint(NextGroup);
         writer.WriteOwners(Owners);
-        writer.WriteCount(Groups.Count);
-        foreach (Placement group in Groups.Values)
-        {
-            writer.WritePlacement(group);
-        }
-
+        writer.WriteList([.. Groups.Values], ShardingWire.WritePlacement);
         writer.WriteBool(Move is not null);
         if (Move is not null)
         {
@@ -139,14 +134,6 @@ internal sealed record MapState
         return groups.ToImmutable();
     }
 
-    private static ImmutableList<(UInt128, StoreRefusalCode)> ReadFinished(ref WireReader reader)
-    {
-        List<(UInt128, StoreRefusalCode)> finished = [];
-        for (int count = reader.ReadCount(MaxFinished); count > 0; count--)
-        {
-            finished.Add((reader.ReadMoveId(), (StoreRefusalCode)reader.ReadByte()));
-        }
-
-        return [.. finished];
-    }
+    private static (UInt128, StoreRefusalCode) ReadFinished(ref WireReader reader) =>
+        (reader.ReadMoveId(), (StoreRefusalCode)reader.ReadByte());
 }

@@ -45,35 +45,23 @@ internal static class ShardingWire
     internal static void WritePlacement(this IBufferWriter<byte> writer, Placement placement)
     {
         writer.WriteVarint(placement.Group);
-        writer.WriteCount(placement.Replicas.Length);
-        foreach (uint replica in placement.Replicas)
-        {
-            writer.WriteVarint(replica);
-        }
+        writer.WriteList(placement.Replicas, static (target, replica) => target.WriteVarint(replica));
     }
 
     internal static Placement ReadPlacement(this ref WireReader reader)
     {
         uint group = reader.ReadUInt32();
-        uint[] replicas = new uint[reader.ReadCount(Placement.MaxReplicas)];
-        for (int index = 0; index < replicas.Length; index++)
-        {
-            replicas[index] = reader.ReadUInt32();
-        }
-
+        uint[] replicas = reader.ReadList(Placement.MaxReplicas, ReadUInt32);
         reader.Require(replicas.Length == 0 || Placement.IsValid(replicas));
         return new Placement(group, replicas);
     }
 
-    internal static void WriteOwners(this IBufferWriter<byte> writer, RangeTable<uint> owners)
-    {
-        writer.WriteCount(owners.Count);
-        foreach ((StoreKey start, uint group) in owners.Ranges)
+    internal static void WriteOwners(this IBufferWriter<byte> writer, RangeTable<uint> owners) =>
+        writer.WriteList(owners.Ranges, static (target, range) =>
         {
-            writer.WriteKey(start);
-            writer.WriteVarint(group);
-        }
-    }
+            target.WriteKey(range.Start);
+            target.WriteVarint(range.Value);
+        });
 
     internal static RangeTable<uint> ReadOwners(this ref WireReader reader)
     {

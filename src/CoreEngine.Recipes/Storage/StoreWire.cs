@@ -1,11 +1,7 @@
-using System;
 using System.Buffers;
-using System.Collections.Generic;
 using CoreEngine.Recipes.Encoding;
 
 namespace CoreEngine.Recipes.Storage;
-
-internal delegate T ItemReader<out T>(ref WireReader reader);
 
 /// <summary>Encodes the fields that requests, replies and chunks share.</summary>
 internal static class StoreWire
@@ -145,26 +141,4 @@ internal static class StoreWire
         reader.ReadEntry(),
         reader.ReadList(StoreLimits.ParticipantsMax, ReadEntry),
         reader.ReadBool() ? reader.ReadRange() : null);
-
-    internal static void WriteList<T>(
-        this IBufferWriter<byte> writer, IReadOnlyList<T> items, Action<IBufferWriter<byte>, T> write)
-    {
-        writer.WriteCount(items.Count);
-        for (int i = 0; i < items.Count; i++)
-        {
-            write(writer, items[i]);
-        }
-    }
-
-    internal static T[] ReadList<T>(this ref WireReader reader, int max, ItemReader<T> read)
-    {
-        int count = reader.ReadCount(max);
-        T[] items = count == 0 ? [] : new T[count];
-        for (int i = 0; i < count; i++)
-        {
-            items[i] = read(ref reader);
-        }
-
-        return items;
-    }
 }

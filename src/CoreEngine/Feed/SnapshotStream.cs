@@ -21,13 +21,7 @@ internal sealed class SnapshotStream
     internal SnapshotStream(GroupFeed feed, SnapshotFile file, FeedOrigin origin)
     {
         (_feed, _read, Origin) = (feed, new SnapshotRead(file), origin);
-        var scheduler = new WorkerScheduler(feed.Workers);
-        _pipe = new Pipe(new PipeOptions(
-            readerScheduler: scheduler,
-            writerScheduler: scheduler,
-            pauseWriterThreshold: PauseBytes,
-            resumeWriterThreshold: PauseBytes / 2,
-            useSynchronizationContext: false));
+        _pipe = new WorkerScheduler(feed.Workers).CreatePipe(PauseBytes);
     }
 
     internal FeedOrigin Origin { get; }

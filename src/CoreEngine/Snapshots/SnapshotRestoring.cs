@@ -55,13 +55,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         _waker = waker;
         File = file;
         _source = new SnapshotSource(shard.Snapshots, file);
-        var scheduler = new WorkerScheduler(shard.Workers);
-        _pipe = new Pipe(new PipeOptions(
-            readerScheduler: scheduler,
-            writerScheduler: scheduler,
-            pauseWriterThreshold: PauseBytes,
-            resumeWriterThreshold: PauseBytes / 2,
-            useSynchronizationContext: false));
+        _pipe = new WorkerScheduler(shard.Workers).CreatePipe(PauseBytes);
         _decoder = new ChunkDecoder(file.Manifest, _pipe.Writer);
         _cancellation = new StreamCancellation(shard, group);
         shard.Calls.Begin(this, nameof(IStateMachine.RestoreAsync), group);

@@ -79,13 +79,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         _term = group.Suffix.TermAt(_index);
         _proof = group.CommitProof;
         _timestamp = _index >= group.Suffix.FirstCached ? group.Suffix.StampAt(_index) : _proof.Stamp;
-        var scheduler = new WorkerScheduler(shard.Workers);
-        _pipe = new Pipe(new PipeOptions(
-            readerScheduler: PipeScheduler.Inline,
-            writerScheduler: scheduler,
-            pauseWriterThreshold: PauseBytes,
-            resumeWriterThreshold: PauseBytes / 2,
-            useSynchronizationContext: false));
+        _pipe = new WorkerScheduler(shard.Workers).CreatePipe(PauseBytes, reader: PipeScheduler.Inline);
         _encoder = ChunkEncoder.For(group.Options.Snapshots, _pipe.Reader, isHashed: _agreement is not null);
         _producer = new SnapshotProducer(shard, group, _pipe.Writer, BytesArrived);
         if (applier.IsInline)

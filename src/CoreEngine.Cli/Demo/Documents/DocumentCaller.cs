@@ -55,9 +55,7 @@ internal sealed class DocumentCaller : IDisposable
     /// <summary>What the document looks like at this replica; null while it is not open.</summary>
     internal async Task<DocumentView?> LookAsync()
     {
-        string info = await TextAsync("INFO", "documents");
-        Dictionary<string, string> fields = info.Split("\r\n").Select(static line => line.Split(':', 2))
-            .Where(static pair => pair.Length == 2).ToDictionary(static pair => pair[0], static pair => pair[1]);
+        Dictionary<string, string> fields = RespReply.FieldsOf(await TextAsync("INFO", "documents"));
         if (!fields.TryGetValue("digest", out string? digest))
         {
             return null;

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using static CoreEngine.Cli.Demo.DemoReport;
 
 namespace CoreEngine.Cli.Demo.Documents;
 
@@ -50,11 +51,7 @@ internal static class MergeReport
         Line(output, "visits", $"{merged.Visits:N0}, including the increments of all three replicas");
         Line(output, "stock", $"{merged.Left} left of {MergeRun.Pieces}; sold {string.Join(" + ", results.Sold)}");
         Line(output, "cart", $"{merged.Cart.Count} items; milk was added and removed concurrently, and the add wins");
-        List<string> failures = [.. FindFailures(results)];
-        output.WriteLine();
-        failures.ForEach(failure => output.WriteLine($"FAILED: {failure}"));
-        output.WriteLine(failures.Count == 0 ? "demo: all is well" : "demo: FAILED");
-        return failures;
+        return Conclude(output, [.. FindFailures(results)]);
     }
 
     private static IEnumerable<string> FindFailures(MergeResults results)
@@ -106,7 +103,4 @@ internal static class MergeReport
 
     private static string Digests(IEnumerable<DocumentView> views) =>
         string.Join("  ", views.Select(static view => $"replica {view.Replica} {view.Digest[..16]}"));
-
-    private static void Line(TextWriter output, string label, string text) =>
-        output.WriteLine($"{label,-11} {text}");
 }

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using CoreEngine.Model;
 
@@ -30,22 +29,10 @@ internal sealed class BenOrDemonstration : IDemonstration
     /// <summary>Mean rounds by size, under an adversary that sees all coins of the past.</summary>
     internal List<(int Size, double Local, double Common)> Means { get; } = [];
 
-    public bool Holds
-    {
-        get
-        {
-            bool holds = StalledRounds >= Runs && Array.TrueForAll(LocalRounds, static r => r < RoundsMax)
-                && Array.TrueForAll(CommonRounds, static r => r < RoundsMax);
-            for (int i = 0; i < Means.Count; i++)
-            {
-                (int size, double local, double common) = Means[i];
-                double expected = 1 << (size - 1);
-                holds &= local > 0.8 * expected && local < 1.3 * (expected + 2) && common < 4;
-            }
-
-            return holds;
-        }
-    }
+    public bool Holds => StalledRounds >= Runs
+        && LocalRounds.Concat(CommonRounds).All(static rounds => rounds < RoundsMax)
+        && Means.All(static mean => (1 << (mean.Size - 1)) is var expected
+            && mean.Local > 0.8 * expected && mean.Local < 1.3 * (expected + 2) && mean.Common < 4);
 
     internal static BenOrDemonstration Run(ulong seed)
     {
@@ -79,24 +66,21 @@ internal sealed class BenOrDemonstration : IDemonstration
             + "another opinion for as long as there is one.");
         page.Section("Rounds until all have decided, on the schedule of 'flp' (# is one run in forty)");
         page.Line($"always 0: not decided after {StalledRounds} rounds, and never will be");
-        var rows = new List<string[]>();
+        var rows = new List<object[]>();
         for (int round = 1; round <= Bars; round++)
         {
             int local = Count(LocalRounds, round);
             int common = Count(CommonRounds, round);
-            string name = round == Bars ? $"{round} or more" : Text(round);
-            rows.Add([name, Text(local), Bar(local), Text(common), Bar(common)]);
+            string name = round == Bars ? $"{round} or more" : $"{round}";
+            rows.Add([name, local, Bar(local), common, Bar(common)]);
         }
 
         page.Table(["rounds", "local coins", " ", "common coin", " "], rows);
         page.Section($"Mean rounds under the adversary, {Runs} runs each");
-        rows.Clear();
-        foreach ((int size, double local, double common) in Means)
-        {
-            rows.Add([Text(size), Mean(local), Text(1 << (size - 1)), Mean(common)]);
-        }
-
-        page.Table(["n", "local coins", "2^(n-1)", "common coin"], rows);
+        page.Table(
+            ["n", "local coins", "2^(n-1)", "common coin"],
+            Means,
+            static mean => [mean.Size, $"{mean.Local:F1}", 1 << (mean.Size - 1), $"{mean.Common:F1}"]);
         page.Paragraph(
             "Verdict",
             "With coins every run ended. With a coin for each process the adversary's processes agree only when all n "
@@ -126,16 +110,8 @@ internal sealed class BenOrDemonstration : IDemonstration
         return system.IsOver ? system.Round - 1 : roundsMax;
     }
 
-    private static double Mean(int size, bool isCommon, Prng chance)
-    {
-        long rounds = 0;
-        for (int run = 0; run < Runs; run++)
-        {
-            rounds += UnderAdversary(size, isCommon, chance);
-        }
-
-        return rounds / (double)Runs;
-    }
+    private static double Mean(int size, bool isCommon, Prng chance) =>
+        Enumerable.Range(0, Runs).Average(_ => UnderAdversary(size, isCommon, chance));
 
     /// <summary>
     /// Every process hears a majority of the bits, its own among them. While two bits are held anywhere, the adversary
@@ -166,8 +142,4 @@ internal sealed class BenOrDemonstration : IDemonstration
     private static int Count(int[] rounds, int round) => rounds.Count(one => int.Min(one, Bars) == round);
 
     private static string Bar(int count) => new('#', (count + 39) / 40);
-
-    private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
-
-    private static string Mean(double number) => number.ToString("F1", CultureInfo.InvariantCulture);
 }

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Show;
@@ -26,15 +27,7 @@ internal sealed class BenOrSystem
     private readonly byte[] _bit = new byte[Processes];
     private readonly byte[] _said = new byte[Processes];
     private readonly byte[] _decided = new byte[Processes];
-    private readonly List<byte>[] _links = new List<byte>[Links];
-
-    internal BenOrSystem()
-    {
-        for (int link = 0; link < Links; link++)
-        {
-            _links[link] = [];
-        }
-    }
+    private readonly List<byte>[] _links = [.. Enumerable.Range(0, Links).Select(static _ => new List<byte>())];
 
     /// <summary>The furthest round that any process is in, from 1.</summary>
     internal int Round => (int.Max(_phase[0], int.Max(_phase[1], _phase[2])) / 2) + 1;

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
@@ -19,23 +20,11 @@ internal sealed class BoundsDemonstration : IDemonstration
 
     internal List<BoundsRow> Rows { get; } = [];
 
-    public bool Holds
-    {
-        get
-        {
-            bool holds = Rows.Count > 0;
-            foreach (BoundsRow row in Rows)
-            {
-                holds &= row.ToCommit >= row.ToCommitBound && row.ToAll >= row.ToAllBound;
-                holds &= row.DelaysAtLeader >= 2 && row.DelaysAtFollower >= 4;
-
-                // Linear with a stable leader: every follower is told and answers, and hears of the commit.
-                holds &= row.ToCommit <= 2 * (row.Replicas - 1) && row.ToAll <= 4 * (row.Replicas - 1);
-            }
-
-            return holds;
-        }
-    }
+    public bool Holds => Rows.Count > 0 && Rows.All(static row =>
+        row.ToCommit >= row.ToCommitBound && row.ToAll >= row.ToAllBound
+        && row.DelaysAtLeader >= 2 && row.DelaysAtFollower >= 4
+        // Linear with a stable leader: every follower is told and answers, and hears of the commit.
+        && row.ToCommit <= 2 * (row.Replicas - 1) && row.ToAll <= 4 * (row.Replicas - 1));
 
     internal static BoundsDemonstration Run(ulong seed)
     {
@@ -57,24 +46,20 @@ internal sealed class BoundsDemonstration : IDemonstration
             + $"use? A stable leader, batches of one, {Commits} writes one after another; heartbeats are left out. "
             + "Every link takes the same time, disks take none.");
         page.Section("Messages for each write (bound, measured mean)");
-        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
-        [
-            Text(row.Replicas), Text(row.ToCommitBound), Text(row.ToCommit), Text(row.ToAllBound), Text(row.ToAll),
-        ]);
-        page.Table(["n", "until committed: at least", "engine", "until all know: at least", "engine"], rows);
+        page.Table(
+            ["n", "until committed: at least", "engine", "until all know: at least", "engine"],
+            Rows,
+            static row => [row.Replicas, row.ToCommitBound, Text(row.ToCommit), row.ToAllBound, Text(row.ToAll)]);
         page.Say(
             "Until committed: a majority without the leader, floor(n/2), must be told and must answer. Until all know: "
             + "besides, each of the n-1 others must hear of the entry. Both are linear in n, Omega(n). The engine "
             + "tells all n-1 at once, so that any majority may answer, and tells them of the commit when nothing else "
             + "does; on a busy leader the next entries carry that.");
         page.Section("Message delays for each write");
-        rows.Clear();
-        foreach (BoundsRow row in Rows)
-        {
-            rows.Add([Text(row.Replicas), "2", Text(row.DelaysAtLeader), "4", Text(row.DelaysAtFollower)]);
-        }
-
-        page.Table(["n", "client at the leader: at least", "engine", "client at a follower: at least", "engine"], rows);
+        page.Table(
+            ["n", "client at the leader: at least", "engine", "client at a follower: at least", "engine"],
+            Rows,
+            static row => [row.Replicas, 2, Text(row.DelaysAtLeader), 4, Text(row.DelaysAtFollower)]);
         page.Section("Protocols by their papers (n replicas; only the row marked so is measured here)");
         page.Table(
             ["protocol", "faults", "n", "phases", "delays at the leader", "messages", "here"],

@@ -73,7 +73,10 @@ internal sealed class CapDemonstration : IDemonstration
             "Five replicas A to E hold one register x by the engine. The network is partitioned, the leader on the "
             + "smaller side; clients on both sides write and read. Then the network heals.");
         page.Section("What happened (virtual ms since the first write)");
-        page.Table(["from", "to", "at", "side", "call", "answer"], Timeline());
+        page.Table(
+            ["from", "to", "at", "side", "call", "answer"],
+            Operations,
+            it => [Ms(it.Began), Ms(it.Ended), (char)('A' + it.Replica - 1), SideOf(it), it.What, it.Answer]);
         page.Gap();
         page.Say(
             $"While partitioned the majority answered {MajoritySuccesses} of {MajorityCalls} calls with success, the "
@@ -118,7 +121,8 @@ internal sealed class CapDemonstration : IDemonstration
         _clients.Await(_clients.Read(other));
         _clients.Await(_clients.Read(leader));
         _clients.AwaitAll();
-        Count();
+        (MinorityCalls, MinoritySuccesses) = CountSinceCut(isMinority: true);
+        (MajorityCalls, MajoritySuccesses) = CountSinceCut(isMinority: false);
         world.Network.Heal();
         _healed = world.Now;
         _clients.RunFor(Second);
@@ -184,35 +188,17 @@ internal sealed class CapDemonstration : IDemonstration
         AnswerAlways = LinearizabilityChecker.Check(events);
     }
 
-    private void Count()
+    private (int Calls, int Successes) CountSinceCut(bool isMinority)
     {
-        foreach (ClientOperation call in Operations)
-        {
-            int success = call.Type == HistoryEventType.Ok ? 1 : 0;
-            bool isDuring = call.Began >= _cut;
-            bool isMinority = _minority.Contains(call.Replica);
-            MinorityCalls += isDuring && isMinority ? 1 : 0;
-            MinoritySuccesses += isDuring && isMinority ? success : 0;
-            MajorityCalls += isDuring && !isMinority ? 1 : 0;
-            MajoritySuccesses += isDuring && !isMinority ? success : 0;
-        }
+        var calls = Operations.Where(it => it.Began >= _cut && _minority.Contains(it.Replica) == isMinority).ToList();
+        return (calls.Count, calls.Count(static call => call.Type == HistoryEventType.Ok));
     }
 
-    private List<string[]> Timeline()
-    {
-        var rows = new List<string[]>();
-        foreach (ClientOperation call in Operations)
-        {
-            string side = call.Began < _cut ? "whole"
-                : call.Began >= _healed ? "healed"
-                : _minority.Contains(call.Replica) ? "minority"
-                : "majority";
-            string place = $"{(char)('A' + call.Replica - 1)}";
-            rows.Add([Ms(call.Began), Ms(call.Ended), place, side, call.What, call.Answer]);
-        }
-
-        return rows;
-    }
+    private string SideOf(ClientOperation call) =>
+        call.Began < _cut ? "whole"
+        : call.Began >= _healed ? "healed"
+        : _minority.Contains(call.Replica) ? "minority"
+        : "majority";
 
     private string Ms(long at) => ((at - _start) / (double)MillisecondNs).ToString("F1", CultureInfo.InvariantCulture);
 

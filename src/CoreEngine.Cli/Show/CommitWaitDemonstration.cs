@@ -1,5 +1,5 @@
 using System.Collections.Generic;
-using System.Globalization;
+using System.Linq;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Show;
@@ -21,24 +21,11 @@ internal sealed class CommitWaitDemonstration : IDemonstration
 
     internal List<CommitWaitRow> Rows { get; } = [];
 
-    public bool Holds
-    {
-        get
-        {
-            bool holds = Rows.Count > 0;
-            for (int i = 0; i < Rows.Count; i++)
-            {
-                CommitWaitRow row = Rows[i];
-                holds &= row.InversionsWithWait == 0 && row.InversionsWithout > 0;
-
-                // From a reading's latest bound until its earliest bound has passed it: twice the uncertainty.
-                holds &= row.LongestWaitUs <= (2 * row.UncertaintyUs) + 1;
-                holds &= i == 0 || row.MeanWaitUs > Rows[i - 1].MeanWaitUs;
-            }
-
-            return holds;
-        }
-    }
+    public bool Holds => Rows.Count > 0
+        && Rows.All(static row => row.InversionsWithWait == 0 && row.InversionsWithout > 0)
+        // From a reading's latest bound until its earliest bound has passed it: twice the uncertainty.
+        && Rows.All(static row => row.LongestWaitUs <= (2 * row.UncertaintyUs) + 1)
+        && Rows.Zip(Rows.Skip(1)).All(static pair => pair.Second.MeanWaitUs > pair.First.MeanWaitUs);
 
     internal static CommitWaitDemonstration Run(ulong seed)
     {
@@ -61,13 +48,14 @@ internal sealed class CommitWaitDemonstration : IDemonstration
             + $"e, and know e. A client commits at one server and, {GapUs} us after the answer, at another: "
             + $"{Transactions} in a row. Is the later one's timestamp always the higher one (external consistency)?");
         page.Section("What happened");
-        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
-        [
-            Text(row.UncertaintyUs), Text(row.MeanWaitUs), Text(row.LongestWaitUs),
-            Text(row.InversionsWithWait), Text(row.InversionsWithout),
-        ]);
         page.Table(
-            ["e (us)", "mean wait (us)", "longest (us)", "out of order with wait", "out of order without"], rows);
+            ["e (us)", "mean wait (us)", "longest (us)", "out of order with wait", "out of order without"],
+            Rows,
+            static row =>
+            [
+                row.UncertaintyUs, $"{row.MeanWaitUs:F0}", row.LongestWaitUs, row.InversionsWithWait,
+                row.InversionsWithout,
+            ]);
         page.Paragraph(
             "Verdict",
             "A timestamp is the latest time that it may be now; the answer waits until it is certainly past, about 2e. "
@@ -84,12 +72,7 @@ internal sealed class CommitWaitDemonstration : IDemonstration
     private static (int Inversions, double MeanWait, long LongestWait) Play(ulong seed, long uncertainty, bool waits)
     {
         var chance = new Prng(seed);
-        long[] offsets = new long[Servers];
-        for (int i = 0; i < Servers; i++)
-        {
-            offsets[i] = chance.Between(-uncertainty, uncertainty + 1);
-        }
-
+        long[] offsets = [.. Enumerable.Range(0, Servers).Select(_ => chance.Between(-uncertainty, uncertainty + 1))];
         long now = 1_000_000;
         long last = 0;
         long waited = 0;
@@ -111,8 +94,6 @@ internal sealed class CommitWaitDemonstration : IDemonstration
 
         return (inversions, waited / (double)Transactions, longest);
     }
-
-    private static string Text(double number) => number.ToString("F0", CultureInfo.InvariantCulture);
 }
 
 /// <summary>One uncertainty; times in microseconds.</summary>

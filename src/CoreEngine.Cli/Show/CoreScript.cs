@@ -53,28 +53,17 @@ internal sealed class CoreScript
 
     internal CoreScript(int replicas, ulong seed)
     {
-        uint[] voters = new uint[replicas];
-        for (int i = 0; i < replicas; i++)
+        uint[] voters = [.. Enumerable.Range(1, replicas).Select(static id => (uint)id)];
+        _cores = Array.ConvertAll(voters, id => new ScriptedCore(_wire, new RaftOptions
         {
-            voters[i] = (uint)i + 1;
-        }
-
-        _cores = new ScriptedCore[replicas];
-        for (int i = 0; i < replicas; i++)
-        {
-            _cores[i] = new ScriptedCore(
-                _wire,
-                new RaftOptions
-                {
-                    Group = Group,
-                    Replica = voters[i],
-                    First = Configuration.OfVoters(voters),
-                    Seed = unchecked((seed * 1000) + voters[i]),
-                    Contract = 1,
-                    Incarnation = voters[i],
-                    AppendEntriesMax = 1,
-                });
-        }
+            Group = Group,
+            Replica = id,
+            First = Configuration.OfVoters(voters),
+            Seed = unchecked((seed * 1000) + id),
+            Contract = 1,
+            Incarnation = id,
+            AppendEntriesMax = 1,
+        }));
     }
 
     internal IReadOnlyList<ScriptedCore> Cores => _cores;
@@ -84,14 +73,7 @@ internal sealed class CoreScript
     /// <summary>A replica's election timeout ends; the others have just stopped hearing their leader.</summary>
     internal void TimeOut(uint replica)
     {
-        foreach (ScriptedCore core in _cores)
-        {
-            if (core.IsUp && core.Replica != replica)
-            {
-                core.ForgetLeader();
-            }
-        }
-
+        Array.ForEach(PeersOf(replica), static peer => peer.ForgetLeader());
         this[replica].TimeOut();
     }
 
@@ -131,14 +113,10 @@ internal sealed class CoreScript
     internal void Restart(uint replica)
     {
         this[replica].Restart();
-        foreach (ScriptedCore core in _cores)
-        {
-            if (core.IsUp && core.Replica != replica)
-            {
-                core.Relink(replica);
-            }
-        }
+        Array.ForEach(PeersOf(replica), peer => peer.Relink(replica));
     }
+
+    private ScriptedCore[] PeersOf(uint replica) => Array.FindAll(_cores, core => core.IsUp && core.Replica != replica);
 
     /// <summary>Lets a core say what it owes at this very instant.</summary>
     private bool TickDue()

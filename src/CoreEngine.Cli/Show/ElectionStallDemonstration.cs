@@ -1,5 +1,5 @@
 using System.Collections.Generic;
-using System.Globalization;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Simulation;
@@ -18,22 +18,11 @@ internal sealed class ElectionStallDemonstration : IDemonstration
 
     internal List<StallRow> Rows { get; } = [];
 
-    public bool Holds
-    {
-        get
-        {
-            bool holds = true;
-            for (int i = 0; i < Rows.Count; i++)
-            {
-                // A follower hears nothing for at least the shortest timeout, less the heartbeat that came just before.
-                holds &= Rows[i].MedianMs >= Rows[i].ElectionMinMs - Rows[i].HeartbeatMs;
-                holds &= Rows[i].MedianMs <= Rows[i].ElectionMaxMs + RoundsMs;
-                holds &= i == 0 || Rows[i].MedianMs > Rows[i - 1].MedianMs;
-            }
-
-            return holds;
-        }
-    }
+    public bool Holds =>
+        // A follower hears nothing for at least the shortest timeout, less the heartbeat that came just before.
+        Rows.All(static row => row.MedianMs >= row.ElectionMinMs - row.HeartbeatMs)
+        && Rows.All(static row => row.MedianMs <= row.ElectionMaxMs + RoundsMs)
+        && Rows.Zip(Rows.Skip(1)).All(static pair => pair.Second.MedianMs > pair.First.MedianMs);
 
     internal static ElectionStallDemonstration Run(ulong seed)
     {
@@ -72,12 +61,11 @@ internal sealed class ElectionStallDemonstration : IDemonstration
             + "each setting. The window ends when a proposal is committed that was made at the new leader as soon as "
             + "there was one. Times in virtual ms; a link takes 0.02 to 0.2 ms, a disk write 0.07 to 0.25 ms.");
         page.Section("What happened");
-        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
+        page.Table(["heartbeat", "timeout from", "to", "window: shortest", "median", "longest"], Rows, static row =>
         [
-            Text(row.HeartbeatMs), Text(row.ElectionMinMs), Text(row.ElectionMaxMs),
-            Text(row.ShortestMs), Text(row.MedianMs), Text(row.LongestMs),
+            row.HeartbeatMs, row.ElectionMinMs, row.ElectionMaxMs, $"{row.ShortestMs:F0}", $"{row.MedianMs:F0}",
+            $"{row.LongestMs:F0}",
         ]);
-        page.Table(["heartbeat", "timeout from", "to", "window: shortest", "median", "longest"], rows);
         page.Paragraph(
             "Verdict",
             "The window is the shortest timeout that a survivor drew, counted from the last heartbeat it heard, plus "
@@ -120,8 +108,6 @@ internal sealed class ElectionStallDemonstration : IDemonstration
             },
             "a committed proposal");
     }
-
-    private static string Text(double number) => number.ToString("F0", CultureInfo.InvariantCulture);
 }
 
 /// <summary>One setting and its windows, in milliseconds.</summary>

@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using CoreEngine.Protocol;
 
@@ -68,14 +67,14 @@ internal sealed class Figure8Demonstration : IDemonstration
             + "message. A log is shown as the terms of its entries; every leader begins its term with a no-op, an "
             + $"empty entry. The client's command {Command} is entry {CommandIndex}.");
         page.Section("What happened");
-        page.Table(Head, Rows(Overwritten));
+        page.Table(Head, Overwritten, Row);
         page.Gap();
         page.Say(
             $"In (c) the entries of term 2 are on replicas 1, 2 and 3, a majority: naive counting commits up to "
             + $"{Overwritten[^2].Naive}, the engine stays at {Overwritten[^2].Engine}. In (d) replica 5 wins, because "
             + "its last entry has the newer term, and overwrites them everywhere.");
         page.Section("The same up to (c), but one entry of the leader's own term gets through");
-        page.Table(Head, Rows(Anchored));
+        page.Table(Head, Anchored, Row);
         page.Section("Verdict");
         page.Line($"naive counting loses a committed entry: {(NaiveLoses ? "yes" : "no")}");
         page.Line($"the engine loses a committed entry:     {(EngineLoses ? "yes" : "no")}");
@@ -166,14 +165,8 @@ internal sealed class Figure8Demonstration : IDemonstration
             CountAnyTerm(script[leader].Terms, logs)));
     }
 
-    private static List<string[]> Rows(List<Figure8Step> steps) => steps.ConvertAll<string[]>(static step =>
-        [
-            step.What, Text(step.Leader), Text(step.Term),
-            .. step.Logs.Select(static log => string.Join(" ", log)),
-            Text(step.Engine), Text(step.Naive),
-        ]);
-
-    private static string Text(ulong number) => number.ToString(CultureInfo.InvariantCulture);
+    private static object[] Row(Figure8Step step) =>
+        [step.What, step.Leader, step.Term, .. step.Logs.Select(log => string.Join(" ", log)), step.Engine, step.Naive];
 }
 
 /// <summary>Where the cluster stood after a step of the schedule.</summary>

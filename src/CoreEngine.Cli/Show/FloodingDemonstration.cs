@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using System.Numerics;
 
@@ -43,18 +42,14 @@ internal sealed class FloodingDemonstration : IDemonstration
             + "after round, then decides for the smallest. A crashing process reaches only some of the others in its "
             + "last round. All inputs of one bit and all patterns of crashes are tried.");
         page.Section("What was found");
-        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
-        [
-            Text(row.Processes), Text(row.Crashes), Text(row.Rounds), Text(row.Executions), Text(row.Disagreements),
-        ]);
-        page.Table(["n", "f", "rounds", "executions", "disagree"], rows);
+        page.Table(
+            ["n", "f", "rounds", "executions", "disagree"],
+            Rows,
+            static row => [row.Processes, row.Crashes, row.Rounds, row.Executions, row.Disagreements]);
         page.Section("A run that disagrees, for each row that has one");
-        foreach (FloodingRow row in Rows)
+        foreach (FloodingRow row in Rows.Where(static row => row.Counterexample is not null))
         {
-            if (row.Counterexample is not null)
-            {
-                page.Say($"n = {row.Processes}, f = {row.Crashes}, {row.Rounds} rounds: {row.Counterexample}");
-            }
+            page.Say($"n = {row.Processes}, f = {row.Crashes}, {row.Rounds} rounds: {row.Counterexample}");
         }
 
         page.Paragraph(
@@ -67,8 +62,6 @@ internal sealed class FloodingDemonstration : IDemonstration
             + "round to end, and is safe whatever the delays. That no other protocol does it in f rounds is a theorem; "
             + "here only flooding is refuted. It uses no randomness: the seed changes nothing.");
     }
-
-    private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
 }
 
 /// <summary>All executions of one size.</summary>
@@ -125,12 +118,7 @@ internal sealed class FloodingSearch(int processes, int crashes, int rounds)
     private void Play(int inputs)
     {
         // What a process has seen: bit 0 for the value 0, bit 1 for the value 1.
-        int[] seen = new int[processes];
-        for (int process = 0; process < processes; process++)
-        {
-            seen[process] = 1 << (inputs >> process & 1);
-        }
-
+        int[] seen = [.. Enumerable.Range(0, processes).Select(process => 1 << (inputs >> process & 1))];
         for (int round = 1; round <= rounds; round++)
         {
             Flood(seen, round);
@@ -178,16 +166,9 @@ internal sealed class FloodingSearch(int processes, int crashes, int rounds)
                 continue;
             }
 
-            var reached = new List<string>();
-            for (int to = 0; to < processes; to++)
-            {
-                if ((_reached[process] >> to & 1) != 0)
-                {
-                    reached.Add($"{(char)('P' + to)}");
-                }
-            }
-
-            string whom = reached.Count == 0 ? "nobody" : string.Join(", ", reached);
+            char[] reached = [.. Enumerable.Range(0, processes)
+                .Where(to => (_reached[process] >> to & 1) != 0).Select(static to => (char)('P' + to))];
+            string whom = reached.Length == 0 ? "nobody" : string.Join(", ", reached);
             parts.Add($"{name} and crashes in round {_crashRound[process]}, reaching {whom}");
         }
 

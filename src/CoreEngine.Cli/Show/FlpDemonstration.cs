@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -25,7 +24,7 @@ internal sealed class FlpDemonstration : IDemonstration
     private const long VoteDelayNs = 700 * MillisecondNs;
 
     private readonly ValenceGraph _graph = new();
-    private readonly List<string[]> _cycleRows = [];
+    private readonly List<object[]> _cycleRows = [];
 
     internal ValenceGraph Graph => _graph;
 
@@ -73,15 +72,15 @@ internal sealed class FlpDemonstration : IDemonstration
         page.Table(
             ["configurations", "deliveries", "0-valent", "1-valent", "bivalent", "undecidable", "disagree"],
             [[
-                Text(_graph.Configurations), Text(_graph.Deliveries), Text(_graph.Count(1)), Text(_graph.Count(2)),
-                Text(_graph.Count(3)), Text(_graph.Count(0)), Text(_graph.Disagreements),
+                _graph.Configurations, _graph.Deliveries, _graph.Count(1), _graph.Count(2),
+                _graph.Count(3), _graph.Count(0), _graph.Disagreements,
             ]]);
         page.Gap();
         page.Say(
             "0-valent: only 0 can still be decided; 1-valent: only 1; bivalent: both, the schedule alone will tell. "
             + "Configurations that differ only in the number of rounds passed are one.");
         page.Gap();
-        page.Table(["P Q R begin with", "valence"], InitialRows());
+        page.Table(["P Q R begin with", "valence"], Enumerable.Range(0, 1 << BenOrSystem.Processes), InitialRow);
         page.Section("An endless fair run from 0 1 1, through bivalent configurations only");
         page.Table(["step", "arrives", "afterwards"], _cycleRows);
         page.Say(
@@ -97,9 +96,7 @@ internal sealed class FlpDemonstration : IDemonstration
         page.Line($"leaders:                   {LeadersUnderSiege}");
         page.Line($"proposals committed:       {CommittedUnderSiege}");
         page.Line("safety monitors:           nothing found");
-        page.Line(
-            $"after the adversary stops: a proposal commits within "
-            + $"{(RecoveryNs / MillisecondNs).ToString(CultureInfo.InvariantCulture)} ms");
+        page.Line($"after the adversary stops: a proposal commits within {RecoveryNs / MillisecondNs} ms");
         page.Paragraph(
             "Scope of the result",
             "The table is complete for this protocol within the bound on the links. FLP says that every deterministic "
@@ -121,12 +118,8 @@ internal sealed class FlpDemonstration : IDemonstration
             bool isDelivered = system.TryDeliver(link, static _ => 0);
             Invariant.Holds(isDelivered);
             string after = system.ToString();
-            _cycleRows.Add(
-            [
-                Text(_cycleRows.Count),
-                $"{(char)('P' + from)} to {(char)('P' + to)}",
-                after == before ? "late: nothing changes" : after,
-            ]);
+            string change = after == before ? "late: nothing changes" : after;
+            _cycleRows.Add([_cycleRows.Count, $"{(char)('P' + from)} to {(char)('P' + to)}", change]);
         }
     }
 
@@ -174,23 +167,9 @@ internal sealed class FlpDemonstration : IDemonstration
         }
     }
 
-    private List<string[]> InitialRows()
-    {
-        var rows = new List<string[]>();
-        for (int bits = 0; bits < 1 << BenOrSystem.Processes; bits++)
-        {
-            string valence = _graph.InitialValence(bits) switch
-            {
-                1 => "0-valent",
-                2 => "1-valent",
-                3 => "bivalent",
-                _ => "undecidable",
-            };
-            rows.Add([$"{bits & 1} {(bits >> 1) & 1} {bits >> 2}", valence]);
-        }
-
-        return rows;
-    }
-
-    private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
+    private object[] InitialRow(int bits) =>
+    [
+        $"{bits & 1} {(bits >> 1) & 1} {bits >> 2}",
+        _graph.InitialValence(bits) switch { 1 => "0-valent", 2 => "1-valent", 3 => "bivalent", _ => "undecidable" },
+    ];
 }

@@ -14,8 +14,6 @@ namespace CoreEngine.Cli.Show;
 /// </remarks>
 internal static class KnowledgeModel
 {
-    private const int Generals = 2;
-
     internal static KnowledgeRow Judge(int messages)
     {
         int runs = 2 << messages;
@@ -101,40 +99,14 @@ internal static class KnowledgeModel
         return views;
     }
 
-    private static int NameOf(Dictionary<(int Before, int Heard), int> names, (int Before, int Heard) seen)
-    {
-        if (!names.TryGetValue(seen, out int name))
-        {
-            name = names.Count + 3;
-            names.Add(seen, name);
-        }
-
-        return name;
-    }
+    private static int NameOf(Dictionary<(int Before, int Heard), int> names, (int Before, int Heard) seen) =>
+        names.TryGetValue(seen, out int name) ? name : names[seen] = names.Count + 3;
 
     private static bool[] Attacks(int runs) => [.. Enumerable.Range(0, runs).Select(int.IsOddInteger)];
 
     private static bool[] EverybodyKnows(bool[] fact, int[][] views)
     {
-        bool[] known = new bool[fact.Length];
-        Array.Fill(known, true);
-        for (int general = 0; general < Generals; general++)
-        {
-            var doubtful = new HashSet<int>();
-            for (int run = 0; run < fact.Length; run++)
-            {
-                if (!fact[run])
-                {
-                    doubtful.Add(views[general][run]);
-                }
-            }
-
-            for (int run = 0; run < fact.Length; run++)
-            {
-                known[run] &= !doubtful.Contains(views[general][run]);
-            }
-        }
-
-        return known;
+        HashSet<int>[] doubtful = Array.ConvertAll(views, view => view.Where((_, run) => !fact[run]).ToHashSet());
+        return [.. views[0].Zip(views[1], (a, b) => !doubtful[0].Contains(a) && !doubtful[1].Contains(b))];
     }
 }

@@ -1,4 +1,4 @@
-using System;
+using System.Linq;
 
 namespace CoreEngine.Cli.Show;
 
@@ -13,18 +13,8 @@ internal static class LatencyCalculator
     /// The leader writes beside sending; a follower answers after its write. The commit is there when the quorum's last
     /// answer is: the k-th smallest of all, ourselves included, where k is a majority.
     /// </remarks>
-    internal static long AtLeader(long[][] roundTripNs, long writeNs, int leader)
-    {
-        int count = roundTripNs.Length;
-        long[] answers = new long[count];
-        for (int i = 0; i < count; i++)
-        {
-            answers[i] = roundTripNs[leader][i] + writeNs;
-        }
-
-        Array.Sort(answers);
-        return answers[count / 2];
-    }
+    internal static long AtLeader(long[][] roundTripNs, long writeNs, int leader) =>
+        roundTripNs[leader].Order().ElementAt(roundTripNs.Length / 2) + writeNs;
 
     /// <summary>From the proposal at any replica to its answer there: to the leader, the commit, and back.</summary>
     internal static long At(long[][] roundTripNs, long writeNs, int leader, int origin) =>

@@ -63,8 +63,8 @@ internal sealed class LockTwiceDemonstration : IDemonstration
         page.Table(
             ["account", "balance", "should be", "client 2's write"],
             [
-                ["without fence", Text(_bare.Balance), Text(Before + 50), "lost"],
-                ["with fence", Text(_fenced.Balance), Text(Before + 50), "kept; client 1 was refused"],
+                ["without fence", _bare.Balance, Before + 50, "lost"],
+                ["with fence", _fenced.Balance, Before + 50, "kept; client 1 was refused"],
             ]);
         page.Paragraph(
             "Scope of the result",
@@ -135,6 +135,4 @@ internal sealed class LockTwiceDemonstration : IDemonstration
 
     private static string Ms(long nanoseconds) =>
         (nanoseconds / (double)MillisecondNs).ToString("F1", CultureInfo.InvariantCulture);
-
-    private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
 }

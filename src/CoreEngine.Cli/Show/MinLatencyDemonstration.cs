@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -60,28 +59,17 @@ internal sealed class MinLatencyDemonstration : IDemonstration
             + "message to a majority, their durable write, and their answers; nothing can be faster. The client is "
             + "beside the leader, or beside the last replica of the placement, which hands the write to the leader.");
         page.Section("Preset: three regions (round trips in ms; of the order that clouds publish, not of one)");
-        var matrix = new List<string[]>();
-        for (int from = 0; from < Regions.Length; from++)
-        {
-            var row = new List<string> { Regions[from] };
-            for (int to = 0; to < Regions.Length; to++)
-            {
-                row.Add((RegionTenths[from][to] / 10.0).ToString("F1", CultureInfo.InvariantCulture));
-            }
-
-            matrix.Add([.. row]);
-        }
-
-        page.Table(["between", .. Regions], matrix);
+        page.Table(
+            ["between", .. Regions],
+            Regions.Zip(RegionTenths),
+            static from => [from.First, .. from.Second.Select(static tenths => $"{tenths / 10.0:F1}")]);
         page.Line("between two replicas of one region: 0.5; a durable write: 0.5");
         page.Section("Floor, and the best of the engine in a simulation with those delays (ms)");
-        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
+        page.Table(["replicas", "leader in", "floor", "measured", "client in", "floor", "measured"], Rows, static row =>
         [
-            row.Placement, row.Leader, Text(row.LeaderFloorNs), Text(row.LeaderMeasuredNs),
-            row.Far, Text(row.FarFloorNs), Text(row.FarMeasuredNs),
+            row.Placement, row.Leader, Text(row.LeaderFloorNs), Text(row.LeaderMeasuredNs), row.Far,
+            Text(row.FarFloorNs), Text(row.FarMeasuredNs),
         ]);
-        page.Table(
-            ["replicas", "leader in", "floor", "measured", "client in", "floor", "measured"], rows);
         page.Paragraph(
             "Verdict",
             $"The engine's best of {Samples} writes is the floor, within one tick ({TickNs / MillisecondNs} ms), for "
@@ -109,20 +97,11 @@ internal sealed class MinLatencyDemonstration : IDemonstration
             atFar);
     }
 
-    private static long[][] RoundTrips(int[] placement)
-    {
-        long[][] roundTrips = new long[placement.Length][];
-        for (int i = 0; i < placement.Length; i++)
-        {
-            roundTrips[i] = new long[placement.Length];
-            for (int j = 0; j < placement.Length; j++)
-            {
-                roundTrips[i][j] = i == j ? 0 : RegionTenths[placement[i]][placement[j]] * MillisecondNs / 10;
-            }
-        }
-
-        return roundTrips;
-    }
+    private static long[][] RoundTrips(int[] placement) =>
+    [
+        .. placement.Select((from, i) =>
+            placement.Select((to, j) => i == j ? 0 : RegionTenths[from][to] * MillisecondNs / 10).ToArray()),
+    ];
 
     /// <summary>A calm world in which the wanted replica leads: others are tried until it does.</summary>
     private static World Led(int replicas, long[][] roundTrips, int leader, ulong seed, SimulationMemory memory)
@@ -186,8 +165,7 @@ internal sealed class MinLatencyDemonstration : IDemonstration
         ", ",
         placement.Order().CountBy(static region => region).Select(static one => $"{Regions[one.Key]} x{one.Value}"));
 
-    private static string Text(long nanoseconds) =>
-        (nanoseconds / (double)MillisecondNs).ToString("F3", CultureInfo.InvariantCulture);
+    private static string Text(long nanoseconds) => $"{nanoseconds / (double)MillisecondNs:F3}";
 }
 
 /// <summary>One placement, one leader: floors and the best that was measured, in nanoseconds.</summary>

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Text;
 
 namespace CoreEngine.Cli.Show;
@@ -43,56 +44,33 @@ internal sealed class Page
     {
         string[] lines = explanation.Split('\n');
         Say(lines[0]);
-        for (int i = 1; i < lines.Length; i++)
-        {
-            Line(lines[i]);
-        }
+        Array.ForEach(lines[1..], Line);
     }
 
     /// <summary>A table; columns of which every cell begins with a digit or a sign stand to the right.</summary>
-    internal void Table(string[] head, IReadOnlyList<string[]> rows)
+    internal void Table(string[] head, IEnumerable<object[]> rows)
     {
-        int[] widths = new int[head.Length];
-        bool[] isNumber = new bool[head.Length];
-        for (int column = 0; column < head.Length; column++)
-        {
-            widths[column] = head[column].Length;
-            isNumber[column] = rows.Count > 0;
-            foreach (string[] row in rows)
-            {
-                widths[column] = int.Max(widths[column], row[column].Length);
-                isNumber[column] &= row[column].Length > 0 && (char.IsDigit(row[column][0]) || row[column][0] == '-');
-            }
-        }
-
+        string[][] cells = [.. rows.Select(static row => Array.ConvertAll(row, static cell => $"{cell}"))];
+        int[] widths = [.. head.Select((_, column) => cells.Append(head).Max(row => row[column].Length))];
+        bool[] isNumber = [.. head.Select((_, column) => cells.Length > 0 && cells.All(row => IsNumber(row[column])))];
         Row(head, widths, isNumber);
-        _text.Append(Indent);
-        for (int column = 0; column < widths.Length; column++)
-        {
-            _text.Append(column > 0 ? "  " : string.Empty).Append('-', widths[column]);
-        }
-
-        _text.AppendLine();
-        foreach (string[] row in rows)
-        {
-            Row(row, widths, isNumber);
-        }
+        Row([.. widths.Select(static width => new string('-', width))], widths, isNumber);
+        Array.ForEach(cells, row => Row(row, widths, isNumber));
     }
+
+    /// <summary>A table with a row for each item.</summary>
+    internal void Table<T>(string[] head, IEnumerable<T> items, Func<T, object[]> row) =>
+        Table(head, items.Select(row));
 
     public override string ToString() => _text.ToString();
 
+    private static bool IsNumber(string cell) => cell is ['-' or (>= '0' and <= '9'), ..];
+
     private void Row(string[] cells, int[] widths, bool[] isNumber)
     {
-        var line = new StringBuilder(Indent);
-        for (int column = 0; column < cells.Length; column++)
-        {
-            string cell = isNumber[column]
-                ? cells[column].PadLeft(widths[column])
-                : cells[column].PadRight(widths[column]);
-            line.Append(column > 0 ? "  " : string.Empty).Append(cell);
-        }
-
-        _text.AppendLine(line.ToString().TrimEnd());
+        IEnumerable<string> padded =
+            cells.Select((cell, at) => isNumber[at] ? cell.PadLeft(widths[at]) : cell.PadRight(widths[at]));
+        _text.AppendLine((Indent + string.Join("  ", padded)).TrimEnd());
     }
 
     private void Wrap(string text, string indent)

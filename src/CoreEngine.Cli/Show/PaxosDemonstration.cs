@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 
 namespace CoreEngine.Cli.Show;
@@ -49,12 +48,8 @@ internal sealed class PaxosDemonstration : IDemonstration
             + "protocol, and as many with each of its rules left out, to see that the monitors see and that the rule "
             + "is needed.");
         page.Section("What happened");
-        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
-        [
-            row.Name, Text(row.Decided), Text(row.Violations),
-            row.FirstSeeds == 0 ? "-" : Text(row.FirstSeeds), row.First ?? "nothing found",
-        ]);
-        page.Table(["left out", "decided", "runs with a violation", "seeds until the first", "what was found"], rows);
+        page.Table(
+            ["left out", "decided", "runs with a violation", "seeds until the first", "what was found"], Rows, Row);
         page.Gap();
         page.Line(
             $"messages of one decision without competition or loss: {CalmMessages} (4 phases to {PaxosRun.Acceptors} "
@@ -89,7 +84,8 @@ internal sealed class PaxosDemonstration : IDemonstration
         return new PaxosRow(gap, name, decided, violations, firstSeeds, first);
     }
 
-    private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
+    private static object[] Row(PaxosRow row) =>
+        [row.Name, row.Decided, row.Violations, row.First is null ? "-" : row.FirstSeeds, row.First ?? "nothing found"];
 }
 
 /// <summary>What the seeds of one variant came to.</summary>

@@ -65,10 +65,8 @@ internal sealed class QuorumReadsDemonstration : IDemonstration
             + "through a leader whom a quorum has confirmed. It uses no randomness: the seed changes nothing.");
     }
 
-    private static string[] Row(string name, QuorumSearch search) =>
-        [name, Text(search.Schedules), Text(search.Histories), Text(search.Violations), Text(search.BadSchedules)];
-
-    private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
+    private static object[] Row(string name, QuorumSearch search) =>
+        [name, search.Schedules, search.Histories, search.Violations, search.BadSchedules];
 }
 
 /// <summary>Tries every order of message arrivals of one write and two reads.</summary>

@@ -94,17 +94,11 @@ internal sealed class RegisterClients(World world)
         }
 
         Receipt receipt = proposal.Result;
-        HistoryEventType type = receipt.Outcome switch
+        (HistoryEventType type, string answer) = receipt.Outcome switch
         {
-            Outcome.Committed => HistoryEventType.Ok,
-            Outcome.Refused => HistoryEventType.Fail,
-            _ => HistoryEventType.Info,
-        };
-        string answer = receipt.Outcome switch
-        {
-            Outcome.Committed => $"Committed at {receipt.Coordinate}",
-            Outcome.Refused => $"Refused: {receipt.Refusal.Code}",
-            _ => "Unknown: not decided in time",
+            Outcome.Committed => (HistoryEventType.Ok, $"Committed at {receipt.Coordinate}"),
+            Outcome.Refused => (HistoryEventType.Fail, $"Refused: {receipt.Refusal.Code}"),
+            _ => (HistoryEventType.Info, "Unknown: not decided in time"),
         };
         End(process, type, HistoryFunction.Write, text, answer);
         return true;

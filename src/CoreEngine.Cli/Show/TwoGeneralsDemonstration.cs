@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -58,13 +57,10 @@ internal sealed class TwoGeneralsDemonstration : IDemonstration
             + "protocols with so many messages are tried: any order of senders, every message tells all that its "
             + "sender knows, every pattern of losses.");
         page.Section("What was found");
-        List<string[]> rows = Rows.ConvertAll<string[]>(static row =>
-        [
-            Text(row.Messages), Text(row.Protocols), Text(row.Runs), Text(row.Deepest), Text(row.CommonRuns),
-        ]);
         page.Table(
             ["messages", "protocols", "runs", "deepest \"everybody knows that ...\"", "runs with common knowledge"],
-            rows);
+            Rows,
+            static row => [row.Messages, row.Protocols, row.Runs, row.Deepest, row.CommonRuns]);
         page.Say(
             "Each message that arrives adds one level at best, in the protocol that answers in turn; none adds the "
             + "last one.");
@@ -131,8 +127,6 @@ internal sealed class TwoGeneralsDemonstration : IDemonstration
         CommitKnownByQuorum += knowers >= majority ? 1 : 0;
         FalseVoters += isFalse ? 1 : 0;
     }
-
-    private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
 }
 
 /// <summary>What all protocols of so many messages came to.</summary>

@@ -132,28 +132,13 @@ internal sealed class ValenceGraph
     /// <summary>Walks back from every decision to the configurations from which it can be reached.</summary>
     private void Judge()
     {
-        var before = new List<int>[_states.Count];
-        for (int place = 0; place < before.Length; place++)
-        {
-            before[place] = [];
-        }
-
-        for (int place = 0; place < before.Length; place++)
-        {
-            foreach (int next in _next[place])
-            {
-                if (next >= 0)
-                {
-                    before[next].Add(place);
-                }
-            }
-        }
-
+        ILookup<int, int> before = _next.SelectMany(static (all, place) => all.Select(next => (next, place)))
+            .ToLookup(static step => step.next, static step => step.place);
         _valence = new int[_states.Count];
         for (int value = 1; value <= 2; value++)
         {
             var open = new Stack<int>();
-            for (int place = 0; place < before.Length; place++)
+            for (int place = 0; place < _states.Count; place++)
             {
                 int decided = BenOrSystem.DecidedIn(_states[place]);
                 Disagreements += value == 1 && decided == 3 ? 1 : 0;

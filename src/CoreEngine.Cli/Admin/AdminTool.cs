@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.CommandLine;
-using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Text.Json;
@@ -226,13 +225,9 @@ internal static class AdminTool
     private static string Lines(string json)
     {
         using JsonDocument document = JsonDocument.Parse(json);
-        using var text = new StringWriter(CultureInfo.InvariantCulture);
-        foreach (JsonProperty field in document.RootElement.EnumerateObject())
-        {
-            text.WriteLine(HostLog.Escape($"{field.Name,-12} {field.Value}"));
-        }
-
-        return text.ToString().TrimEnd();
+        IEnumerable<string> lines =
+            document.RootElement.EnumerateObject().Select(static it => HostLog.Escape($"{it.Name,-12} {it.Value}"));
+        return string.Join(Environment.NewLine, lines).TrimEnd();
     }
 
     private static void Fail(string kind, string message, bool asJson)
@@ -243,15 +238,6 @@ internal static class AdminTool
             return;
         }
 
-        using Stream output = Console.OpenStandardOutput();
-        using (var writer = new Utf8JsonWriter(output))
-        {
-            writer.WriteStartObject();
-            writer.WriteString("error", kind);
-            writer.WriteString("message", message);
-            writer.WriteEndObject();
-        }
-
-        output.WriteByte((byte)'\n');
+        Console.Write($"{new JsonObject { ["error"] = kind, ["message"] = message }.ToJsonString()}\n");
     }
 }

@@ -84,33 +84,17 @@ internal readonly ref struct KeyValueReply
     /// <summary>Takes a reply apart. False when its bytes make no sense.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> bytes, out KeyValueReply reply)
     {
-        reply = default;
-        if (bytes.IsEmpty)
+        reply = bytes switch
         {
-            return false;
-        }
-
-        ReadOnlySpan<byte> rest = bytes[1..];
-        switch ((KeyValueReplyType)bytes[0])
-        {
-            case KeyValueReplyType.Ok when rest.IsEmpty:
-                reply = Ok;
-                return true;
-            case KeyValueReplyType.Nil when rest.IsEmpty:
-                reply = Nil;
-                return true;
-            case KeyValueReplyType.Integer when rest.Length == sizeof(long):
-                reply = Number(BinaryPrimitives.ReadInt64LittleEndian(rest));
-                return true;
-            case KeyValueReplyType.Error when rest.Length == 1 && IsError(rest[0]):
-                reply = Refuse((KeyValueError)rest[0]);
-                return true;
-            case KeyValueReplyType.Bulk:
-                reply = Value(rest);
-                return true;
-            default:
-                return false;
-        }
+            [(byte)KeyValueReplyType.Ok] => Ok,
+            [(byte)KeyValueReplyType.Nil] => Nil,
+            [(byte)KeyValueReplyType.Integer, .. { Length: sizeof(long) } number] =>
+                Number(BinaryPrimitives.ReadInt64LittleEndian(number)),
+            [(byte)KeyValueReplyType.Error, byte code] when IsError(code) => Refuse((KeyValueError)code),
+            [(byte)KeyValueReplyType.Bulk, .. var value] => Value(value),
+            _ => default,
+        };
+        return reply.Type != default;
     }
 
     private static bool IsError(byte code) => (KeyValueError)code is > 0 and <= KeyValueError.ReplyTooLarge;

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using System.Text;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Resp;
@@ -24,7 +25,7 @@ internal static class ConfigCommand
         }
 
         List<(string Name, string Value)> found = Settings(server);
-        found.RemoveAll(setting => !MatchesAny(reader, setting.Name));
+        found.RemoveAll(it => !Enumerable.Range(2, reader.Count - 2).Any(i => Matches(reader.Argument(i), it.Name)));
         output.Map(found.Count);
         foreach ((string name, string value) in found)
         {
@@ -66,19 +67,6 @@ internal static class ConfigCommand
         }
 
         return pattern[at..].IndexOfAnyExcept((byte)'*') < 0;
-    }
-
-    private static bool MatchesAny(RespReader reader, string name)
-    {
-        for (int i = 2; i < reader.Count; i++)
-        {
-            if (Matches(reader.Argument(i), name))
-            {
-                return true;
-            }
-        }
-
-        return false;
     }
 
     private static List<(string Name, string Value)> Settings(ServerState server) =>

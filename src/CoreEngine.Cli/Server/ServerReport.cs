@@ -1,5 +1,6 @@
 using System;
 using System.Globalization;
+using System.Linq;
 using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
@@ -55,17 +56,9 @@ internal static class ServerReport
         return text.ToString();
     }
 
-    private static bool IsWanted(string section, string[] wanted)
-    {
-        bool all = wanted.Length == 0;
-        foreach (string word in wanted)
-        {
-            string name = word.ToLowerInvariant();
-            all = all || name == section || name is "all" or "default" or "everything";
-        }
-
-        return all;
-    }
+    private static bool IsWanted(string section, string[] wanted) =>
+        wanted is [] || wanted.Select(static word => word.ToLowerInvariant())
+            .Any(name => name == section || name is "all" or "default" or "everything");
 
     private static void AddServer(StringBuilder text, ServerState server)
     {

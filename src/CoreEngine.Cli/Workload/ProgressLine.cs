@@ -1,8 +1,7 @@
 using System;
-using System.Buffers;
 using System.Linq;
-using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 
 namespace CoreEngine.Cli.Workload;
 
@@ -11,8 +10,6 @@ namespace CoreEngine.Cli.Workload;
 /// </summary>
 internal sealed class ProgressLine
 {
-    private readonly ArrayBufferWriter<byte> _buffer = new(4096);
-
     internal TallyCounts Counts { get; set; }
 
     /// <summary>Latencies of single operations.</summary>
@@ -23,23 +20,17 @@ internal sealed class ProgressLine
 
     /// <summary>The line, without its line feed.</summary>
     /// <param name="isBrief">For a terminal: percentiles in place of the histograms.</param>
-    internal string Format(bool isBrief = false)
+    internal string Format(bool isBrief = false) => new JsonObject
     {
-        _buffer.ResetWrittenCount();
-        using var json = new Utf8JsonWriter(_buffer);
-        json.WriteStartObject();
-        json.WriteNumber("ok"u8, Counts.Ok);
-        json.WriteNumber("reads"u8, Counts.Reads);
-        json.WriteNumber("fail"u8, Counts.Fail);
-        json.WriteNumber("info"u8, Counts.Unknown);
-        json.WriteNumber("load"u8, Counts.Load);
-        json.WriteNumber("loadErrors"u8, Counts.LoadErrors);
-        Write(json, "single"u8, Single, isBrief);
-        Write(json, "loaded"u8, Loaded, isBrief);
-        json.WriteEndObject();
-        json.Flush();
-        return Encoding.UTF8.GetString(_buffer.WrittenSpan);
-    }
+        ["ok"] = Counts.Ok,
+        ["reads"] = Counts.Reads,
+        ["fail"] = Counts.Fail,
+        ["info"] = Counts.Unknown,
+        ["load"] = Counts.Load,
+        ["loadErrors"] = Counts.LoadErrors,
+        ["single"] = isBrief ? Percentiles(Single) : Pairs(Single),
+        ["loaded"] = isBrief ? Percentiles(Loaded) : Pairs(Loaded),
+    }.ToJsonString();
 
     /// <summary>Reads a line. False when it is something else.</summary>
     internal bool TryRead(string line)
@@ -48,8 +39,19 @@ internal sealed class ProgressLine
         Loaded.Clear();
         try
         {
-            var json = new Utf8JsonReader(Encoding.UTF8.GetBytes(line));
-            return json.Read() && json.TokenType == JsonTokenType.StartObject && ReadFields(ref json);
+            JsonObject json = JsonNode.Parse(line)?.AsObject() ?? throw new JsonException();
+            Counts = new TallyCounts
+            {
+                Ok = (long?)json["ok"] ?? 0,
+                Reads = (long?)json["reads"] ?? 0,
+                Fail = (long?)json["fail"] ?? 0,
+                Unknown = (long?)json["info"] ?? 0,
+                Load = (long?)json["load"] ?? 0,
+                LoadErrors = (long?)json["loadErrors"] ?? 0,
+            };
+            Read(json["single"], Single);
+            Read(json["loaded"], Loaded);
+            return true;
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException or FormatException)
         {
@@ -57,76 +59,21 @@ internal sealed class ProgressLine
         }
     }
 
-    private bool ReadFields(ref Utf8JsonReader json)
-    {
-        TallyCounts counts = default;
-        while (json.Read() && json.TokenType == JsonTokenType.PropertyName)
-        {
-            string? key = json.GetString();
-            json.Read();
-            switch (key)
-            {
-                case "ok":
-                    counts.Ok = json.GetInt64();
-                    break;
-                case "reads":
-                    counts.Reads = json.GetInt64();
-                    break;
-                case "fail":
-                    counts.Fail = json.GetInt64();
-                    break;
-                case "info":
-                    counts.Unknown = json.GetInt64();
-                    break;
-                case "load":
-                    counts.Load = json.GetInt64();
-                    break;
-                case "loadErrors":
-                    counts.LoadErrors = json.GetInt64();
-                    break;
-                case "single":
-                    Read(ref json, Single);
-                    break;
-                case "loaded":
-                    Read(ref json, Loaded);
-                    break;
-                default:
-                    json.Skip();
-                    break;
-            }
-        }
-
-        Counts = counts;
-        return json.TokenType == JsonTokenType.EndObject;
-    }
+    private static string Percentiles(Latencies histogram) =>
+        $"p50 {histogram.PercentileUs(0.5):0} us, p99 {histogram.PercentileUs(0.99):0} us";
 
     /// <summary>Pairs of bucket and count, flat; empty buckets are left out.</summary>
-    private static void Write(Utf8JsonWriter json, ReadOnlySpan<byte> name, Latencies histogram, bool isBrief)
+    private static JsonArray Pairs(Latencies histogram) =>
+    [
+        .. histogram.Buckets().GroupBy(static value => BucketOf(value.Nanoseconds), static value => value.Count)
+            .SelectMany(static bucket => new JsonNode[] { bucket.Key, bucket.Sum() }),
+    ];
+
+    private static void Read(JsonNode? pairs, Latencies histogram)
     {
-        if (isBrief)
+        foreach (JsonNode?[] pair in (pairs?.AsArray() ?? []).Chunk(2))
         {
-            json.WriteString(name, $"p50 {histogram.PercentileUs(0.5):0} us, p99 {histogram.PercentileUs(0.99):0} us");
-            return;
-        }
-
-        json.WriteStartArray(name);
-        foreach (IGrouping<int, long> bucket in histogram.Buckets()
-            .GroupBy(static value => BucketOf(value.Nanoseconds), static value => value.Count))
-        {
-            json.WriteNumberValue(bucket.Key);
-            json.WriteNumberValue(bucket.Sum());
-        }
-
-        json.WriteEndArray();
-    }
-
-    private static void Read(ref Utf8JsonReader json, Latencies histogram)
-    {
-        while (json.Read() && json.TokenType == JsonTokenType.Number)
-        {
-            int bucket = json.GetInt32();
-            json.Read();
-            long count = json.GetInt64();
+            (int bucket, long count) = ((int?)pair[0] ?? -1, (long?)pair.ElementAtOrDefault(1) ?? -1);
             if (bucket < 0 || bucket > BucketOf(Latencies.NanosecondsMax) || count < 0)
             {
                 throw new FormatException("no such bucket");

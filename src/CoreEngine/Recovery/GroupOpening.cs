@@ -317,17 +317,8 @@ internal static class GroupOpening
 
     private static string DescribeLoss(RecoveredGroup recovered)
     {
-        var text = new System.Text.StringBuilder();
-        foreach (Hole hole in recovered.Suffix.Holes.All)
-        {
-            _ = text.Append(text.Length == 0 ? "" : ", ").Append(
-                System.Globalization.CultureInfo.InvariantCulture, $"index {hole.First}..{hole.Last}");
-        }
-
-        return recovered.PossibleLoss == StateLoss.None
-            ? text.ToString()
-            : text.Append(text.Length == 0 ? "" : ", ").Append(
-                System.Globalization.CultureInfo.InvariantCulture,
-                $"whatever followed index {recovered.Suffix.LastIndex}").ToString();
+        string[] holes = [.. recovered.Suffix.Holes.All.ToArray().Select(static it => $"index {it.First}..{it.Last}")];
+        string tail = $"whatever followed index {recovered.Suffix.LastIndex}";
+        return string.Join(", ", recovered.PossibleLoss == StateLoss.None ? holes : [.. holes, tail]);
     }
 }

@@ -17,7 +17,7 @@ internal sealed class ChunkEncoder(
 {
     private readonly byte[] _raw = new byte[SnapshotFormat.ChunkBytesMax];
     private readonly byte[] _chunk = new byte[SnapshotFormat.SlabBytes];
-    private readonly Queue<(SnapshotSection Section, ReadOnlyMemory<byte> Bytes)> _small = new();
+    private readonly List<(SnapshotSection Section, ReadOnlyMemory<byte> Bytes)> _small = [];
     private SessionSection? _sessions;
     private int _filled;
     private int _length;
@@ -62,7 +62,7 @@ internal sealed class ChunkEncoder(
         MachineBytes += section == SnapshotSection.Machine ? bytes.Length : 0;
         if (!bytes.IsEmpty)
         {
-            _small.Enqueue((section, bytes));
+            _small.Add((section, bytes));
         }
     }
 
@@ -71,7 +71,7 @@ internal sealed class ChunkEncoder(
     {
         if ((_sessions = sessions) is not null)
         {
-            _small.Enqueue((SnapshotSection.Sessions, default));
+            _small.Add((SnapshotSection.Sessions, default));
         }
     }
 
@@ -82,13 +82,13 @@ internal sealed class ChunkEncoder(
     internal void Encode()
     {
         Invariant.Holds(_length == 0);
-        if (_sessions is not null && _small.Peek().Section == SnapshotSection.Sessions)
+        if (_sessions is not null && _small[0].Section == SnapshotSection.Sessions)
         {
             EncodeSessions(_sessions);
             return;
         }
 
-        if (_small.TryDequeue(out (SnapshotSection Section, ReadOnlyMemory<byte> Bytes) small))
+        if (_small is [var small, ..])
         {
             EncodeSmall(small.Section, small.Bytes);
             return;
@@ -124,7 +124,7 @@ internal sealed class ChunkEncoder(
         if (sessions.IsAtEnd)
         {
             _sessions = null;
-            _ = _small.Dequeue();
+            _small.RemoveAt(0);
         }
     }
 
@@ -132,18 +132,12 @@ internal sealed class ChunkEncoder(
     {
         int part = int.Min(bytes.Length, _raw.Length);
         Seal(section, bytes.Span[..part]);
+
+        // The remainder stays at the front, so that the sections stay in order.
+        _small[0] = (section, bytes[part..]);
         if (part == bytes.Length)
         {
-            return;
-        }
-
-        // Requeue the remainder at the front, so that the sections stay in order.
-        var rest = new Queue<(SnapshotSection, ReadOnlyMemory<byte>)>(_small);
-        _small.Clear();
-        _small.Enqueue((section, bytes[part..]));
-        while (rest.TryDequeue(out (SnapshotSection Section, ReadOnlyMemory<byte> Bytes) next))
-        {
-            _small.Enqueue(next);
+            _small.RemoveAt(0);
         }
     }
 

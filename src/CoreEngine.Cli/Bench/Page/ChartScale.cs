@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 
 namespace CoreEngine.Cli.Bench.Page;
 
@@ -59,24 +60,17 @@ internal sealed class ChartScale
     /// <summary>A value as it is written beside an axis.</summary>
     internal static string Text(AxisUnit unit, double value) => unit switch
     {
-        AxisUnit.Rate => Short(value),
-        AxisUnit.Microseconds => Duration(value),
+        AxisUnit.Rate => Scaled(value, "", " k", " M"),
+        AxisUnit.Microseconds => Scaled(value, " µs", " ms", " s"),
         AxisUnit.Seconds => value.ToString("0.##", CultureInfo.InvariantCulture),
         _ => value.ToString("#,0.##", CultureInfo.InvariantCulture),
     };
 
-    private static string Short(double value) => value switch
+    private static string Scaled(double value, string ones, string thousands, string millions) => value switch
     {
-        >= 1e6 => (value / 1e6).ToString("0.##", CultureInfo.InvariantCulture) + " M",
-        >= 1e3 => (value / 1e3).ToString("0.##", CultureInfo.InvariantCulture) + " k",
-        _ => value.ToString("0.##", CultureInfo.InvariantCulture),
-    };
-
-    private static string Duration(double microseconds) => microseconds switch
-    {
-        >= 1e6 => (microseconds / 1e6).ToString("0.##", CultureInfo.InvariantCulture) + " s",
-        >= 1e3 => (microseconds / 1e3).ToString("0.##", CultureInfo.InvariantCulture) + " ms",
-        _ => microseconds.ToString("0.##", CultureInfo.InvariantCulture) + " µs",
+        >= 1e6 => $"{value / 1e6:0.##}{millions}",
+        >= 1e3 => $"{value / 1e3:0.##}{thousands}",
+        _ => $"{value:0.##}{ones}",
     };
 
     private IEnumerable<double> CountTicks()
@@ -90,22 +84,12 @@ internal sealed class ChartScale
         }
     }
 
-    private IEnumerable<double> LogTicks()
-    {
-        int[] steps = _high - _low <= FewDecades ? [1, 2, 5] : [1];
-        for (int decade = (int)Math.Floor(_low); decade <= (int)Math.Ceiling(_high); decade++)
-        {
-            foreach (int step in steps)
-            {
-                double value = step * Math.Pow(10, decade);
-                double at = Math.Log10(value);
-                if (at >= _low && at <= _high)
-                {
-                    yield return value;
-                }
-            }
-        }
-    }
+    private IEnumerable<double> LogTicks() =>
+        from decade in Enumerable.Range((int)Math.Floor(_low), (int)(Math.Ceiling(_high) - Math.Floor(_low)) + 1)
+        from step in (int[])(_high - _low <= FewDecades ? [1, 2, 5] : [1])
+        let value = step * Math.Pow(10, decade)
+        where Math.Log10(value) >= _low && Math.Log10(value) <= _high
+        select value;
 
     private IEnumerable<double> EvenTicks()
     {

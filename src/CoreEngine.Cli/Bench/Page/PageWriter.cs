@@ -1,6 +1,8 @@
+using System;
+using System.Collections.Generic;
 using System.IO;
+using System.Linq;
 using System.Net;
-using System.Text;
 
 namespace CoreEngine.Cli.Bench.Page;
 
@@ -10,65 +12,36 @@ internal static class PageWriter
 {
     internal static void Write(string path, PageModel page) => File.WriteAllText(path, Html(page));
 
-    internal static string Html(PageModel page)
-    {
-        var html = new StringBuilder();
-        html.Append("<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n")
-            .Append("<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n")
-            .Append($"<title>{Escaped(page.Title)}</title>\n")
-            .Append($"<style>\n{PageStyle.Css}</style>\n</head>\n<body>\n<main>\n")
-            .Append($"<h1>{Escaped(page.Title)}</h1>\n")
-            .Append($"<p class=\"head\">{Escaped(page.Lead)}</p>\n");
-        foreach (string warning in page.Warnings)
-        {
-            html.Append($"<p class=\"warning\">{Escaped(warning)}</p>\n");
-        }
+    internal static string Html(PageModel page) =>
+        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"
+        + "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
+        + $"<title>{Escaped(page.Title)}</title>\n"
+        + $"<style>\n{PageStyle.Css}</style>\n</head>\n<body>\n<main>\n"
+        + $"<h1>{Escaped(page.Title)}</h1>\n"
+        + $"<p class=\"head\">{Escaped(page.Lead)}</p>\n"
+        + Each(page.Warnings, static warning => $"<p class=\"warning\">{Escaped(warning)}</p>\n")
+        + $"<dl>\n{Each(page.Facts, Html)}</dl>\n"
+        + Each(page.Charts, Html)
+        + Each(page.Tables, Html)
+        + "</main>\n</body>\n</html>\n";
 
-        html.Append("<dl>\n");
-        foreach ((string name, string value) in page.Facts)
-        {
-            html.Append($"<dt>{Escaped(name)}</dt><dd>{Escaped(value)}</dd>\n");
-        }
+    private static string Html((string Name, string Value) fact) =>
+        $"<dt>{Escaped(fact.Name)}</dt><dd>{Escaped(fact.Value)}</dd>\n";
 
-        html.Append("</dl>\n");
-        foreach (Chart chart in page.Charts)
-        {
-            html.Append($"<section>\n<h2>{Escaped(chart.Title)}</h2>\n")
-                .Append($"<p>{Escaped(chart.Text)}</p>\n")
-                .Append($"<figure>\n{ChartDrawing.Draw(chart)}</figure>\n</section>\n");
-        }
+    private static string Html(Chart chart) =>
+        $"<section>\n<h2>{Escaped(chart.Title)}</h2>\n<p>{Escaped(chart.Text)}</p>\n"
+        + $"<figure>\n{ChartDrawing.Draw(chart)}</figure>\n</section>\n";
 
-        foreach (PageTable table in page.Tables)
-        {
-            WriteTable(html, table);
-        }
+    private static string Html(PageTable table) =>
+        $"<section>\n<h2>{Escaped(table.Title)}</h2>\n<div class=\"scroll\"><table>\n"
+        + $"<thead><tr>{Cells("th", table.Columns)}</tr></thead>\n<tbody>\n"
+        + Each(table.Rows, static row => $"<tr>{Cells("td", row)}</tr>\n")
+        + "</tbody>\n</table></div>\n</section>\n";
 
-        return html.Append("</main>\n</body>\n</html>\n").ToString();
-    }
+    private static string Cells(string tag, IEnumerable<string> cells) =>
+        Each(cells, cell => $"<{tag}>{Escaped(cell)}</{tag}>");
 
-    private static void WriteTable(StringBuilder html, PageTable table)
-    {
-        html.Append($"<section>\n<h2>{Escaped(table.Title)}</h2>\n<div class=\"scroll\">")
-            .Append("<table>\n<thead><tr>");
-        foreach (string column in table.Columns)
-        {
-            html.Append($"<th>{Escaped(column)}</th>");
-        }
-
-        html.Append("</tr></thead>\n<tbody>\n");
-        foreach (var row in table.Rows)
-        {
-            html.Append("<tr>");
-            foreach (string cell in row)
-            {
-                html.Append($"<td>{Escaped(cell)}</td>");
-            }
-
-            html.Append("</tr>\n");
-        }
-
-        html.Append("</tbody>\n</table></div>\n</section>\n");
-    }
+    private static string Each<T>(IEnumerable<T> items, Func<T, string> html) => string.Concat(items.Select(html));
 
     private static string Escaped(string text) => WebUtility.HtmlEncode(text);
 }

@@ -10,21 +10,13 @@ namespace CoreEngine.Cli.Config;
 /// </summary>
 /// <remarks>Values of a wrong kind become complaints and defaults; text that is no JSON throws <see
 /// cref="JsonException"/>.</remarks>
-internal ref struct JsonFields
+internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Complaints complaints)
 {
-    private readonly ReadOnlySpan<byte> _bytes;
-    private readonly Complaints _complaints;
+    private readonly ReadOnlySpan<byte> _bytes = bytes;
     private readonly HashSet<string> _seen = new(StringComparer.Ordinal);
-    private Utf8JsonReader _json;
+    private Utf8JsonReader _json = json;
     private HashSet<string>? _peer;
     private string _key = string.Empty;
-
-    internal JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Complaints complaints)
-    {
-        _json = json;
-        _bytes = bytes;
-        _complaints = complaints;
-    }
 
     private readonly string Setting => _peer is null ? _key : _key.Length > 0 ? $"peers.{_key}" : "peers";
 
@@ -160,7 +152,7 @@ internal ref struct JsonFields
 
     internal void Skip() => _json.Skip();
 
-    internal readonly void Complain(string complaint) => _complaints.Add(Setting, complaint, Line());
+    internal readonly void Complain(string complaint) => complaints.Add(Setting, complaint, Line());
 
     /// <summary>The value is of a wrong kind: it is passed over whole, so that reading goes on behind it.</summary>
     /// <summary>Complains about the current value and skips it. Reading continues with the placeholder.</summary>

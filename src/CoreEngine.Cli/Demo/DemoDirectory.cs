@@ -6,21 +6,12 @@ namespace CoreEngine.Cli.Demo;
 /// <summary>
 /// Where a demonstration keeps data, logs and histories. It must be on a medium that survives a power cut.
 /// </summary>
-internal sealed class DemoDirectory
+internal sealed class DemoDirectory(string path, bool isTemporary)
 {
-    private readonly bool _isTemporary;
-
-    private DemoDirectory(string path, bool isTemporary)
-    {
-        Path = path;
-        _isTemporary = isTemporary;
-        FileSystem = FileSystemOf(path);
-    }
-
-    internal string Path { get; }
+    internal string Path { get; } = path;
 
     /// <summary>The name of the file system, such as ext4.</summary>
-    internal string FileSystem { get; }
+    internal string FileSystem { get; } = FileSystemOf(path);
 
     /// <summary>
     /// Makes the directory; without a wish under <c>artifacts</c> of the current directory, else in the temporary one.
@@ -61,7 +52,7 @@ internal sealed class DemoDirectory
     /// <summary>Removes a temporary directory: after a success nobody needs it.</summary>
     internal void RemoveIfTemporary()
     {
-        if (_isTemporary)
+        if (isTemporary)
         {
             Directory.Delete(Path, recursive: true);
         }

@@ -12,23 +12,16 @@ namespace CoreEngine.Cli.KeyValue;
 /// here. The reader copies a page, then looks whether a copy was kept meanwhile, and then takes that one: a change that
 /// his copy may have caught was announced before it began. Memory: at most the pages that change while the view lives.
 /// </remarks>
-internal sealed class BlockView
+internal sealed class BlockView(ReadOnlySpan<byte[]?> slabs, ReadOnlySpan<int> ends)
 {
     internal const int PageBytes = 64 * 1024;
 
     private const int PagesPerSlab = BlockArena.SlabBytes / PageBytes;
 
-    private readonly byte[]?[] _slabs;
-    private readonly int[] _ends;
-    private readonly byte[]?[] _kept;
+    private readonly byte[]?[] _slabs = slabs.ToArray();
+    private readonly int[] _ends = ends.ToArray();
+    private readonly byte[]?[] _kept = new byte[slabs.Length * PagesPerSlab][];
     private bool _isEnded;
-
-    internal BlockView(ReadOnlySpan<byte[]?> slabs, ReadOnlySpan<int> ends)
-    {
-        _slabs = slabs.ToArray();
-        _ends = ends.ToArray();
-        _kept = new byte[_slabs.Length * PagesPerSlab][];
-    }
 
     /// <summary>Slabs, some of them empty.</summary>
     internal int Slabs => _slabs.Length;

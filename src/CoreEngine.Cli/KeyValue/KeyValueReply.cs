@@ -51,23 +51,16 @@ internal enum KeyValueError : byte
 /// <summary>
 /// A typed reply. Layout: <c>u8 type | Integer: i64 | Error: u8 code | Bulk: bytes to the end</c>, little endian.
 /// </summary>
-internal readonly ref struct KeyValueReply
+internal readonly ref struct KeyValueReply(
+    KeyValueReplyType type, long integer, KeyValueError error, ReadOnlySpan<byte> bulk)
 {
     /// <summary>Bytes of the longest reply to a command; only a read returns a Bulk.</summary>
     internal const int CommandReplyBytesMax = 9;
 
-    private KeyValueReply(KeyValueReplyType type, long integer, KeyValueError error, ReadOnlySpan<byte> bulk)
-    {
-        Type = type;
-        Integer = integer;
-        Error = error;
-        Bulk = bulk;
-    }
-
-    internal readonly KeyValueReplyType Type;
-    internal readonly long Integer;
-    internal readonly KeyValueError Error;
-    internal readonly ReadOnlySpan<byte> Bulk;
+    internal readonly KeyValueReplyType Type = type;
+    internal readonly long Integer = integer;
+    internal readonly KeyValueError Error = error;
+    internal readonly ReadOnlySpan<byte> Bulk = bulk;
 
     internal static KeyValueReply Ok => new(KeyValueReplyType.Ok, 0, KeyValueError.None, default);
 

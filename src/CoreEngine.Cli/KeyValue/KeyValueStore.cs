@@ -23,7 +23,7 @@ internal sealed record KeyValueStoreOptions
 /// memory's layout, so a replica that was rebuilt refuses the same commands as one that was not. Not thread-safe: one
 /// apply at a time, queries in between. Overwriting allocates nothing once the state has stopped growing.
 /// </remarks>
-internal sealed class KeyValueStore
+internal sealed class KeyValueStore(KeyValueStoreOptions options)
 {
     /// <summary>Bytes charged per key beside its block: its share of the table.</summary>
     private const int SlotCharge = 48;
@@ -35,14 +35,7 @@ internal sealed class KeyValueStore
     private const int RemovalsPerCommand = 2;
 
     private readonly BlockArena _arena = new();
-    private readonly KeyTable _table;
-    private readonly KeyValueStoreOptions _options;
-
-    internal KeyValueStore(KeyValueStoreOptions options)
-    {
-        _options = options;
-        _table = new KeyTable(options.KeysExpected);
-    }
+    private readonly KeyTable _table = new(options.KeysExpected);
 
     /// <summary>Keys stored, including expired ones that have not been freed yet.</summary>
     internal int Count => _table.Count;
@@ -70,7 +63,7 @@ internal sealed class KeyValueStore
     internal ulong Digest { get; private set; }
 
     /// <summary>The replicated limit on <see cref="ChargedBytes"/>.</summary>
-    internal long BytesMax => _options.MemoryBytesMax;
+    internal long BytesMax => options.MemoryBytesMax;
 
     /// <summary>The charge for a new key that takes so many bytes together with its value.</summary>
     internal static int ChargeOf(int bytes) => BlockArena.CapacityOf(0, bytes) + SlotCharge;
@@ -86,7 +79,7 @@ internal sealed class KeyValueStore
             : KeyValueReply.Refuse(KeyValueError.BadCommand);
         Fold(((ulong)result.Type << 16) | ((ulong)result.Error << 8) | (byte)command.Operation);
         Fold(unchecked((ulong)result.Integer));
-        Invariant.Holds(ChargedBytes <= _options.MemoryBytesMax);
+        Invariant.Holds(ChargedBytes <= options.MemoryBytesMax);
         return result.Write(reply);
     }
 
@@ -98,7 +91,7 @@ internal sealed class KeyValueStore
         return slot >= 0 && !IsDue(key);
     }
 
-    internal bool HasRoom(long bytes) => ChargedBytes + bytes <= _options.MemoryBytesMax;
+    internal bool HasRoom(long bytes) => ChargedBytes + bytes <= options.MemoryBytesMax;
 
     /// <summary>Sets a value and its deadline. The caller has checked <see cref="HasRoom"/>.</summary>
     internal void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long deadline)
@@ -374,7 +367,7 @@ internal sealed class KeyValueStore
 
     private bool TryCharge(int bytes)
     {
-        if (bytes > 0 && ChargedBytes + bytes > _options.MemoryBytesMax)
+        if (bytes > 0 && ChargedBytes + bytes > options.MemoryBytesMax)
         {
             return false;
         }

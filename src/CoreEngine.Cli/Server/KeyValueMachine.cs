@@ -9,14 +9,12 @@ using CoreEngine.Recipes.Locks;
 namespace CoreEngine.Cli.Server;
 
 /// <summary>The key-value store as a machine behind a Line history.</summary>
-internal sealed class KeyValueMachine : ILockHost
+internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
 {
     private readonly byte[] _transactionReply = new byte[KeyValueTransaction.BufferBytes];
 
-    internal KeyValueMachine(KeyValueStoreOptions options) => Store = new KeyValueStore(options);
-
     /// <summary>The state. Touched by applied commands and by queries only.</summary>
-    internal KeyValueStore Store { get; }
+    internal KeyValueStore Store { get; } = new(options);
 
     /// <summary>In the store's group, so that locks follow its membership changes, backups and recovery.</summary>
     public LockTable Locks { get; } = new();

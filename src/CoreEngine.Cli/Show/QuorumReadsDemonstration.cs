@@ -70,7 +70,7 @@ internal sealed class QuorumReadsDemonstration : IDemonstration
 }
 
 /// <summary>Tries every order of message arrivals of one write and two reads.</summary>
-internal sealed class QuorumSearch
+internal sealed class QuorumSearch(bool writesBack)
 {
     private const int Replicas = 3;
     private const int Quorum = 2;
@@ -79,14 +79,7 @@ internal sealed class QuorumSearch
     private static readonly int[][] Pairs = [[0, 1], [0, 2], [1, 2], [1, 0], [2, 0], [2, 1]];
 
     private readonly Dictionary<string, LinearizabilityVerdict> _verdicts = [];
-    private readonly bool _writesBack;
-    private readonly int _stepsOfRead;
-
-    private QuorumSearch(bool writesBack)
-    {
-        _writesBack = writesBack;
-        _stepsOfRead = writesBack ? 2 * Quorum : Quorum;
-    }
+    private readonly int _stepsOfRead = writesBack ? 2 * Quorum : Quorum;
 
     internal int Schedules { get; private set; }
 
@@ -124,7 +117,7 @@ internal sealed class QuorumSearch
     private void TryAll(uint slots, int arrivals)
     {
         // Writing back may be done in either order: what counts is to whom.
-        int backs = _writesBack ? Pairs.Length / 2 : 1;
+        int backs = writesBack ? Pairs.Length / 2 : 1;
         foreach (int[] order in Orders)
         {
             foreach (int[] first in Pairs)
@@ -144,7 +137,7 @@ internal sealed class QuorumSearch
     private void Try(in QuorumSchedule schedule)
     {
         Schedules++;
-        var run = new QuorumRun(_writesBack);
+        var run = new QuorumRun(writesBack);
         run.Play(schedule, _stepsOfRead, null);
         string name = run.Name;
         if (!_verdicts.TryGetValue(name, out LinearizabilityVerdict? verdict))
@@ -161,7 +154,7 @@ internal sealed class QuorumSearch
             if (CounterexampleSteps.Count == 0)
             {
                 var steps = new List<string>();
-                new QuorumRun(_writesBack).Play(schedule, _stepsOfRead, steps);
+                new QuorumRun(writesBack).Play(schedule, _stepsOfRead, steps);
                 CounterexampleSteps = steps;
                 Explanation = verdict.Explanation;
             }

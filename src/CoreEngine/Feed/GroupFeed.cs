@@ -17,18 +17,13 @@ namespace CoreEngine.Feed;
 /// that wait at most once per <see cref="WakeIntervalNs"/>. A consumer that lags gets its own copy from the log's cache
 /// or the disk. The shard keeps nothing for a consumer but its pending request.
 /// </remarks>
-internal sealed class GroupFeed
+internal sealed class GroupFeed(GroupContext group, Applier applier, ShardRequests requests, FeedBudget budget)
 {
     internal const int ConsumersMax = 4096;
 
     private const long WakeIntervalNs = 10_000_000;
     private const int WakeBytes = 2 * 1024 * 1024;
     private const long IdleNs = 1_000_000_000;
-
-    private readonly GroupContext _group;
-    private readonly Applier _applier;
-    private readonly ShardRequests _requests;
-    private readonly FeedBudget _budget;
 
     /// <summary>Guards the following fields, of which only the shard writes the last two.</summary>
     private readonly Lock _lock = new();
@@ -49,18 +44,11 @@ internal sealed class GroupFeed
     private long _wakeAt;
     private long _idleAt = long.MaxValue;
 
-    internal GroupFeed(GroupContext group, Applier applier, ShardRequests requests, FeedBudget budget)
-    {
-        (_group, _applier, _requests, _budget) = (group, applier, requests, budget);
-        Origin = FeedOrigin.Of(group);
-        Snapshots = new FeedSnapshots(group, budget);
-    }
+    internal FeedOrigin Origin { get; } = FeedOrigin.Of(group);
 
-    internal FeedOrigin Origin { get; }
+    internal FeedSnapshots Snapshots { get; } = new(group, budget);
 
-    internal FeedSnapshots Snapshots { get; }
-
-    internal IWorkers Workers => _group.Shard.Workers;
+    internal IWorkers Workers => group.Shard.Workers;
 
     /// <summary>A disk read is in flight or waits to start, so the group takes part in every turn.</summary>
     internal bool IsBusy => _load is not null || Snapshots.IsBusy;
@@ -69,17 +57,17 @@ internal sealed class GroupFeed
     internal long Deadline => long.Min(HasUnannounced ? _wakeAt : long.MaxValue, long.Min(_idleAt, Snapshots.Deadline));
 
     /// <summary>Shard's thread.</summary>
-    internal FeedOrigin CurrentOrigin => Origin with { ConfigEpoch = _group.CommitProof.ConfigEpoch };
+    internal FeedOrigin CurrentOrigin => Origin with { ConfigEpoch = group.CommitProof.ConfigEpoch };
 
     /// <summary>The applied records that the log's cache must keep because they wait to fill a batch.</summary>
     internal int UncopiedBytesMax => _isCopying ? FeedBatch.BytesMax : 0;
 
-    private bool HasUnannounced => _isCopying && _group.Frontiers.Applied > _announced;
+    private bool HasUnannounced => _isCopying && group.Frontiers.Applied > _announced;
 
     /// <summary>Any thread: the consumers, and the applied entries that the slowest has yet to read.</summary>
     internal (int Consumers, long Lag) Measure()
     {
-        ulong applied = _group.View.Read().Frontiers.Applied;
+        ulong applied = group.View.Read().Frontiers.Applied;
         lock (_lock)
         {
             _ = _consumers.RemoveWhere(IsCollected);
@@ -115,11 +103,11 @@ internal sealed class GroupFeed
     /// <summary>Any thread: runs an action in the next turn, in which the group takes part.</summary>
     /// <param name="action">Runs on the shard's thread.</param>
     /// <param name="refuse">Runs instead if the group has stopped.</param>
-    internal void Post(Action action, Action<Refusal>? refuse = null) => _requests.Add(
+    internal void Post(Action action, Action<Refusal>? refuse = null) => requests.Add(
         () =>
         {
-            _group.Control.Signal();
-            if (_group.IsStopped(out Refusal refusal))
+            group.Control.Signal();
+            if (group.IsStopped(out Refusal refusal))
             {
                 refuse?.Invoke(refusal);
                 return;
@@ -156,7 +144,7 @@ internal sealed class GroupFeed
                 throw new FeedException(_stopped);
             }
 
-            needsShard = !_isCopying || after < _copied || _group.HasLeft;
+            needsShard = !_isCopying || after < _copied || group.HasLeft;
             _waiters.Add(waiter = new Waiter(after, new FeedCompletion<FeedBatch>(Workers)) { IsAtEnd = !needsShard });
         }
 
@@ -184,16 +172,16 @@ internal sealed class GroupFeed
     /// <returns>NoHistory if it is from an earlier history and trimmed, so that only a snapshot is safe.</returns>
     internal (Refusal Refusal, ulong Committed) Check(FeedPosition position)
     {
-        (LogSuffix log, ulong committed) = (_group.Suffix, _group.Frontiers.Committed);
-        if (_group.Configuration.Find(_group.Shard.Replica) is { Kind: MemberKind.Witness })
+        (LogSuffix log, ulong committed) = (group.Suffix, group.Frontiers.Committed);
+        if (group.Configuration.Find(group.Shard.Replica) is { Kind: MemberKind.Witness })
         {
             return (new Refusal(RefusalCode.WitnessServesNothing), committed);
         }
 
         if (position.Index > committed)
         {
-            var notReached = new Refusal(RefusalCode.NotReached, _group.Frontiers.Applied, position.Index);
-            return (_group.HasLeft ? _group.Removal : notReached, committed);
+            var notReached = new Refusal(RefusalCode.NotReached, group.Frontiers.Applied, position.Index);
+            return (group.HasLeft ? group.Removal : notReached, committed);
         }
 
         // Terms never fall, which is all that is known about trimmed entries.
@@ -208,7 +196,7 @@ internal sealed class GroupFeed
     /// <summary>Runs after the applier and before snapshots can trim. Returns true if any work was done.</summary>
     internal bool Step()
     {
-        long now = _group.Shard.Now;
+        long now = group.Shard.Now;
         bool isWakeDue = Copy(now);
         FeedLoad? loaded = _load?.TryFinish() == true ? _load : null;
         bool any = isWakeDue || _hasRequest || loaded is not null;
@@ -218,7 +206,7 @@ internal sealed class GroupFeed
             _load = loaded is null ? _load : null;
             Serve(isWakeDue, loaded);
         }
-        else if (_group.HasLeft)
+        else if (group.HasLeft)
         {
             Serve(false, null);
         }
@@ -239,14 +227,14 @@ internal sealed class GroupFeed
         {
             lock (_lock)
             {
-                (_isCopying, _copied, _announced, _wakeAt) = (true, _group.Frontiers.Applied, 0, now);
+                (_isCopying, _copied, _announced, _wakeAt) = (true, group.Frontiers.Applied, 0, now);
             }
         }
 
         bool isWakeDue = HasUnannounced && (now >= _wakeAt || _unannouncedBytes >= WakeBytes);
         if (_isCopying)
         {
-            CopyApplied(isEverything: isWakeDue || _applier.Snapshots.IsBusy);
+            CopyApplied(isEverything: isWakeDue || applier.Snapshots.IsBusy);
         }
 
         if (isWakeDue)
@@ -286,7 +274,7 @@ internal sealed class GroupFeed
 
     private void CopyApplied(bool isEverything)
     {
-        (LogSuffix log, ulong applied) = (_group.Suffix, _group.Frontiers.Applied);
+        (LogSuffix log, ulong applied) = (group.Suffix, group.Frontiers.Applied);
         while (_copied < applied && (isEverything || _copied + 1 < log.FirstCached
             || log.BytesAfter(_copied) - log.BytesAfter(applied) >= FeedBatch.BytesMax))
         {
@@ -306,16 +294,16 @@ internal sealed class GroupFeed
 
     private FeedBatch? TryCopyCached(ulong after, ulong last)
     {
-        last = ulong.Min(last, _group.Suffix.Holes.ReadableAfter(after));
-        return _group.Suffix.TryRange(after + 1, last, int.MaxValue, FeedBatch.BytesMax, out SuffixRange range)
-            ? Copy(_group.Suffix.Bytes(range), after + (ulong)range.Count)
+        last = ulong.Min(last, group.Suffix.Holes.ReadableAfter(after));
+        return group.Suffix.TryRange(after + 1, last, int.MaxValue, FeedBatch.BytesMax, out SuffixRange range)
+            ? Copy(group.Suffix.Bytes(range), after + (ulong)range.Count)
             : null;
     }
 
     private FeedBatch Copy(ReadOnlySpan<byte> records, ulong last)
     {
-        Invariant.Holds(last <= _group.Frontiers.Applied);
-        return new FeedBatch(records, last, _applier.Sessions.Suppressed, CurrentOrigin);
+        Invariant.Holds(last <= group.Frontiers.Applied);
+        return new FeedBatch(records, last, applier.Sessions.Suppressed, CurrentOrigin);
     }
 
     private void Serve(bool isWakeDue, FeedLoad? loaded)
@@ -328,9 +316,9 @@ internal sealed class GroupFeed
             {
                 Waiter waiter = _waiters[i];
                 waiter.IsAtEnd = waiter.After >= _copied || (waiter.IsAtEnd && !isWakeDue);
-                if (_group.HasLeft && waiter.After >= _group.Frontiers.Applied)
+                if (group.HasLeft && waiter.After >= group.Frontiers.Applied)
                 {
-                    waiter.Done.Refuse(_group.Removal);
+                    waiter.Done.Refuse(group.Removal);
                 }
                 else if (!waiter.IsAtEnd && TryRead(waiter.After, loaded, out FeedBatch? batch))
                 {
@@ -356,16 +344,16 @@ internal sealed class GroupFeed
     {
         bool isLoaded = loaded?.After == after;
         batch = isLoaded ? loaded!.Result : _recent.Take(after) ?? TryCopyCached(after, _copied);
-        ulong last = ulong.Min(_copied, _group.Suffix.Holes.ReadableAfter(after));
+        ulong last = ulong.Min(_copied, group.Suffix.Holes.ReadableAfter(after));
 
         // Recovery counts the first entry as trimmed once there is a snapshot, although it may still be on the disk.
-        bool isTrimmed = after < _group.Frontiers.Trimmed && _group.Frontiers.Trimmed > 1;
+        bool isTrimmed = after < group.Frontiers.Trimmed && group.Frontiers.Trimmed > 1;
         if (batch is not null || isLoaded || last == after || isTrimmed)
         {
             return true;
         }
 
-        _load ??= new FeedLoad(_group, _budget, after, last, Copy);
+        _load ??= new FeedLoad(group, budget, after, last, Copy);
         return false;
     }
 

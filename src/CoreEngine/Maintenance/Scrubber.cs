@@ -16,14 +16,16 @@ namespace CoreEngine.Maintenance;
 /// Shard's thread only. It reads one window at a time, rate-limited to leave the disk to replication, and pauses while
 /// too many repairs are pending.
 /// </remarks>
-internal sealed class Scrubber : IShardService
+internal sealed class Scrubber(EngineLoop loop) : IShardService
 {
     private const long NsPerSecond = 1_000_000_000;
     private const int TasksMax = 1024;
 
-    private readonly EngineLoop _loop;
-    private readonly long _bytesPerSecond;
-    private readonly long _everyNs;
+    private readonly EngineLoop _loop = loop;
+    private readonly long _bytesPerSecond = loop.Shard.Options.ScrubBytesPerSecond == 0
+        ? 0
+        : long.Max(1, loop.Shard.Options.ScrubBytesPerSecond / loop.Shard.Options.Shards);
+    private readonly long _everyNs = loop.Shard.Options.ScrubEvery.Ticks * 100;
     private readonly List<RepairTask> _tasks = [];
     private readonly Queue<uint> _groups = new();
     private readonly List<(uint Group, ulong First, ulong Last)> _near = [];
@@ -33,14 +35,6 @@ internal sealed class Scrubber : IShardService
     private long _paidUntilNs;
     private long _nextPassNs;
     private bool _isPassing;
-
-    internal Scrubber(EngineLoop loop)
-    {
-        _loop = loop;
-        long rate = loop.Shard.Options.ScrubBytesPerSecond;
-        _bytesPerSecond = rate == 0 ? 0 : long.Max(1, rate / loop.Shard.Options.Shards);
-        _everyNs = loop.Shard.Options.ScrubEvery.Ticks * 100;
-    }
 
     /// <summary>The number of pending repairs.</summary>
     internal int Open => _tasks.Count;

@@ -6,7 +6,12 @@ using System.Linq;
 namespace CoreEngine.Cli.Bench.Page;
 
 /// <summary>Where the values of an axis stand, and which of them are written beside it.</summary>
-internal sealed class ChartScale
+/// <param name="axis">What it counts.</param>
+/// <param name="least">The least value, above 0 where the axis is logarithmic.</param>
+/// <param name="most">The greatest value.</param>
+/// <param name="start">Place of the low end, in pixels.</param>
+/// <param name="end">Place of the high end.</param>
+internal sealed class ChartScale(ChartAxis axis, double least, double most, double start, double end)
 {
     private const int LinearTicks = 6;
     private const double FewDecades = 2.2;
@@ -14,35 +19,12 @@ internal sealed class ChartScale
     /// <summary>Numbers of things under way are told by these factors, as they are measured.</summary>
     private const int CountFactor = 4;
 
-    private readonly ChartAxis _axis;
-    private readonly double _low;
-    private readonly double _high;
-    private readonly double _from;
-    private readonly double _to;
-
-    /// <param name="axis">What it counts.</param>
-    /// <param name="least">The least value, above 0 where the axis is logarithmic.</param>
-    /// <param name="most">The greatest value.</param>
-    /// <param name="from">Place of the low end, in pixels.</param>
-    /// <param name="to">Place of the high end.</param>
-    internal ChartScale(ChartAxis axis, double least, double most, double from, double to)
-    {
-        _axis = axis;
-        _from = from;
-        _to = to;
-        if (axis.IsLog)
-        {
-            _low = Math.Log10(least) - 0.06;
-            _high = Math.Log10(double.Max(most, least * 1.5)) + 0.06;
-            return;
-        }
-
-        _low = 0;
-        _high = most > 0 ? most * 1.04 : 1;
-    }
+    private readonly double _low = axis.IsLog ? Math.Log10(least) - 0.06 : 0;
+    private readonly double _high = axis.IsLog ? Math.Log10(double.Max(most, least * 1.5)) + 0.06
+        : most > 0 ? most * 1.04 : 1;
 
     /// <summary>The values that are written beside the axis.</summary>
-    internal IEnumerable<double> Ticks => (_axis.IsLog, _axis.Unit) switch
+    internal IEnumerable<double> Ticks => (axis.IsLog, axis.Unit) switch
     {
         (true, AxisUnit.Count) => CountTicks(),
         (true, _) => LogTicks(),
@@ -52,9 +34,9 @@ internal sealed class ChartScale
     /// <summary>Where a value stands.</summary>
     internal double PlaceOf(double value)
     {
-        double at = _axis.IsLog ? Math.Log10(double.Max(value, double.Epsilon)) : value;
+        double at = axis.IsLog ? Math.Log10(double.Max(value, double.Epsilon)) : value;
         double share = double.Clamp((at - _low) / (_high - _low), 0, 1);
-        return _from + (share * (_to - _from));
+        return start + (share * (end - start));
     }
 
     /// <summary>A value as it is written beside an axis.</summary>

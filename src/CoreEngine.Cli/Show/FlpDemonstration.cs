@@ -23,10 +23,9 @@ internal sealed class FlpDemonstration : IDemonstration
     // Longer than any election timeout, so a vote is always too late; but it arrives.
     private const long VoteDelayNs = 700 * MillisecondNs;
 
-    private readonly ValenceGraph _graph = new();
     private readonly List<object[]> _cycleRows = [];
 
-    internal ValenceGraph Graph => _graph;
+    internal ValenceGraph Graph { get; } = new();
 
     /// <summary>The links of the endless run, in order; null when there is none.</summary>
     internal List<int>? Cycle { get; private set; }
@@ -44,10 +43,10 @@ internal sealed class FlpDemonstration : IDemonstration
     /// <summary>From the adversary's end to a committed proposal. Nanoseconds.</summary>
     internal long RecoveryNs { get; private set; }
 
-    public bool Holds => _graph.Disagreements == 0
-        && _graph.Count(0) == 0
-        && _graph.Count(3) > 0
-        && _graph.InitialValence(Mixed) == 3
+    public bool Holds => Graph.Disagreements == 0
+        && Graph.Count(0) == 0
+        && Graph.Count(3) > 0
+        && Graph.InitialValence(Mixed) == 3
         && Cycle is not null
         && LeadersUnderSiege + CommittedUnderSiege == 0
         && RecoveryNs > 0;
@@ -72,8 +71,8 @@ internal sealed class FlpDemonstration : IDemonstration
         page.Table(
             ["configurations", "deliveries", "0-valent", "1-valent", "bivalent", "undecidable", "disagree"],
             [[
-                _graph.Configurations, _graph.Deliveries, _graph.Count(1), _graph.Count(2),
-                _graph.Count(3), _graph.Count(0), _graph.Disagreements,
+                Graph.Configurations, Graph.Deliveries, Graph.Count(1), Graph.Count(2),
+                Graph.Count(3), Graph.Count(0), Graph.Disagreements,
             ]]);
         page.Gap();
         page.Say(
@@ -107,7 +106,7 @@ internal sealed class FlpDemonstration : IDemonstration
 
     private void FindCycle()
     {
-        Cycle = _graph.FairCycle(Mixed);
+        Cycle = Graph.FairCycle(Mixed);
         var system = new BenOrSystem();
         system.Begin(Mixed);
         _cycleRows.Add(["0", "(beginning)", system.ToString()]);
@@ -170,6 +169,6 @@ internal sealed class FlpDemonstration : IDemonstration
     private object[] InitialRow(int bits) =>
     [
         $"{bits & 1} {(bits >> 1) & 1} {bits >> 2}",
-        _graph.InitialValence(bits) switch { 1 => "0-valent", 2 => "1-valent", 3 => "bivalent", _ => "undecidable" },
+        Graph.InitialValence(bits) switch { 1 => "0-valent", 2 => "1-valent", 3 => "bivalent", _ => "undecidable" },
     ];
 }

@@ -19,14 +19,12 @@ internal sealed class LockTwiceDemonstration : IDemonstration
     private const int Before = 100;
 
     private readonly List<string[]> _rows = [];
-    private readonly LockedAccount _bare = new(isFenced: false, Before);
-    private readonly LockedAccount _fenced = new(isFenced: true, Before);
     private byte[] _command = [];
     private long _start;
 
-    internal LockedAccount Bare => _bare;
+    internal LockedAccount Bare { get; } = new(isFenced: false, Before);
 
-    internal LockedAccount Fenced => _fenced;
+    internal LockedAccount Fenced { get; } = new(isFenced: true, Before);
 
     /// <summary>Where the two grants stand in the history.</summary>
     internal ulong FirstFence { get; private set; }
@@ -40,7 +38,7 @@ internal sealed class LockTwiceDemonstration : IDemonstration
     internal bool IsHeldTwice { get; private set; }
 
     public bool Holds => IsRefusedEarly && IsHeldTwice && SecondFence > FirstFence
-        && _bare.Balance == Before + 10 && _fenced.Balance == Before + 50 && _fenced.Refused == 1;
+        && Bare.Balance == Before + 10 && Fenced.Balance == Before + 50 && Fenced.Refused == 1;
 
     internal static LockTwiceDemonstration Run(ulong seed)
     {
@@ -63,8 +61,8 @@ internal sealed class LockTwiceDemonstration : IDemonstration
         page.Table(
             ["account", "balance", "should be", "client 2's write"],
             [
-                ["without fence", _bare.Balance, Before + 50, "lost"],
-                ["with fence", _fenced.Balance, Before + 50, "kept; client 1 was refused"],
+                ["without fence", Bare.Balance, Before + 50, "lost"],
+                ["with fence", Fenced.Balance, Before + 50, "kept; client 1 was refused"],
             ]);
         page.Paragraph(
             "Scope of the result",
@@ -91,8 +89,8 @@ internal sealed class LockTwiceDemonstration : IDemonstration
 
         // The client counts its lease from before it asked, as it should: it is as careful as a clock lets it be.
         long validUntil = _start + (LeaseMs * MillisecondNs);
-        int seenBare = _bare.Balance;
-        int seenFenced = _fenced.Balance;
+        int seenBare = Bare.Balance;
+        int seenFenced = Fenced.Balance;
         world.RunFor(200 * MillisecondNs);
         Note(world, "client 1", "reads 100, checks its clock", world.Now < validUntil ? "lease valid" : "expired");
         IsHeldTwice = world.Now < validUntil;
@@ -101,12 +99,12 @@ internal sealed class LockTwiceDemonstration : IDemonstration
         IsRefusedEarly = Acquire(world, 2) is null;
         world.RunFor(1500 * MillisecondNs);
         SecondFence = Acquire(world, 2) ?? 0;
-        Write(world, 2, SecondFence, _bare, "without fence", _bare.Balance + 50);
-        Write(world, 2, SecondFence, _fenced, "with fence", _fenced.Balance + 50);
+        Write(world, 2, SecondFence, Bare, "without fence", Bare.Balance + 50);
+        Write(world, 2, SecondFence, Fenced, "with fence", Fenced.Balance + 50);
         world.RunFor(500 * MillisecondNs);
         Note(world, "client 1", "continues where it stopped", $"its lease ended {Ms(world.Now - validUntil)} ms ago");
-        Write(world, 1, FirstFence, _bare, "without fence", seenBare + 10);
-        Write(world, 1, FirstFence, _fenced, "with fence", seenFenced + 10);
+        Write(world, 1, FirstFence, Bare, "without fence", seenBare + 10);
+        Write(world, 1, FirstFence, Fenced, "with fence", seenFenced + 10);
     }
 
     private ulong? Acquire(World world, uint client)

@@ -13,9 +13,6 @@ namespace CoreEngine.Recipes.Storage;
 /// nothing in that range, serve it there, and drop it here.</remarks>
 internal sealed class GroupStore(StoreLimits? limits = null)
 {
-    /// <summary>How far a chunk can exceed the requested size: one record and the pins.</summary>
-    internal const int ChunkExcessBytes = 48 * 1024;
-
     private const int DropKeysMax = 4096;
     private const int DecisionBytes = 64;
     private const int CollectionBudget = 4;

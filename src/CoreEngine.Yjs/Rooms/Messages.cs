@@ -4,7 +4,7 @@ using CoreEngine.Yjs.Format;
 
 namespace CoreEngine.Yjs.Rooms;
 
-/// <summary>Reads and writes y-websocket's messages: a type, for some a subtype, and a payload after its length.</summary>
+/// <summary>Reads and writes y-websocket's messages: a type, for some a subtype, and a payload.</summary>
 internal static class Messages
 {
     internal static byte[] StateVector(byte[] vector) => Write([0, 0], vector);

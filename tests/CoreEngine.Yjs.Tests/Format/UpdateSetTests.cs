@@ -48,7 +48,8 @@ public sealed class UpdateSetTests
         byte[] before = set.Encode();
 
         Assert.All([Insertion(1, "bcde"), Deletion(1, 3), [0, 0], before], known => Assert.True(set.Contains(known)));
-        Assert.All([Insertion(5, "fg"), Deletion(1, 4), Hex("00 01 02 01 00 01")], one => Assert.False(set.Contains(one)));
+        Assert.All(
+            [Insertion(5, "fg"), Deletion(1, 4), Hex("00 01 02 01 00 01")], one => Assert.False(set.Contains(one)));
         Assert.Equal(before, set.Encode());
         Assert.False(set.Add(Deletion(2, 2)));
         Assert.True(set.Add(Deletion(2, 3)));

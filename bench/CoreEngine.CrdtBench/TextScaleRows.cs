@@ -14,6 +14,7 @@ internal static class TextScaleRows
 {
     private const int Rounds = 9;
     private const int EditsPerRound = 10_000;
+    private const int LinesMax = 50_000;
 
     internal static async Task RunAsync(Report report, string directory)
     {
@@ -24,7 +25,7 @@ internal static class TextScaleRows
             report.Ratio(name, large, small, "ns", large / small, atMost: 2);
         }
 
-        report.Heading("Cost of a line by the number of lines", "100,000", "10,000");
+        report.Heading("Cost of a line by the number of lines", "50,000", "5,000");
         await CompareAsync(report, "undo a replacement in each", UndoReplacements);
         await CompareAsync(report, "merge two editors' prepends", lines => MergeLines(lines, prepends: true));
         await CompareAsync(report, "merge two editors' appends", lines => MergeLines(lines, prepends: false));
@@ -173,19 +174,20 @@ internal static class TextScaleRows
     private static async Task CompareAsync(Report report, string name, Func<int, Action> prepare)
     {
         var runner = new Runner<double>(Rounds) { IsOrderFixed = true };
-        runner.Add("large", () => Task.FromResult(Time(100_000)));
-        runner.Add("small", () => Task.FromResult(Time(10_000)));
+        runner.Add("large", () => Task.FromResult(Time(LinesMax)));
+        runner.Add("small", () => Task.FromResult(Time(LinesMax / 10)));
         await runner.RunAsync(CancellationToken.None);
         (double large, double small) = (new Series(runner["large"]).Median, new Series(runner["small"]).Median);
         report.Ratio(name, large, small, "ns", large / small, atMost: 2);
 
+        // Ten small texts against one large one, so that collections and preemption affect both alike.
         double Time(int lines)
         {
-            Action work = prepare(lines);
+            Action[] work = [.. Enumerable.Repeat(lines, LinesMax / lines).Select(prepare)];
             GC.Collect();
             long start = Stopwatch.GetTimestamp();
-            work();
-            return Stopwatch.GetElapsedTime(start).TotalNanoseconds / lines;
+            Array.ForEach(work, static action => action());
+            return Stopwatch.GetElapsedTime(start).TotalNanoseconds / LinesMax;
         }
     }
 

@@ -169,7 +169,9 @@ public sealed class TextUndo
         }
 
         (Record record, ulong end) = (step[first], step[^1].End);
-        ReadOnlySpan<char> rest = string.Concat(step[first..].ConvertAll(static part => part.Content));
+        ReadOnlySpan<char> rest = record.End == end
+            ? record.Content
+            : string.Concat(step[first..].ConvertAll(static part => part.Content));
         step.RemoveRange(first, step.Count - first);
         for ((ulong id, ulong previous) = (record.Id, record.Previous); id < end; previous = id - 1)
         {

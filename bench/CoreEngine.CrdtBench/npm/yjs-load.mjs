@@ -23,7 +23,7 @@ function frame(type, payload) {
   return Buffer.concat([Buffer.from([0x82, ...length, 0, 0, 0, 0]), body]);
 }
 
-// Resolves once the server has answered an empty state vector with the room's first text.
+// Resolves once the server has relayed the connection's first edit.
 async function connect(host, room) {
   const headers = {
     Connection: "Upgrade", Upgrade: "websocket", "Sec-WebSocket-Version": 13, "Sec-WebSocket-Key": "A".repeat(22) + "==",
@@ -138,14 +138,13 @@ const results = {};
 
 const trace = record();
 const setups = { same: [first, first], other: [first, second], node: [node, node] };
-const rounds = { same: [], other: [], node: [] };
-for (let round = 0; round < 3; round++) {
+
+// The first round warms up the servers, and the second replaces its figures.
+for (const round of [0, 1]) {
   for (const [name, [from, to]] of Object.entries(setups)) {
-    rounds[name].push(await relay(trace, from, to, `${name}-${round}`));
+    const figures = await relay(trace, from, to, `${name}-${round}`);
+    for (const [key, value] of Object.entries(figures)) results[name + key] = value;
   }
-}
-for (const [name, measured] of Object.entries(rounds)) {
-  for (const key of ["Rate", "Delay", "Load"]) results[name + key] = median(measured.map((round) => round[key]));
 }
 
 // The room also holds the markers, which count against CoreEngine.

@@ -3,6 +3,8 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
+using CoreEngine.Load;
 
 namespace CoreEngine.CrdtBench;
 
@@ -40,6 +42,8 @@ internal static class ListRows
                 InFlight, i => list.MoveAsync(Id(Any(i)), ItemPosition.At(Any(i * 31))), Replicas.IsDone)),
             ("List: remove and insert at an index", await Cost.OfAsync(InFlight, ReplaceAsync, Replicas.IsDone)),
             ("Tree: move a leaf", await Cost.OfAsync(InFlight, MoveLeafAsync, Replicas.IsDone)),
+            ("Tree: import a late insertion", await ImportLateAsync(document, size / 10, isMove: false)),
+            ("Tree: import a late move of a subtree", await ImportLateAsync(document, size / 10, isMove: true)),
         ];
 
         int Any(long i) => (int)(i * Stride % size);
@@ -49,6 +53,34 @@ internal static class ListRows
 
         ValueTask<DocumentReceipt> MoveLeafAsync(long i) =>
             tree.MoveAsync(Id(size - 1 - (Any(i) / 2)), ItemPosition.First(Id(Any(i * 31) / FanOut)));
+    }
+
+    /// <summary>Imports offline changes into a tree that has gained as many nodes since they were made.</summary>
+    private static async Task<Cost> ImportLateAsync(Document document, int count, bool isMove)
+    {
+        string name = isMove ? "moved" : "grown";
+        DocumentTree tree = document.Tree(name);
+        await FillAsync(document, count + 1, (change, i) => change.Insert(tree, Id(i), ItemPosition.Last(), "node"));
+        var local = new LocalDocument(document.Name);
+        _ = local.Import((await document.ExportAsync(local.Version())).Value!);
+        for (int i = 0; i < count; i++)
+        {
+            LocalResult result = local.Commit(isMove
+                ? new DocumentChange().Move(local.Tree(name), Id(i), ItemPosition.Last(Id(count)))
+                : new DocumentChange().Insert(local.Tree(name), ItemId.New(), ItemPosition.Last(), "offline"));
+            _ = result.IsApplied ? 0 : throw new InvalidOperationException($"An edit failed: {result.Refusal}");
+        }
+
+        await FillAsync(document, count, (change, i) =>
+            change.Insert(tree, ItemId.New(), ItemPosition.Last(Id(i)), "online"));
+        byte[] delta = local.ExportPending();
+        GC.Collect();
+        Counters before = ProcessCounters.AtStart();
+        DocumentReceipt receipt = await document.ImportAsync(delta);
+        Usage usage = ProcessCounters.AtEnd().Since(before);
+        return receipt.Result == count
+            ? new Cost(count / usage.Seconds, usage.CpuUs * 1000 / count, usage.AllocatedBytes / (double)count)
+            : throw new InvalidOperationException($"The import failed: {receipt}");
     }
 
     private static ItemId Id(int index) => new(index + 2);

@@ -179,6 +179,12 @@ internal static class ClientChangeRule
         }
 
         byte mark = (ClientStep)step.Code == ClientStep.PutMark ? (byte)1 : (byte)0;
+        if (mutation.Store.Objects[mutation.Object].Kind == ObjectKind.Tree)
+        {
+            SequenceGarbage.AddFromClient(mutation, step.Element, value.Written);
+            return;
+        }
+
         mutation.Add(mutation.Object, step.Element, value.Written, mark);
     }
 

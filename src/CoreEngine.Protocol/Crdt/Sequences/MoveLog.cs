@@ -31,31 +31,34 @@ internal sealed class TreeMove(DotStore store, int slot)
     /// <inheritdoc cref="Replaces"/>
     internal TreeMove? ReplacedBy { get; set; }
 
-    /// <summary>Its neighbours in the log.</summary>
-    internal TreeMove? Earlier { get; set; }
-
-    /// <inheritdoc cref="Earlier"/>
-    internal TreeMove? Later { get; set; }
+    internal bool IsAfter(TreeMove other) => Order.Compare(this, other) > 0;
 }
 
 /// <summary>Replays a tree's moves in timestamp order and skips those that would make a cycle (Kleppmann and others
-/// 2021). A late move undoes and redoes the newer ones.</summary>
+/// 2021). A late move undoes and redoes the newer ones only if it can make or break a cycle.</summary>
 /// <param name="moved">Receives the items whose placement may have changed.</param>
 internal sealed class MoveLog(HashSet<long> moved)
 {
     private readonly Dictionary<ulong, TreeMove> _byDot = [];
     private readonly Dictionary<long, TreeMove> _current = [];
+
+    /// <summary>How many moves in the log name each node as the parent.</summary>
     private readonly Dictionary<long, int> _childCounts = [];
+    private readonly SortedSet<TreeMove> _log = new(TreeMove.Order);
     private readonly SortedSet<TreeMove> _voids = new(TreeMove.Order);
     private readonly HashSet<ulong> _changed = [];
 
     /// <summary>The last move in timestamp order.</summary>
-    internal TreeMove? Last { get; private set; }
+    internal TreeMove? Last => _log.Max;
 
     /// <summary>Void moves and moves that replace another. Each makes one entry removable.</summary>
     internal SortedSet<TreeMove> Collectable { get; } = new(TreeMove.Order);
 
     internal bool HasVoidMoves => _voids.Count > 0;
+
+    /// <summary>The number of void moves whose item has no effective move to fall back on.</summary>
+    internal int StrandedCount =>
+        HasVoidMoves ? new List<TreeMove>(_voids).FindAll(move => !_current.ContainsKey(move.Item)).Count : 0;
 
     internal int ChangedCount => _changed.Count;
 
@@ -86,13 +89,12 @@ internal sealed class MoveLog(HashSet<long> moved)
         removed.Sort(static (one, other) =>
             one.IsVoid == other.IsVoid ? TreeMove.Order.Compare(one, other) : one.IsVoid ? -1 : 1);
         _ = removed.RemoveAll(TrySplice);
-        TreeMove? oldest = null;
-        foreach (TreeMove move in (List<TreeMove>)[.. redone, .. removed])
-        {
-            oldest = oldest is null || TreeMove.Order.Compare(move, oldest) < 0 ? move : oldest;
-        }
-
-        while (oldest is not null && Last is { } last && TreeMove.Order.Compare(last, oldest) >= 0)
+        redone.Sort(TreeMove.Order);
+        int replayed = removed.Count > 0 ? 0 : redone.FindIndex(move => !TryInsert(move));
+        redone.RemoveRange(0, replayed < 0 ? redone.Count : replayed);
+        TreeMove? oldest = redone.Count > 0 ? redone[0] : null;
+        removed.ForEach(move => oldest = oldest is null || oldest.IsAfter(move) ? move : oldest);
+        while (oldest is not null && Last is { } last && !oldest.IsAfter(last))
         {
             Undo(last);
             if (_byDot.GetValueOrDefault(last.Dot) == last)
@@ -141,6 +143,52 @@ internal sealed class MoveLog(HashSet<long> moved)
         }
     }
 
+    /// <summary>Adds a move without replaying, if it takes effect and changes no other move's outcome.</summary>
+    private bool TryInsert(TreeMove move)
+    {
+        (TreeMove? before, TreeMove? next) = (CurrentOf(move.Item), null);
+        while (before is not null && before.IsAfter(move))
+        {
+            (before, next) = (before.Replaces, before);
+        }
+
+        if (move.Parent == move.Item || (_childCounts.ContainsKey(move.Item)
+            && (move.IsAfter(Last!) || MeetsCycle(move, next ?? Last!))))
+        {
+            return false;
+        }
+
+        Link(move, before, next);
+        return true;
+    }
+
+    /// <summary>Whether, at any time from a late move until another, its item lies above its new parent or above the
+    /// parent of a void move. Each path upwards is followed for the period in which all its moves were in effect.
+    /// </summary>
+    private bool MeetsCycle(TreeMove move, TreeMove until)
+    {
+        var paths = new Stack<(long Node, TreeMove From, TreeMove To)>([(move.Parent, move, until)]);
+        foreach (TreeMove skipped in _voids.GetViewBetween(move, until))
+        {
+            paths.Push((skipped.Parent, skipped, skipped));
+        }
+
+        while (paths.TryPeek(out (long Node, TreeMove From, TreeMove To) path) && path.Node != move.Item)
+        {
+            (long node, TreeMove from, TreeMove to) = paths.Pop();
+            for (TreeMove? up = CurrentOf(node); up is not null; up = up.IsAfter(from) ? up.Replaces : null)
+            {
+                if (!up.IsAfter(to))
+                {
+                    paths.Push((up.Parent, up.IsAfter(from) ? up : from, to));
+                    to = up;
+                }
+            }
+        }
+
+        return paths.Count > 0;
+    }
+
     /// <summary>Takes a move out without replaying, if no other move's outcome can depend on it.</summary>
     private bool TrySplice(TreeMove move)
     {
@@ -169,57 +217,46 @@ internal sealed class MoveLog(HashSet<long> moved)
     {
         Unlink(move);
         _ = Collectable.Remove(move);
-        if (move.IsVoid)
+        _ = move.IsVoid ? _voids.Remove(move) : _current.Remove(move.Item) && moved.Add(move.Item);
+        if (move.Replaces is { } before)
         {
-            _ = _voids.Remove(move);
-        }
-        else
-        {
-            Place(move.Item, move.Replaces);
+            (_current[move.Item], before.ReplacedBy) = (before, null);
         }
     }
 
     private void Redo(TreeMove move)
     {
-        (move.Earlier, move.Later) = (Last, null);
-        Last?.Later = move;
-        Last = move;
         move.IsVoid = IsWithin(move.Parent, move.Item);
-        move.Replaces = move.IsVoid ? null : CurrentOf(move.Item);
+        Link(move, move.IsVoid ? null : CurrentOf(move.Item), null);
+    }
+
+    /// <summary>Adds a move to the log, between two effective moves of its item.</summary>
+    private void Link(TreeMove move, TreeMove? before, TreeMove? next)
+    {
+        _ = _log.Add(move);
+        _childCounts[move.Parent] = _childCounts.GetValueOrDefault(move.Parent) + 1;
+        (move.Replaces, move.ReplacedBy) = (before, next);
+        before?.ReplacedBy = move;
+        _ = (move.IsVoid || before is not null) && Collectable.Add(move);
         if (move.IsVoid)
         {
             _ = _voids.Add(move);
         }
+        else if (next is not null)
+        {
+            next.Replaces = move;
+            _ = Collectable.Add(next);
+        }
         else
         {
-            Place(move.Item, move);
-            move.Replaces?.ReplacedBy = move;
+            _current[move.Item] = move;
+            _ = moved.Add(move.Item);
         }
-
-        _ = (move.IsVoid || move.Replaces is not null) && Collectable.Add(move);
-    }
-
-    private void Place(long item, TreeMove? move)
-    {
-        if (_current.Remove(item, out TreeMove? before) && --_childCounts[before.Parent] == 0)
-        {
-            _ = _childCounts.Remove(before.Parent);
-        }
-
-        if (move is not null)
-        {
-            move.ReplacedBy = null;
-            _current[item] = move;
-            _childCounts[move.Parent] = _childCounts.GetValueOrDefault(move.Parent) + 1;
-        }
-
-        _ = moved.Add(item);
     }
 
     private void Unlink(TreeMove move)
     {
-        move.Earlier?.Later = move.Later;
-        move.Later?.Earlier = move.Earlier;
-        Last = Last == move ? move.Earlier : Last;
+        _ = _log.Remove(move);
+        _ = --_childCounts[move.Parent] == 0 && _childCounts.Remove(move.Parent);
     }
 }

@@ -16,20 +16,24 @@ internal static class PositionKey
 
     /// <summary>The distance between neighbours, which leaves room for ten halvings before a new level.</summary>
     private const long Step = 1024;
+
+    /// <summary>The distance between neighbours if later keys are expected between them.</summary>
+    private const long WideStep = 1L << 32;
     private const long WideRank = 1L << 40;
     private const int NumberBytesMax = 7;
 
     /// <summary>A key above one and below another.</summary>
     /// <param name="low">Empty for no bound.</param>
     /// <param name="high">Above <paramref name="low"/>, or empty for no bound.</param>
-    internal static byte[] Between(ReadOnlySpan<byte> low, ReadOnlySpan<byte> high, long writer)
+    /// <param name="turn">1 to leave most room above the key, -1 to leave it below, 0 to share it.</param>
+    internal static byte[] Between(ReadOnlySpan<byte> low, ReadOnlySpan<byte> high, long writer, int turn = 0)
     {
         var key = new ByteBuffer(low.Length + 24);
         while (true)
         {
             Level? below = Take(ref low);
             Level? above = Take(ref high);
-            if (Choose(below, above, writer) is { } level)
+            if (Choose(below, above, writer, turn) is { } level)
             {
                 Write(key, level);
                 return key.Written.ToArray();
@@ -88,31 +92,37 @@ internal static class PositionKey
     }
 
     /// <summary>A level between two others; null if there is no room.</summary>
-    private static Level? Choose(Level? below, Level? above, long writer)
+    private static Level? Choose(Level? below, Level? above, long writer, int turn)
     {
+        (long up, long down) = (StepFor(-turn), StepFor(turn));
         if (below is not { } low)
         {
             return above is not { } first ? new Level(0, writer, 0)
-                : first.Writer == writer ? first with { Offset = first.Offset - Step }
-                : new Level(first.Rank - Step, writer, 0);
+                : first.Writer == writer ? first with { Offset = first.Offset - down }
+                : new Level(first.Rank - down, writer, 0);
         }
 
         if (above is not { } high)
         {
-            return low.Writer == writer ? low with { Offset = low.Offset + Step } : new(low.Rank + Step, writer, 0);
+            return low.Writer == writer ? low with { Offset = low.Offset + up } : new(low.Rank + up, writer, 0);
         }
 
         if (low.Rank == high.Rank && low.Writer == high.Writer)
         {
-            long gap = high.Offset - low.Offset;
-            return low.Writer == writer && gap > 1 ? low with { Offset = low.Offset + (gap / 2) } : null;
+            bool hasRoom = low.Writer == writer && high.Offset - low.Offset > 1;
+            return hasRoom ? low with { Offset = Split(low.Offset, high.Offset, turn) } : null;
         }
 
-        return low.Writer == writer ? low with { Offset = low.Offset + Step }
-            : high.Writer == writer ? high with { Offset = high.Offset - Step }
-            : high.Rank - low.Rank > 1 ? new Level(low.Rank + ((high.Rank - low.Rank) / 2), writer, 0)
+        return low.Writer == writer ? low with { Offset = low.Offset + up }
+            : high.Writer == writer ? high with { Offset = high.Offset - down }
+            : high.Rank - low.Rank > 1 ? new Level(Split(low.Rank, high.Rank, turn), writer, 0)
             : null;
     }
+
+    private static long StepFor(int turn) => turn > 0 ? WideStep : Step;
+
+    private static long Split(long low, long high, int turn) =>
+        turn == 0 ? low + ((high - low) / 2) : (turn > 0 ? low : high) + (turn * (1 + ((high - low) >> 20)));
 
     private static Level? Take(ref ReadOnlySpan<byte> key) =>
         key.IsEmpty ? null : new Level(TakeNumber(ref key), TakeNumber(ref key), TakeNumber(ref key));

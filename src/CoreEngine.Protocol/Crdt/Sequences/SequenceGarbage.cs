@@ -1,3 +1,6 @@
+using System;
+using CoreEngine.Protocol.Crdt.Types;
+
 namespace CoreEngine.Protocol.Crdt.Sequences;
 
 /// <summary>Removes the entries of a list or tree that no longer matter, a few with each write.</summary>
@@ -10,6 +13,9 @@ internal static class SequenceGarbage
     private const int ItemsPerWrite = 32;
     private const int ItemsMax = 2048;
 
+    /// <summary>The room in a transaction for moves to the trash.</summary>
+    private const int DiscardBytesMax = 16 * 1024;
+
     /// <param name="writes">The number of writes that pay for this collection.</param>
     internal static void Collect(Mutation mutation, int row, int writes)
     {
@@ -18,25 +24,55 @@ internal static class SequenceGarbage
             return;
         }
 
-        SequenceIndex index = SequenceIndex.Of(mutation.Store, row);
+        mutation.Object = row;
         int budget = int.Min(ItemsMax, ItemsPerWrite * writes);
-        if (index.Moves is { } moves)
+        if (SequenceIndex.Of(mutation.Store, row).Moves is { } moves)
         {
             CollectMoves(mutation, moves, budget);
-            if (moves.HasVoidMoves)
-            {
-                // Purging a node now would replay every move since its creation.
-                return;
-            }
-
-            int excess = int.Min(budget, index.Trash.ChildCount - TrashMax);
-            for (int i = 0; i < excess && mutation.Closed.Covers(moves.CurrentOf(index.Trash.ChildAt(i)!.Id)!.Dot); i++)
-            {
-                Purge(mutation, row, index, index.Trash.ChildAt(i)!.Id);
-            }
+            PurgeTrash(mutation, budget);
         }
 
-        CollectOrphans(mutation, row, index, budget);
+        CollectOrphans(mutation, budget);
+    }
+
+    /// <summary>Whether the trash is so full that a missing node was probably purged, and not reset.</summary>
+    internal static bool MayPurge(SequenceIndex index) => index.Trash.ChildCount > TrashMax / 2;
+
+    /// <summary>Adds a client's entry to a tree, which may have collected what the client saw.</summary>
+    internal static void AddFromClient(Mutation mutation, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value)
+    {
+        SequenceIndex index = SequenceIndex.Of(mutation.Store, mutation.Object);
+        (long id, int stranded) = (SequenceEntries.ItemOf(element), index.Moves!.StrandedCount);
+        bool isMove = SequenceEntries.IsPlacement(element);
+        if (isMove && !mutation.IsTentative && IsEarlyInTrash(index, value[LwwRule.TimestampBytes..]))
+        {
+            Discard(mutation, index, id, LwwRule.TimestampOf(value));
+            return;
+        }
+
+        mutation.Add(mutation.Object, element, value);
+        if (!isMove && index.Moves.CurrentOf(id) is null && MayPurge(index))
+        {
+            // The written node was purged, and would appear in the root.
+            Discard(mutation, index, id, 0);
+        }
+        else if (isMove && SequenceIndex.Of(mutation.Store, mutation.Object).Moves!.StrandedCount > stranded)
+        {
+            // It would void a move of a node whose earlier place is forgotten, so this move is skipped instead.
+            mutation.Remove(mutation.Store.Changes[^1]);
+        }
+    }
+
+    /// <summary>Whether a parent and key would have a subtree purged long before its turn.</summary>
+    private static bool IsEarlyInTrash(SequenceIndex index, ReadOnlySpan<byte> placement) =>
+        SequenceEntries.ItemOf(placement) == SequenceEntries.Trash && placement[sizeof(long)..]
+            .SequenceCompareTo(index.Trash.ChildAt(index.Trash.ChildCount - (TrashMax / 2))?.Key) < 0;
+
+    /// <summary>Puts a node at the end of the trash.</summary>
+    private static void Discard(Mutation mutation, SequenceIndex index, long id, ulong timestamp)
+    {
+        byte[] key = PositionKey.Between(index.Trash.ChildAt(index.Trash.ChildCount - 1)?.Key, [], mutation.WriterTag);
+        SequenceEntries.AddMove(mutation, id, index.Trash.Id, timestamp, key);
     }
 
     /// <summary>
@@ -56,31 +92,50 @@ internal static class SequenceGarbage
         }
     }
 
-    /// <summary>Works from the top down: a purged node with children is an orphan at the next write.</summary>
-    private static void CollectOrphans(Mutation mutation, int row, SequenceIndex index, int budget)
+    /// <summary>Works from the leaves up, so that only a concurrent change leaves a node without a parent.</summary>
+    private static void PurgeTrash(Mutation mutation, int budget)
     {
-        foreach (long id in index.Orphans)
+        SequenceIndex index = SequenceIndex.Of(mutation.Store, mutation.Object);
+
+        // With void moves, purging a node would replay every move since its creation.
+        for (SequenceNode node = index.Trash; budget > 0 && index.Trash.ChildCount > TrashMax
+            && !index.Moves!.HasVoidMoves
+            && mutation.Closed.Covers(index.Moves.CurrentOf(index.Trash.ChildAt(0)!.Id)!.Dot); budget--)
         {
-            Purge(mutation, row, index, id);
-            SequenceNode? orphan = index.FindOrphan(id);
-            for (int i = 0; i < (orphan?.ChildCount ?? 0) && budget > 0; i++, budget--)
+            while (node.ChildAt(0) is { } child)
             {
-                Purge(mutation, row, index, orphan!.ChildAt(i)!.Id);
+                node = child;
             }
 
-            if (--budget <= 0)
+            Purge(mutation, index, node.Id);
+            (node, index) = (node.Parent!, SequenceIndex.Of(mutation.Store, mutation.Object));
+        }
+    }
+
+    /// <summary>Moves the children of items that have no value to the trash, and drops their placements.</summary>
+    private static void CollectOrphans(Mutation mutation, int budget)
+    {
+        for (int end = mutation.Events.Length + DiscardBytesMax; budget > 0 && mutation.Events.Length < end
+            && SequenceIndex.Of(mutation.Store, mutation.Object) is { Orphans.Count: > 0 } index; budget--)
+        {
+            if (index.FindOrphan(index.Orphans.Min)?.ChildAt(0) is { } child)
             {
-                return;
+                // Sorts just after the child's own move, so that a user's concurrent move wins.
+                Discard(mutation, index, child.Id, index.Moves!.CurrentOf(child.Id)!.Timestamp + 1);
+            }
+            else
+            {
+                Purge(mutation, index, index.Orphans.Min);
             }
         }
     }
 
-    private static void Purge(Mutation mutation, int row, SequenceIndex index, long id)
+    private static void Purge(Mutation mutation, SequenceIndex index, long id)
     {
-        SequenceEntries.Remove(mutation, row, id, isPlacement: false);
+        SequenceEntries.Remove(mutation, mutation.Object, id, isPlacement: false);
         if (index.Moves is null)
         {
-            SequenceEntries.Remove(mutation, row, id, isPlacement: true);
+            SequenceEntries.Remove(mutation, mutation.Object, id, isPlacement: true);
         }
 
         for (TreeMove? move = index.Moves?.CurrentOf(id); move is not null; move = move.Replaces)

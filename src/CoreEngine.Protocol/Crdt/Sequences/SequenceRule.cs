@@ -44,7 +44,7 @@ internal readonly record struct SequenceTarget(long Item, AnchorKind Kind = defa
 /// <summary>Inserts, moves, writes and removes the items of lists and trees.</summary>
 internal static class SequenceRule
 {
-    /// <summary>Neighbours get new keys when that shortens a key by this many bytes.</summary>
+    /// <summary>A key of up to this length is never replaced. Longer ones are, if that saves as much.</summary>
     private const int KeyGrowthMax = 128;
 
     /// <summary>How many neighbours on each side get new keys then.</summary>
@@ -114,9 +114,11 @@ internal static class SequenceRule
     {
         SequenceEntries.Replace(mutation, item.Id, isPlacement: false, mutation.WriteTimestamp, value);
 
-        // The item outlives a concurrent removal from a list, so its placement must too.
-        return index.Moves is null && item.Key.Length > 0
-            ? Write(mutation, index, item.Id, index.Root, item.Key, isMove: false)
+        // The item outlives a concurrent removal from a list or purge of the trash, so its placement must too.
+        bool isAtRisk = index.Moves is not { } moves
+            || (SequenceGarbage.MayPurge(index) && moves.IsWithin(item.Id, SequenceEntries.Trash));
+        return isAtRisk && item.Key.Length > 0
+            ? Write(mutation, index, item.Id, item.Parent!, item.Key, isMove: false)
             : OperationRefusal.None;
     }
 
@@ -148,6 +150,7 @@ internal static class SequenceRule
     {
         var siblings = new Siblings(parent, index.Find(item));
         byte[] low = siblings.KeyAt(at - 1);
+        int turn = SequenceNode.PredictTurn(siblings.At(at - 1), siblings.At(at));
 
         // Concurrent changes can leave equal keys, which have no room between them.
         int end = at;
@@ -160,12 +163,13 @@ internal static class SequenceRule
         var keys = new List<byte[]>(1);
         while (keys.Count <= end - at)
         {
-            keys.Add(PositionKey.Between(keys.Count == 0 ? low : keys[^1], siblings.KeyAt(end), mutation.WriterTag));
+            keys.Add(PositionKey.Between(low, siblings.KeyAt(end), mutation.WriterTag, turn));
+            low = keys[^1];
         }
 
         if (keys[0].Length > KeyGrowthMax)
         {
-            (int first, int last) = (int.Max(0, at - SpreadItems), int.Min(siblings.Count, end + SpreadItems));
+            (int first, int last) = (at - siblings.LongKeys(at - 1, -1), end + siblings.LongKeys(end, 1));
             (byte[] below, byte[] above) = (siblings.KeyAt(first - 1), siblings.KeyAt(last));
             if (keys[0].Length > KeyGrowthMax + PositionKey.Spread(below, above, mutation.WriterTag, 1, 0)[0].Length)
             {
@@ -185,7 +189,7 @@ internal static class SequenceRule
         return refusal;
     }
 
-    /// <param name="isMove">If not, a list item keeps its timestamp, so that a concurrent move wins.</param>
+    /// <param name="isMove">If not, it sorts just after the item's placement, so that a concurrent move wins.</param>
     private static OperationRefusal Write(
         Mutation mutation, SequenceIndex index, long item, SequenceNode parent, byte[] key, bool isMove)
     {
@@ -197,15 +201,17 @@ internal static class SequenceRule
         if (index.Moves is { } moves)
         {
             // A move must sort after all that it has seen, even if the wall clock is behind them.
-            ulong after = moves.Last is not { } last ? 0
-                : last.Timestamp + (new Dot(last.Dot).Actor == mutation.Actor ? 0UL : 1);
-            SequenceEntries.AddMove(mutation, item, parent.Id, ulong.Max(mutation.WriteTimestamp, after), key);
+            ulong after = (isMove ? moves.Last : moves.CurrentOf(item)) is not { } last ? 0
+                : last.Timestamp + (isMove && new Dot(last.Dot).Actor == mutation.Actor ? 0UL : 1);
+            after = isMove ? ulong.Max(mutation.WriteTimestamp, after) : after;
+            SequenceEntries.AddMove(mutation, item, parent.Id, after, key);
             return OperationRefusal.None;
         }
 
         int slot = SequenceEntries.Find(mutation.Store, mutation.Object, item, isPlacement: true);
         ulong timestamp = slot < 0 ? 0 : LwwRule.TimestampOf(mutation.Store.ValueOf(slot));
-        timestamp = isMove ? ulong.Max(mutation.WriteTimestamp, timestamp) : timestamp;
+        timestamp = isMove ? ulong.Max(mutation.WriteTimestamp, timestamp)
+            : timestamp + (key.AsSpan().SequenceEqual(index.Find(item)!.Key) ? 0UL : 1);
         SequenceEntries.Replace(mutation, item, isPlacement: true, timestamp, key);
         return OperationRefusal.None;
     }
@@ -221,6 +227,18 @@ internal static class SequenceRule
 
         /// <summary>Empty if the index is out of range.</summary>
         internal byte[] KeyAt(int index) => At(index)?.Key ?? [];
+
+        /// <summary>How many long keys in a row start at an index, up to <see cref="SpreadItems"/>.</summary>
+        internal int LongKeys(int index, int direction)
+        {
+            int count = 0;
+            while (count < SpreadItems && KeyAt(index + (count * direction)).Length > KeyGrowthMax)
+            {
+                count++;
+            }
+
+            return count;
+        }
 
         internal int IndexOf(SequenceNode child) => child.Index is var index && index > _skipped ? index - 1 : index;
     }

@@ -11,9 +11,11 @@ namespace CoreEngine.Protocol.Tests.Crdt.Sequences;
 /// <summary>Edits and reads one list or tree of a replica.</summary>
 internal sealed class SequenceSteps(CrdtReplica replica, ObjectKind kind)
 {
-    private readonly byte[] _path = CrdtReplica.Path((ObjectKind.Map, "m"), (kind, "s"));
+    private readonly byte[] _path = PathOf(kind);
 
     internal CrdtReplica Replica => replica;
+
+    internal ObjectKind Kind => kind;
 
     internal int Entries => Row < 0 ? 0 : Store.Objects[Row].Entries;
 
@@ -22,6 +24,8 @@ internal sealed class SequenceSteps(CrdtReplica replica, ObjectKind kind)
     private DotStore Store => replica.State.Store;
 
     private int Row => Store.Objects.Find(_path);
+
+    internal static byte[] PathOf(ObjectKind kind) => CrdtReplica.Path((ObjectKind.Map, "m"), (kind, "s"));
 
     internal static byte[] Element(SequenceTarget target)
     {

@@ -37,6 +37,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         }
         catch (Exception error) when (SendQueue.IsDisconnect(error))
         {
+            // A lost connection is an ordinary end.
             outbox.Close(new(CloseReason.ClientLeft, error.Message));
         }
         finally

@@ -89,6 +89,7 @@ internal sealed class SendQueue(int bytesMax) : IDisposable
         }
         catch (Exception error) when (IsDisconnect(error))
         {
+            // A lost connection is an ordinary end.
             Close(new(CloseReason.ClientLeft, error.Message));
         }
     }

@@ -45,13 +45,13 @@ internal static class TextCompaction
     /// <param name="feed">A complete feed.</param>
     /// <param name="isThorough">Collect tombstones even if there are few, to test collection.</param>
     /// <returns>No operations if there is nothing to do yet.</returns>
-    internal static List<(OperationCode Code, byte[] Key, byte[] Value)> Plan(TextFeed feed, bool isThorough = false)
-    {
-        if (feed.Entries.Exists(entry => entry.IsPart && !feed.IsAnchored(entry.Key)))
-        {
-            return [(OperationCode.Remove, [], [])];
-        }
+    internal static List<(OperationCode Code, byte[] Key, byte[] Value)> Plan(TextFeed feed, bool isThorough = false) =>
+        feed.Entries.Exists(entry => entry.IsPart && !feed.IsAnchored(entry.Key))
+            ? [(OperationCode.Remove, [], [])]
+            : PlanSnapshot(feed, isThorough);
 
+    private static List<(OperationCode, byte[], byte[])> PlanSnapshot(TextFeed feed, bool isThorough)
+    {
         var editors = new EditorTable();
         TextSequence earlier = feed.LoadSnapshot(editors, out byte[]? key);
         byte[]? anchor = feed.Entries.Find(static entry => entry.IsAnchor && entry.IsClosed).Value;

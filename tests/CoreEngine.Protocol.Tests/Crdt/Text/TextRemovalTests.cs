@@ -172,7 +172,7 @@ public sealed class TextRemovalTests
     public void AKeystrokeWithoutCompaction_AllocatesNoMoreAtTenTimesTheHistory(bool throughReplica)
     {
         long small = new TextRemovalTests().BytesPerKeystroke(500, throughReplica);
-        Assert.InRange(BytesPerKeystroke(5000, throughReplica), 1, 2 * small);
+        Assert.InRange(BytesPerKeystroke(5000, throughReplica), 1, small + (small / 10));
     }
 
     /// <summary>From one client's editor to another's. No cut is closed, as while a member is down.</summary>

@@ -52,7 +52,8 @@ internal static class DocumentRefusalText
             "a state in which the type allows the operation",
             "nothing: the type has checked it",
             "the type's invariants",
-            "the custom type refused the operation or threw (see DocumentStatus.TypeFault); nothing was changed"),
+            "the custom type refused the operation or threw (see DocumentStatus.TypeFault); nothing was changed. "
+            + "In a successful import, a 0.2.0 client's removal of a text may have been left out; repeat it"),
         _ => OfCoordination(code),
     };
 

@@ -201,7 +201,8 @@ public enum RefusalCode : byte
     /// <summary>This replica's clock is too far ahead of the leader's.</summary>
     ClockAhead = 100,
 
-    /// <summary>The object's custom type refused the operation or threw an exception.</summary>
+    /// <summary>The object's custom type refused the operation or threw an exception, or a text refused a
+    /// 0.2.0 client's removal.</summary>
     RefusedByType = 101,
 
     /// <summary>This replica's lease on its bounded counter rights has expired.</summary>

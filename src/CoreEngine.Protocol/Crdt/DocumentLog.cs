@@ -40,7 +40,7 @@ internal static class DocumentLog
             BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), wallTimestamp);
         }
 
-        target.Byte(Operation.AnyResetSize);
+        target.Raw([Operation.AnyResetSize, Operation.AnyResetSize]);
         target.Raw(operations);
     }
 

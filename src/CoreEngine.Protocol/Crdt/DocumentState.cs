@@ -127,6 +127,7 @@ internal sealed partial class DocumentState
         MaxTimestamp = ulong.Max(MaxTimestamp + 1, ulong.Max(timestamp, wallTimestamp));
         _mutation.Begin(Actor, Vector[Actor] + 1, MaxTimestamp, wallTimestamp);
         _mutation.AllowsAnyReset = operations is [Operation.AnyResetSize, ..];
+        _mutation.IsLegacy = operations is [Operation.AnyResetSize, not Operation.AnyResetSize, ..];
         OperationRefusal refusal = OperationRefusal.RefusedByType;
         try
         {

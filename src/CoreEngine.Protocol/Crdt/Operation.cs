@@ -51,7 +51,8 @@ internal enum OperationCode : byte
 internal readonly ref struct Operation
 {
     /// <summary>Precedes the operations of a transaction whose resets may exceed the size of an interval. Without it,
-    /// as in older logs, such a transaction is refused.</summary>
+    /// as in older logs, such a transaction is refused. 0.2.0 wrote it once, and later versions write it twice: see
+    /// <see cref="Mutation.IsLegacy"/>.</summary>
     internal const byte AnyResetSize = 0;
 
     public OperationCode Code { get; private init; }
@@ -66,9 +67,9 @@ internal readonly ref struct Operation
     /// A removal without it, as in older logs, does nothing then.</summary>
     internal static ReadOnlySpan<byte> EvenIfAbsent => [1];
 
-    /// <summary>The operations of a transaction, without the marker byte <see cref="AnyResetSize"/>.</summary>
+    /// <summary>The operations of a transaction, without the marker bytes <see cref="AnyResetSize"/>.</summary>
     internal static ReadOnlySpan<byte> WithoutPrefix(ReadOnlySpan<byte> transaction) =>
-        transaction is [AnyResetSize, ..] ? transaction[1..] : transaction;
+        transaction.TrimStart(AnyResetSize);
 
     internal static bool TryRead(scoped ref ByteReader source, out Operation operation)
     {

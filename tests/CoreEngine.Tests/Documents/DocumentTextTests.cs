@@ -4,6 +4,9 @@ using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt;
+using CoreEngine.Protocol.Crdt.Clients;
+using CoreEngine.Protocol.Wire;
 using CoreEngine.Tests.Support;
 using Xunit;
 using static CoreEngine.Tests.Documents.DocumentSteps;
@@ -166,6 +169,34 @@ public sealed class DocumentTextTests : IDisposable
             _ = editor.Pull();
             return editor.Text.ToString();
         }
+    }
+
+    [Fact]
+    public async Task An_old_clients_removal_that_would_delete_unseen_text_is_reported()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document document = (await OpenAsync(cluster, 1, Token))[0];
+        await AppendAsync(document, "seen");
+        ClientState client = LocalDocument.Load((await document.ExportAsync(default, default, Token)).Value).Client;
+        await AppendAsync(document, " unseen");
+        await CompactAsync(document);
+
+        // 0.2.0 names the entries by their dots.
+        (var gaps, var steps, ulong last) = (new ByteBuffer(), new ByteBuffer(), 0UL);
+        foreach (int slot in StateDelta.SlotsByDot(client.State.Store, 0))
+        {
+            gaps.Varint(client.State.Store[slot].Dot - last);
+            last = client.State.Store[slot].Dot;
+        }
+
+        Operation.Write(steps, (OperationCode)ClientStep.Drop, [1, (byte)ObjectKind.Map, 1, 97], [], gaps.Written);
+        var change = ClientChange.Parse(ClientChange.Encode(new(1, 1), [], client.State.Vector, steps.Written));
+        byte[] delta = DeltaEnvelope.End(ClientDelta.Begin(client.Subject, [change!]));
+        DocumentReceipt receipt = await document.ImportAsync(delta, cancellationToken: Token);
+        Assert.Equal(
+            (Outcome.Acknowledged, 1, RefusalCode.RefusedByType),
+            (receipt.Outcome, receipt.Result, receipt.Refusal.Code));
+        Assert.Equal("seen unseen", await ReadAsync(document, receipt));
     }
 
     [Fact]

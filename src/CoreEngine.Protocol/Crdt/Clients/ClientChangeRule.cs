@@ -19,15 +19,15 @@ internal enum ImportMode : byte
 
     /// <summary>Increments need no order. Two replicas may then both count them.</summary>
     CountsLocally = 2,
-
-    /// <summary>Follows <see cref="TextRemoval"/>. Only the imports in a log of 0.2.0 lack it.</summary>
-    GuardsText = 4,
 }
 
 /// <summary>Applies a client's change as events of the executing actor.</summary>
 /// <remarks>Because the events are new, they follow every cut, however long the client was offline.</remarks>
 internal static class ClientChangeRule
 {
+    /// <summary>Added to the result of an import that kept a text: see <see cref="TextRemoval.Protects"/>.</summary>
+    internal const long KeptText = 1L << 32;
+
     /// <summary>Executes <see cref="OperationCode.Import"/> on the ledger. The result is 1 unless the change was
     /// applied before.</summary>
     internal static OperationRefusal Execute(
@@ -66,17 +66,18 @@ internal static class ClientChangeRule
             ClientLedger.RecordRefusal(mutation, ledger, change.Id, refusal);
         }
 
-        result = 1;
-        return change.NeedsOrderIn(mode) && mutation.Actor != 0
+        TextRemoval? texts = mutation.IsLegacy ? null : new(mutation, change);
+        OperationRefusal outcome = change.NeedsOrderIn(mode) && mutation.Actor != 0
             ? OperationRefusal.NeedsOrder
-            : Apply(mutation, types, change, ledger, mode);
+            : Apply(mutation, types, change, ledger, texts);
+        result = texts is { HasProtected: true } ? 1 + KeptText : 1;
+        return outcome;
     }
 
     /// <summary>Applies the steps and records the change, without checking the ledger.</summary>
     internal static OperationRefusal Apply(
-        Mutation mutation, ObjectTypes types, ClientChange change, int ledger, ImportMode mode = ImportMode.GuardsText)
+        Mutation mutation, ObjectTypes types, ClientChange change, int ledger, TextRemoval? texts)
     {
-        TextRemoval? texts = mode.HasFlag(ImportMode.GuardsText) ? new(mutation, change) : null;
         ObjectTable objects = mutation.Store.Objects;
         var reader = new ByteReader(change.Steps);
         var sequences = new SortedDictionary<ulong, (int Row, int Writes)>();
@@ -179,7 +180,7 @@ internal static class ClientChangeRule
         }
 
         byte mark = (ClientStep)step.Code == ClientStep.PutMark ? (byte)1 : (byte)0;
-        if (mutation.Store.Objects[mutation.Object].Kind == ObjectKind.Tree)
+        if (mutation.Store.Objects[mutation.Object].Kind == ObjectKind.Tree && !mutation.IsLegacy)
         {
             SequenceGarbage.AddFromClient(mutation, step.Element, value.Written);
             return;

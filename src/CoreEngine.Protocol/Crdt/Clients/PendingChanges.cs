@@ -82,7 +82,7 @@ internal sealed class PendingChanges(DocumentState state, Mutation mutation)
         int ledger = objects.Open(LedgerPath);
         objects.Hold(ledger);
         mutation.Begin(0, first, change.Id.Timestamp);
-        OperationRefusal refusal = ClientChangeRule.Apply(mutation, state.Types, change, ledger);
+        OperationRefusal refusal = ClientChangeRule.Apply(mutation, state.Types, change, ledger, new(mutation, change));
         if (refusal != OperationRefusal.None)
         {
             state.Store.RollBack();

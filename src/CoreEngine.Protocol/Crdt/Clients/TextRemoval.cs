@@ -14,6 +14,8 @@ internal sealed class TextRemoval(Mutation mutation, ClientChange change)
 {
     private Dictionary<int, bool>? _hasUnseenSnapshot;
 
+    internal bool HasProtected => _hasUnseenSnapshot?.ContainsValue(true) == true;
+
     /// <summary>Writes the steps that remove a text.</summary>
     /// <param name="slots">All its entries, which the open transaction may have removed.</param>
     /// <param name="editor">An editor ID that was never used before.</param>

@@ -82,6 +82,9 @@ internal sealed class Mutation(DocumentState state)
     /// <summary>A reset may make the transaction longer than an interval.</summary>
     internal bool AllowsAnyReset { get; set; }
 
+    /// <summary>0.2.0 logged the transaction. Peers have its events, so a replay must produce the same ones.</summary>
+    internal bool IsLegacy { get; set; }
+
     /// <summary>
     /// A reset was that long: <see cref="Events"/> is incomplete, though <see cref="Count"/> is right.
     /// </summary>
@@ -102,7 +105,7 @@ internal sealed class Mutation(DocumentState state)
         WriteTimestamp = wallTimestamp == 0 ? timestamp : wallTimestamp;
         UsedTimestamp = 0;
         IsOverLimit = false;
-        AllowsAnyReset = false;
+        (AllowsAnyReset, IsLegacy) = (false, false);
         _next = first;
         _events.Clear();
         _needs.Clear();

@@ -84,6 +84,11 @@ internal static class SequenceEntries
         mutation.Add(mutation.Object, element, value.Written);
     }
 
+    /// <summary>The next timestamp, but none beyond the transaction's, which would make it invalid. Entries of one
+    /// transaction are ordered by their dots.</summary>
+    internal static ulong After(Mutation mutation, ulong timestamp) =>
+        timestamp < mutation.Timestamp ? timestamp + 1 : timestamp;
+
     private static ByteBuffer BeginValue(Mutation mutation, ulong timestamp)
     {
         mutation.UsedTimestamp = ulong.Max(mutation.UsedTimestamp, timestamp);

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine.Protocol.Crdt.Sequences;
@@ -16,6 +17,8 @@ internal static class SequenceGarbage
     /// <summary>The room in a transaction for moves to the trash.</summary>
     private const int DiscardBytesMax = 16 * 1024;
 
+    private static readonly SortedSet<TreeMove> NoMoves = [];
+
     /// <param name="writes">The number of writes that pay for this collection.</param>
     internal static void Collect(Mutation mutation, int row, int writes)
     {
@@ -26,12 +29,15 @@ internal static class SequenceGarbage
 
         mutation.Object = row;
         int budget = int.Min(ItemsMax, ItemsPerWrite * writes);
-        if (SequenceIndex.Of(mutation.Store, row).Moves is { } moves)
+        SequenceIndex index = SequenceIndex.Of(mutation.Store, row);
+        CollectMoves(mutation, index.Moves, budget);
+        if (mutation.IsLegacy)
         {
-            CollectMoves(mutation, moves, budget);
-            PurgeTrash(mutation, budget);
+            PurgeLegacy(mutation, index, budget);
+            return;
         }
 
+        PurgeTrash(mutation, budget);
         CollectOrphans(mutation, budget);
     }
 
@@ -79,9 +85,9 @@ internal static class SequenceGarbage
     /// Removes void and replaced moves. No earlier move can arrive once a move is closed, so a void one stays void and
     /// a replaced one has no effect.
     /// </summary>
-    private static void CollectMoves(Mutation mutation, MoveLog moves, int budget)
+    private static void CollectMoves(Mutation mutation, MoveLog? moves, int budget)
     {
-        foreach (TreeMove move in moves.Collectable)
+        foreach (TreeMove move in moves?.Collectable ?? NoMoves)
         {
             if (budget-- == 0 || !mutation.Closed.Covers(move.Dot))
             {
@@ -121,11 +127,33 @@ internal static class SequenceGarbage
             if (index.FindOrphan(index.Orphans.Min)?.ChildAt(0) is { } child)
             {
                 // Sorts just after the child's own move, so that a user's concurrent move wins.
-                Discard(mutation, index, child.Id, index.Moves!.CurrentOf(child.Id)!.Timestamp + 1);
+                ulong placed = index.Moves!.CurrentOf(child.Id)!.Timestamp;
+                Discard(mutation, index, child.Id, SequenceEntries.After(mutation, placed));
             }
             else
             {
                 Purge(mutation, index, index.Orphans.Min);
+            }
+        }
+    }
+
+    /// <summary>Purges as 0.2.0 did: from the top down, without refreshing the index.</summary>
+    private static void PurgeLegacy(Mutation mutation, SequenceIndex index, int budget)
+    {
+        budget = index.Moves is { HasVoidMoves: true } ? 0 : budget;
+        for (int i = 0; i < int.Min(budget, index.Trash.ChildCount - TrashMax)
+            && mutation.Closed.Covers(index.Moves!.CurrentOf(index.Trash.ChildAt(i)!.Id)!.Dot); i++)
+        {
+            Purge(mutation, index, index.Trash.ChildAt(i)!.Id);
+        }
+
+        for (SortedSet<long>.Enumerator orphans = index.Orphans.GetEnumerator(); budget > 0 && orphans.MoveNext();
+            budget--)
+        {
+            Purge(mutation, index, orphans.Current);
+            for (int i = 0; budget > 0 && index.FindOrphan(orphans.Current)?.ChildAt(i) is { } child; i++, budget--)
+            {
+                Purge(mutation, index, child.Id);
             }
         }
     }

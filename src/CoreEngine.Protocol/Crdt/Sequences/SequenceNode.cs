@@ -11,12 +11,6 @@ internal sealed class SequenceNode(long id)
     private SequenceNode? _right;
     private int _size;
 
-    /// <summary>One more than that of the newer of the two siblings between which it was attached.</summary>
-    private uint _generation;
-
-    /// <summary>A bit for each generation, the latest lowest: 1 if it went after the one before.</summary>
-    private ulong _turns;
-
     internal long Id => id;
 
     /// <summary>Null for the root, the trash and an ID that has no value.</summary>
@@ -57,26 +51,10 @@ internal sealed class SequenceNode(long id)
         return at;
     }
 
-    /// <summary>Predicts whether the next insertion comes after (1) or before (-1) one between two siblings, if the
-    /// last 32 turns repeat earlier ones; otherwise 0. A wrong guess only makes a key longer.</summary>
-    internal static int PredictTurn(SequenceNode? low, SequenceNode? high)
-    {
-        ulong turns = Descend(low, high).Turns;
-        for (int period = 1; period <= 32; period++)
-        {
-            if ((turns ^ (turns >> period)) << 32 == 0)
-            {
-                return ((turns >> (period - 1)) & 1) == 1 ? 1 : -1;
-            }
-        }
-
-        return 0;
-    }
-
     internal void Attach(SequenceNode parent, byte[] key)
     {
         (Parent, Key, _left, _right, _size) = (parent, key, null, null, 1);
-        parent._children = Insert(parent._children, null, null);
+        parent._children = Insert(parent._children);
     }
 
     internal void Detach()
@@ -96,18 +74,9 @@ internal sealed class SequenceNode(long id)
         return order < 0 || (order == 0 && Id < other.Id);
     }
 
-    private static (uint Generation, ulong Turns) Descend(SequenceNode? low, SequenceNode? high) =>
-        high is not null && high._generation > (low?._generation ?? 0)
-            ? (unchecked(high._generation + 1), high._turns << 1)
-            : (unchecked((low?._generation ?? 0) + 1), ((low?._turns ?? 0) << 1) | 1);
-
-    private SequenceNode Insert(SequenceNode? top, SequenceNode? low, SequenceNode? high)
-    {
-        (_generation, _turns) = top is null ? Descend(low, high) : default;
-        return top is null ? this
-            : IsBefore(top) ? top.Balance(Insert(top._left, low, top), top._right)
-            : top.Balance(top._left, Insert(top._right, top, high));
-    }
+    private SequenceNode Insert(SequenceNode? top) => top is null ? this
+        : IsBefore(top) ? top.Balance(Insert(top._left), top._right)
+        : top.Balance(top._left, Insert(top._right));
 
     private SequenceNode? Delete(SequenceNode top)
     {

@@ -47,6 +47,9 @@ internal static class SequenceRule
     /// <summary>A key of up to this length is never replaced. Longer ones are, if that saves as much.</summary>
     private const int KeyGrowthMax = 128;
 
+    /// <summary>Next to a shorter key, no pattern of insertions is looked for.</summary>
+    private const int PatternKeyMin = 24;
+
     /// <summary>How many neighbours on each side get new keys then.</summary>
     private const int SpreadItems = 256;
 
@@ -116,7 +119,8 @@ internal static class SequenceRule
 
         // The item outlives a concurrent removal from a list or purge of the trash, so its placement must too.
         bool isAtRisk = index.Moves is not { } moves
-            || (SequenceGarbage.MayPurge(index) && moves.IsWithin(item.Id, SequenceEntries.Trash));
+            || (!mutation.IsLegacy && SequenceGarbage.MayPurge(index)
+                && moves.IsWithin(item.Id, SequenceEntries.Trash));
         return isAtRisk && item.Key.Length > 0
             ? Write(mutation, index, item.Id, item.Parent!, item.Key, isMove: false)
             : OperationRefusal.None;
@@ -150,7 +154,7 @@ internal static class SequenceRule
     {
         var siblings = new Siblings(parent, index.Find(item));
         byte[] low = siblings.KeyAt(at - 1);
-        int turn = SequenceNode.PredictTurn(siblings.At(at - 1), siblings.At(at));
+        int turn = mutation.IsLegacy || low.Length < PatternKeyMin ? 0 : PredictTurn(mutation, index, siblings, at);
 
         // Concurrent changes can leave equal keys, which have no room between them.
         int end = at;
@@ -169,7 +173,9 @@ internal static class SequenceRule
 
         if (keys[0].Length > KeyGrowthMax)
         {
-            (int first, int last) = (at - siblings.LongKeys(at - 1, -1), end + siblings.LongKeys(end, 1));
+            (int first, int last) = mutation.IsLegacy
+                ? (int.Max(0, at - SpreadItems), int.Min(siblings.Count, end + SpreadItems))
+                : (at - siblings.LongKeys(at - 1, -1), end + siblings.LongKeys(end, 1));
             (byte[] below, byte[] above) = (siblings.KeyAt(first - 1), siblings.KeyAt(last));
             if (keys[0].Length > KeyGrowthMax + PositionKey.Spread(below, above, mutation.WriterTag, 1, 0)[0].Length)
             {
@@ -189,6 +195,38 @@ internal static class SequenceRule
         return refusal;
     }
 
+    /// <summary>Predicts whether the next insertion comes after (1) or before (-1) this one, if the last 32 turns
+    /// repeat earlier ones; otherwise 0. It reads only entries, so that a replay chooses the same key.</summary>
+    private static int PredictTurn(Mutation mutation, SequenceIndex index, Siblings siblings, int at)
+    {
+        // Going outwards, the newer neighbour is the previous insertion. A bit is 1 if the next one went after it.
+        (ulong turns, int low, int high) = (0, at - 1, at);
+        for (int bit = 0; bit < 64; bit++)
+        {
+            bool isAfter = PlacedAt(low).CompareTo(PlacedAt(high)) > 0;
+            (turns, low, high) = isAfter ? (turns | (1UL << bit), low - 1, high) : (turns, low, high + 1);
+        }
+
+        for (int period = 1; period <= 32; period++)
+        {
+            if ((turns ^ (turns >> period)) << 32 == 0)
+            {
+                return ((turns >> (period - 1)) & 1) == 1 ? 1 : -1;
+            }
+        }
+
+        return 0;
+
+        (ulong Timestamp, ulong Dot) PlacedAt(int place)
+        {
+            DotStore store = mutation.Store;
+            int slot = siblings.At(place) is not { } node ? -1
+                : index.Moves?.CurrentOf(node.Id) is { } move ? store.Find(move.Dot)
+                : SequenceEntries.Find(store, mutation.Object, node.Id, isPlacement: true);
+            return slot < 0 ? default : (LwwRule.TimestampOf(store.ValueOf(slot)), store[slot].Dot);
+        }
+    }
+
     /// <param name="isMove">If not, it sorts just after the item's placement, so that a concurrent move wins.</param>
     private static OperationRefusal Write(
         Mutation mutation, SequenceIndex index, long item, SequenceNode parent, byte[] key, bool isMove)
@@ -201,9 +239,11 @@ internal static class SequenceRule
         if (index.Moves is { } moves)
         {
             // A move must sort after all that it has seen, even if the wall clock is behind them.
-            ulong after = (isMove ? moves.Last : moves.CurrentOf(item)) is not { } last ? 0
-                : last.Timestamp + (isMove && new Dot(last.Dot).Actor == mutation.Actor ? 0UL : 1);
-            after = isMove ? ulong.Max(mutation.WriteTimestamp, after) : after;
+            ulong after = moves.Last is not { } last ? 0
+                : last.Timestamp + (new Dot(last.Dot).Actor == mutation.Actor ? 0UL : 1);
+            after = isMove || mutation.IsLegacy ? ulong.Max(mutation.WriteTimestamp, after)
+                : moves.CurrentOf(item) is { } current ? SequenceEntries.After(mutation, current.Timestamp)
+                : 0;
             SequenceEntries.AddMove(mutation, item, parent.Id, after, key);
             return OperationRefusal.None;
         }
@@ -211,7 +251,8 @@ internal static class SequenceRule
         int slot = SequenceEntries.Find(mutation.Store, mutation.Object, item, isPlacement: true);
         ulong timestamp = slot < 0 ? 0 : LwwRule.TimestampOf(mutation.Store.ValueOf(slot));
         timestamp = isMove ? ulong.Max(mutation.WriteTimestamp, timestamp)
-            : timestamp + (key.AsSpan().SequenceEqual(index.Find(item)!.Key) ? 0UL : 1);
+            : mutation.IsLegacy || key.AsSpan().SequenceEqual(index.Find(item)!.Key) ? timestamp
+            : SequenceEntries.After(mutation, timestamp);
         SequenceEntries.Replace(mutation, item, isPlacement: true, timestamp, key);
         return OperationRefusal.None;
     }

@@ -17,6 +17,9 @@ internal sealed class ByteArena
     private const int PageUnits = PageBytes / UnitBytes;
     private const int PageShift = 17;
     private const int FirstPageBytes = 64 * 1024;
+
+    /// <summary>The start of the first page is a page of its own, which is all that a small delta needs.</summary>
+    private const int StartBytes = 2 * 1024;
     private const int SmallestBytes = 16;
 
     private readonly int[] _free = new int[Classes];
@@ -30,7 +33,8 @@ internal sealed class ByteArena
 
     internal long BytesInUse { get; private set; }
 
-    internal long BytesReserved => _pageCount == 0 ? 0 : FirstPageBytes + ((_pageCount - 1L) * PageBytes);
+    internal long BytesReserved =>
+        _pageCount < 2 ? _pageCount * StartBytes : FirstPageBytes + ((_pageCount - 2L) * PageBytes);
 
     /// <summary>Less than a quarter is in use, apart from the pages that a copy would reserve too.</summary>
     internal bool IsSparse =>
@@ -120,7 +124,7 @@ internal sealed class ByteArena
 
         // Skip the first unit of the first page, because handle 0 is the empty block. That page is small, as most
         // documents are.
-        int bytes = _pageCount == 0 ? FirstPageBytes : PageBytes;
+        int bytes = _pageCount == 0 ? StartBytes : _pageCount == 1 ? FirstPageBytes - StartBytes : PageBytes;
         _next = _pageCount == 0 ? 1 : 0;
         _end = bytes / UnitBytes;
         _pages[_pageCount++] = new byte[bytes];

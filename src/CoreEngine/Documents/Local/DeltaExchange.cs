@@ -24,13 +24,13 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
     private bool _isOrdered;
     private long _applied;
 
-    /// <summary>Why a change was recorded without its effects.</summary>
+    /// <summary>Why a change was recorded without its effects, or without its removal of a text.</summary>
     private Refusal _dropped;
 
     private DocumentState State => document.State;
 
     private ImportMode Mode => (_options.HasFlag(DeltaOptions.AcceptExpired) ? ImportMode.EvenIfExpired : default)
-        | (_options.HasFlag(DeltaOptions.CountLocally) ? ImportMode.CountsLocally : default) | ImportMode.GuardsText;
+        | (_options.HasFlag(DeltaOptions.CountLocally) ? ImportMode.CountsLocally : default);
 
     private DeltaSubject Subject
     {
@@ -249,7 +249,8 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         DocumentReceipt receipt = isOrdered
             ? await document.CommitInOrderAsync(change, null, cancellationToken).ConfigureAwait(false)
             : await document.CommitAsync(change, copies, cancellationToken).ConfigureAwait(false);
-        _applied += receipt.Outcome == Outcome.Refused ? 0 : receipt.Sum;
+        _applied += receipt.Outcome == Outcome.Refused ? 0 : receipt.Sum % ClientChangeRule.KeptText;
+        _dropped = receipt.Sum >= ClientChangeRule.KeptText ? new Refusal(RefusalCode.RefusedByType) : _dropped;
         if (receipt.Refusal.Code is not (RefusalCode.RefusedByType or RefusalCode.CounterOutOfRange
             or RefusalCode.ChangeTooLarge or RefusalCode.OperationMalformed) || batch is [{ Steps.IsEmpty: true }])
         {

@@ -64,7 +64,6 @@ internal static class ClientSteps
     internal static OperationRefusal Import(
         this CrdtReplica replica, ClientChange change, CrdtReplica[]? all = null, ImportMode mode = default)
     {
-        mode |= ImportMode.GuardsText;
         byte[] operation = Op(OperationCode.Import, ClientLedger.PathUnder([]), [(byte)mode], change.Bytes);
         if (!change.NeedsOrderIn(mode))
         {

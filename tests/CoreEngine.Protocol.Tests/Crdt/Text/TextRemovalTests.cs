@@ -116,8 +116,11 @@ public sealed class TextRemovalTests
         change.Raw(Op((OperationCode)ClientStep.Drop, Note, null, [.. gaps.Written]));
         writer.Type(3, " new");
         Assert.True(!compacts || CloseAndCompact());
-        byte[] mode = [(byte)(isGuarded ? ImportMode.GuardsText : ImportMode.None)];
-        _ = Replica.Do(ClientLedger.PathUnder([]), OperationCode.Import, mode, [.. change.Written]);
+        byte[] import = Op(OperationCode.Import, ClientLedger.PathUnder([]), [], [.. change.Written]);
+        (byte[] prefix, var results) = (new byte[isGuarded ? 2 : 1], new ByteBuffer());
+        Assert.Equal(default, Replica.State.Execute([.. prefix, .. import], Replica.Clock, results));
+        long result = compacts && isGuarded ? 1 + ClientChangeRule.KeptText : 1;
+        Assert.Equal(CrdtReplica.Amount(result), results.Written.ToArray());
         Assert.Equal(expected, writer.Pull());
     }
 
@@ -171,8 +174,10 @@ public sealed class TextRemovalTests
     [InlineData(false)]
     public void AKeystrokeWithoutCompaction_AllocatesNoMoreAtTenTimesTheHistory(bool throughReplica)
     {
-        long small = new TextRemovalTests().BytesPerKeystroke(500, throughReplica);
-        Assert.InRange(BytesPerKeystroke(5000, throughReplica), 1, small + (small / 10));
+        // A client's version grows until it has all its ranges, at 2,048 entries.
+        long small = new TextRemovalTests().BytesPerKeystroke(2000, throughReplica);
+        Assert.InRange(BytesPerKeystroke(20_000, throughReplica), 1, small + (small / 10));
+        Assert.InRange(small, 1, 64 * 1024);
     }
 
     /// <summary>From one client's editor to another's. No cut is closed, as while a member is down.</summary>

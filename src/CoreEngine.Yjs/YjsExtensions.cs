@@ -30,7 +30,8 @@ public static class YjsExtensions
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern, YjsOptions? options = null)
     {
         ArgumentNullException.ThrowIfNull(endpoints);
-        (options ??= new()).Validate();
+        options ??= new();
+        options.Validate();
         if (RoutePatternFactory.Parse(pattern).GetParameter("room") is null)
         {
             throw new ArgumentException("The route needs a room parameter, as in /yjs/{room}.", nameof(pattern));

@@ -53,9 +53,9 @@ internal static class YjsTargets
         {
             return Messages.Read(bytes, out byte[] payload) switch
             {
-                (0, 0) => StateVector(payload),
-                (0, _) => YjsUpdate.TryAccept(payload, out _),
-                (1, _) => new Presence(static _ => { }).Replace(new object(), payload),
+                (MessageType.Sync, SyncStep.StateVector) => StateVector(payload),
+                (MessageType.Sync, _) => YjsUpdate.TryAccept(payload, out _),
+                (MessageType.Awareness, _) => new Presence(static _ => { }).Replace(new object(), payload),
                 _ => true,
             };
         }

@@ -45,16 +45,28 @@ internal sealed class ClientHistory
     /// <summary>Returns true if the run changes the history. Makes the change only if told to apply it.</summary>
     internal bool Merge(Run run, bool apply)
     {
-        bool changed = apply && run.Kind <= Kind.Deleted && Delete(run.Start, run.End);
+        bool changed = false;
+        if (apply && run.Kind <= Kind.Deleted)
+        {
+            changed = Delete(run.Start, run.End);
+        }
+
         for (int start = run.Start, end; start < run.End; start = end)
         {
             Run? held = FirstIn(start, run.End);
             bool overlaps = held?.Start <= start;
 
             // A clock with an origin of its own is compared alone; one choice then holds for the other clocks.
-            end = !overlaps ? held?.Start ?? run.End
-                : run.BranchesAt(start) || held!.BranchesAt(start) ? start + 1
-                : Math.Min(held.End, run.End);
+            if (!overlaps)
+            {
+                end = held?.Start ?? run.End;
+            }
+            else
+            {
+                bool branches = run.BranchesAt(start) || held!.BranchesAt(start);
+                end = branches ? start + 1 : Math.Min(held!.End, run.End);
+            }
+
             Run? before = overlaps ? held!.Slice(start, end).WithoutContent(IsDeleted(start, end)) : null;
             Run after = before?.Resolve(run.Slice(start, end)) ?? run.Slice(start, end);
             changed |= !ReferenceEquals(before, after);
@@ -99,8 +111,15 @@ internal sealed class ClientHistory
         if (_runs.TryGetValue(run, out Run? replaced))
         {
             _runs.Remove(replaced);
-            _ = replaced.Start < run.Start && _runs.Add(replaced.Slice(replaced.Start, run.Start));
-            _ = run.End < replaced.End && _runs.Add(replaced.Slice(run.End, replaced.End));
+            if (replaced.Start < run.Start)
+            {
+                _runs.Add(replaced.Slice(replaced.Start, run.Start));
+            }
+
+            if (run.End < replaced.End)
+            {
+                _runs.Add(replaced.Slice(run.End, replaced.End));
+            }
         }
 
         _runs.Add(run);

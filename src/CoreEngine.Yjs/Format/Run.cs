@@ -42,9 +42,14 @@ internal sealed record Run(long Client, int Start, int End, Kind Kind)
     internal ReadOnlySpan<byte> ValuesAt(int index, int count) =>
         Values.AsSpan(Bounds[Offset + index]..Bounds[Offset + index + count]);
 
-    internal Run Slice(int start, int end) => start == Start
-        ? end == End ? this : this with { End = end }
-        : this with
+    internal Run Slice(int start, int end)
+    {
+        if (start == Start)
+        {
+            return end == End ? this : this with { End = end };
+        }
+
+        return this with
         {
             Start = start,
             End = end,
@@ -53,6 +58,7 @@ internal sealed record Run(long Client, int Start, int End, Kind Kind)
             Parent = [],
             HasKey = false,
         };
+    }
 
     internal Run WithoutContent(bool deleted) =>
         deleted && Kind > Kind.Deleted ? this with { Kind = Kind.Deleted } : this;

@@ -22,7 +22,11 @@ internal sealed class UpdateSet
     internal bool Add(ReadOnlySpan<byte> update)
     {
         bool changed = Merge(update, apply: true);
-        _bytesUntilRebuild -= changed ? update.Length : 0;
+        if (changed)
+        {
+            _bytesUntilRebuild -= update.Length;
+        }
+
         if (_bytesUntilRebuild < 0)
         {
             // Joins runs and frees deleted content. The bytes added since the last rebuild pay for this one.
@@ -61,7 +65,8 @@ internal sealed class UpdateSet
         Dictionary<long, int> known = [];
         for (int left = reader.ReadCount(); left > 0 && reader.Error is null; left--)
         {
-            (long client, long clock) = (reader.ReadNumber(), reader.ReadNumber(int.MaxValue));
+            long client = reader.ReadNumber();
+            long clock = reader.ReadNumber(int.MaxValue);
             if (_clients.ContainsKey(client))
             {
                 known[client] = (int)clock;
@@ -90,14 +95,29 @@ internal sealed class UpdateSet
         foreach ((long client, int start, int end) in deletions)
         {
             ClientHistory? history = HistoryOf(client, apply);
-            changed |= history is null || (apply ? history.Delete(start, end) : !history.IsDeleted(start, end));
+            if (apply)
+            {
+                changed |= history!.Delete(start, end);
+            }
+            else
+            {
+                changed |= history is null || !history.IsDeleted(start, end);
+            }
         }
 
         return changed;
     }
 
-    private ClientHistory? HistoryOf(long client, bool create) =>
-        _clients.TryGetValue(client, out ClientHistory? history) || !create ? history : _clients[client] = new();
+    private ClientHistory? HistoryOf(long client, bool create)
+    {
+        if (!_clients.TryGetValue(client, out ClientHistory? history) && create)
+        {
+            history = new ClientHistory();
+            _clients.Add(client, history);
+        }
+
+        return history;
+    }
 
     private byte[] Encode(Dictionary<long, int> known)
     {
@@ -106,7 +126,11 @@ internal sealed class UpdateSet
             .Select(pair => pair.Value.From(known.GetValueOrDefault(pair.Key)).ToList())
             .Where(runs => runs.Count > 0)];
         writer.WriteNumber(missing.Count);
-        missing.ForEach(runs => WriteClient(writer, runs));
+        foreach (List<Run> runs in missing)
+        {
+            WriteClient(writer, runs);
+        }
+
         writer.WriteNumber(_clients.Values.Count(history => history.Deleted.Count > 0));
         foreach ((long client, ClientHistory history) in _clients.Where(pair => pair.Value.Deleted.Count > 0))
         {
@@ -132,7 +156,8 @@ internal sealed class UpdateSet
             }
 
             WriteStruct(structs, runs[first..next]);
-            (first, count) = (next, count + 1);
+            first = next;
+            count++;
             if (next < runs.Count && runs[next - 1].End < runs[next].Start)
             {
                 Write(structs, ((long)Kind.Skip, runs[next].Start - runs[next - 1].End));
@@ -163,13 +188,20 @@ internal sealed class UpdateSet
         {
             // Half a surrogate pair becomes U+FFFD, which keeps the length, as it does when Yjs splits a pair.
             var text = new ArrayBufferWriter<char>(runs[^1].End - first.Start);
-            runs.ForEach(run => text.Write(run.Characters));
+            foreach (Run run in runs)
+            {
+                text.Write(run.Characters);
+            }
+
             writer.WriteNumber(Encoding.UTF8.GetByteCount(text.WrittenSpan));
             Encoding.UTF8.GetBytes(text.WrittenSpan, writer);
         }
         else if (first.Kind > Kind.Deleted)
         {
-            runs.ForEach(run => writer.Write(run.ValuesAt(0, run.Length)));
+            foreach (Run run in runs)
+            {
+                writer.Write(run.ValuesAt(0, run.Length));
+            }
         }
     }
 

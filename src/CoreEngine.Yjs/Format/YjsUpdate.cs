@@ -20,14 +20,35 @@ internal static class YjsUpdate
     internal const int PartsMax = 1_000_000;
 
     private const byte BytesTag = 116;
+    private const byte ArrayTag = 117;
     private const byte ObjectTag = 118;
+    private const byte StringTag = 119;
+    private const byte TrueTag = 120;
+    private const byte FalseTag = 121;
+    private const byte BigIntegerTag = 122;
+    private const byte DoubleTag = 123;
+    private const byte FloatTag = 124;
+    private const byte IntegerTag = 125;
+    private const byte NullTag = 126;
+    private const byte UndefinedTag = 127;
 
-    internal static bool TryValidate(ReadOnlySpan<byte> update, [NotNullWhen(false)] out string? error) =>
-        (error = Read(update, null, null)) is null;
+    // The shared types are array, map, text, XML element, XML fragment, XML hook and XML text.
+    private const int XmlElementType = 3;
+    private const int XmlHookType = 5;
+    private const int TypeMax = 6;
+
+    internal static bool TryValidate(ReadOnlySpan<byte> update, [NotNullWhen(false)] out string? error)
+    {
+        error = Read(update, null, null);
+        return error is null;
+    }
 
     /// <summary>Also limits the update's parts. A merged room may have more.</summary>
-    internal static bool TryAccept(ReadOnlySpan<byte> update, [NotNullWhen(false)] out string? error) =>
-        (error = Read(update, null, null, PartsMax)) is null;
+    internal static bool TryAccept(ReadOnlySpan<byte> update, [NotNullWhen(false)] out string? error)
+    {
+        error = Read(update, null, null, PartsMax);
+        return error is null;
+    }
 
     /// <summary>Adds the update's structs and deleted ranges to the lists. Returns the error, if any.</summary>
     internal static string? Read(
@@ -128,7 +149,8 @@ internal static class YjsUpdate
     private static byte[] ReadParent(ref Lib0Reader reader, long client, int clock, bool hasKey)
     {
         ReadOnlySpan<byte> start = reader.Rest;
-        if (reader.ReadNumber(1) == 1)
+        bool isRoot = reader.ReadNumber(max: 1) == 1;
+        if (isRoot)
         {
             reader.ReadString();
         }
@@ -137,7 +159,11 @@ internal static class YjsUpdate
             ReadReference(ref reader, client, clock);
         }
 
-        _ = hasKey ? reader.ReadString() : default;
+        if (hasKey)
+        {
+            reader.ReadString();
+        }
+
         return reader.Since(start).ToArray();
     }
 
@@ -162,14 +188,21 @@ internal static class YjsUpdate
                 reader.ReadBytes();
                 break;
             case Kind.Json or Kind.Embed or Kind.Format:
-                _ = kind == Kind.Format ? reader.ReadString() : default;
+                if (kind == Kind.Format)
+                {
+                    reader.ReadString(); // The attribute's name.
+                }
+
                 ReadOnlySpan<byte> json = reader.ReadString();
                 bool undefined = kind == Kind.Json && json.SequenceEqual("undefined"u8);
                 reader.Require(undefined || IsJson(json), "a value is not JSON, or is nested too deeply");
                 break;
             case Kind.Type:
-                // Array, map, text, XML element, XML fragment, XML hook, XML text. Elements and hooks have names.
-                _ = reader.ReadNumber(6) is 3 or 5 ? reader.ReadString() : default;
+                if (reader.ReadNumber(TypeMax) is XmlElementType or XmlHookType)
+                {
+                    reader.ReadString(); // Its name.
+                }
+
                 break;
             case Kind.Subdocument:
                 reader.ReadString();
@@ -206,7 +239,7 @@ internal static class YjsUpdate
             case BytesTag:
                 reader.ReadBytes();
                 break;
-            case 117: // Array.
+            case ArrayTag:
                 for (int left = reader.ReadCount(); left > 0 && reader.Error is null; left--)
                 {
                     SkipAny(ref reader, depth + 1);
@@ -216,17 +249,20 @@ internal static class YjsUpdate
             case ObjectTag:
                 SkipMembers(ref reader, depth + 1, options: false);
                 break;
-            case 119:
+            case StringTag:
                 reader.ReadString();
                 break;
-            case 122 or 123 or 124: // 64-bit integer, double, float.
-                reader.Take(tag == 124 ? 4 : 8);
+            case BigIntegerTag or DoubleTag:
+                reader.Take(sizeof(double));
                 break;
-            case 125: // Signed integer: one more bit than an unsigned one.
+            case FloatTag:
+                reader.Take(sizeof(float));
+                break;
+            case IntegerTag: // Signed: one more bit than an unsigned one.
                 reader.ReadNumber((2 * Lib0Reader.IntegerMax) + 1);
                 break;
             default:
-                reader.Require(tag is 120 or 121 or 126 or 127, "a value's type is unknown");
+                reader.Require(tag is TrueTag or FalseTag or NullTag or UndefinedTag, "a value's type is unknown");
                 break;
         }
     }

@@ -66,18 +66,21 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         _message.Advance(frame.Count);
         try
         {
-            if (room.Server.Options.MaxMessageBytes is var max && _message.WrittenCount > max)
+            int max = room.Server.Options.MaxMessageBytes;
+            if (_message.WrittenCount > max)
             {
                 throw new CloseException(CloseReason.TooLarge, $"A message exceeds {max} bytes (MaxMessageBytes).");
             }
 
             if (frame.EndOfMessage)
             {
-                await (frame.MessageType == WebSocketMessageType.Binary
-                    ? HandleAsync(_message.WrittenSpan)
-                    : throw Messages.Malformed("it is text")).ConfigureAwait(false);
-                _message = _message.Capacity > 4 * BufferBytes ? new() : _message;
-                _message.ResetWrittenCount();
+                if (frame.MessageType != WebSocketMessageType.Binary)
+                {
+                    throw Messages.Malformed("it is text");
+                }
+
+                await HandleAsync(_message.WrittenSpan).ConfigureAwait(false);
+                ResetMessage();
             }
         }
         catch (CloseException closure)
@@ -89,25 +92,61 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         return true;
     }
 
+    private void ResetMessage()
+    {
+        if (_message.Capacity > 4 * BufferBytes)
+        {
+            _message = new();
+        }
+
+        _message.ResetWrittenCount();
+    }
+
     private Task HandleAsync(ReadOnlySpan<byte> message)
     {
         switch (Messages.Read(message, out byte[] payload))
         {
-            case (0, 0):
+            case (MessageType.Sync, SyncStep.StateVector):
                 return AnswerAsync(payload);
-            case (0, _):
-                _batch.Add(YjsUpdate.TryAccept(payload, out string? why) ? payload : throw Messages.Malformed(why));
-                _batchBytes += payload.Length;
+            case (MessageType.Sync, _):
+                AddToBatch(payload);
                 break;
-            case (1, _) when room.Presence.Update(this, payload):
-                room.Exchange.Notify(hasChanged: true);
+            case (MessageType.Awareness, _):
+                UpdatePresence(payload);
                 break;
-            case (3, _):
+            case (MessageType.QueryAwareness, _):
                 outbox.Add(room.Presence.EncodeAll());
                 break;
         }
 
         return Task.CompletedTask;
+    }
+
+    private void AddToBatch(byte[] update)
+    {
+        if (!YjsUpdate.TryAccept(update, out string? error))
+        {
+            throw Messages.Malformed(error);
+        }
+
+        _batch.Add(update);
+        _batchBytes += update.Length;
+    }
+
+    private byte[] MergeBatch()
+    {
+        if (_batch.Count == 1)
+        {
+            return _batch[0];
+        }
+
+        UpdateSet merged = new();
+        foreach (byte[] update in _batch)
+        {
+            _ = merged.Add(update);
+        }
+
+        return merged.Encode();
     }
 
     private async Task AnswerAsync(byte[] vector)
@@ -125,9 +164,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
             return;
         }
 
-        UpdateSet merged = new();
-        _batch.ForEach(update => _ = _batch.Count > 1 && merged.Add(update));
-        byte[] update = _batch.Count > 1 ? merged.Encode() : _batch[0];
+        byte[] update = MergeBatch();
         _batch.Clear();
         _batchBytes = 0;
         try
@@ -153,9 +190,17 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         }
     }
 
+    private void UpdatePresence(byte[] states)
+    {
+        if (room.Presence.Update(this, states))
+        {
+            room.Exchange.Notify(hasChanged: true);
+        }
+    }
+
     private void RemovePresence()
     {
-        if (room.Presence.Replace(this, [0]))
+        if (room.Presence.Replace(this, Presence.NoStates))
         {
             room.Exchange.Notify(hasChanged: true);
         }

@@ -4,30 +4,54 @@ using CoreEngine.Yjs.Format;
 
 namespace CoreEngine.Yjs.Rooms;
 
+/// <summary>The first byte of a message.</summary>
+internal enum MessageType : byte
+{
+    Sync = 0,
+    Awareness = 1,
+    Auth = 2,
+    QueryAwareness = 3,
+}
+
+/// <summary>The second byte of a <see cref="MessageType.Sync"/> message.</summary>
+internal enum SyncStep : byte
+{
+    StateVector = 0,
+    Missing = 1,
+    Update = 2,
+}
+
 /// <summary>Reads and writes y-websocket's messages: a type, for some a subtype, and a payload.</summary>
 internal static class Messages
 {
-    internal static byte[] StateVector(byte[] vector) => Write([0, 0], vector);
+    private const byte PermissionDenied = 0;
 
-    internal static byte[] Missing(byte[] update) => Write([0, 1], update);
+    internal static byte[] StateVector(byte[] vector) => Sync(SyncStep.StateVector, vector);
 
-    internal static byte[] Update(byte[] update) => Write([0, 2], update);
+    internal static byte[] Missing(byte[] update) => Sync(SyncStep.Missing, update);
 
-    internal static byte[] Awareness(byte[] states) => Write([1], states);
+    internal static byte[] Update(byte[] update) => Sync(SyncStep.Update, update);
 
-    internal static byte[] ReadOnly() => Write([2, 0], "The room is read-only. Your edits are not stored."u8);
+    internal static byte[] Awareness(ReadOnlySpan<byte> states) => Write([(byte)MessageType.Awareness], states);
+
+    internal static byte[] ReadOnly() =>
+        Write([(byte)MessageType.Auth, PermissionDenied], "The room is read-only. Your edits are not stored."u8);
 
     internal static CloseException Malformed(string? error) =>
         new(CloseReason.Malformed, $"The message is malformed: {error}.");
 
-    internal static (long Type, long Step) Read(ReadOnlySpan<byte> message, out byte[] payload)
+    internal static (MessageType Type, SyncStep Step) Read(ReadOnlySpan<byte> message, out byte[] payload)
     {
         var reader = new Lib0Reader(message);
-        (long type, long step) = (reader.ReadNumber(), message is [0, ..] ? reader.ReadNumber() : 0);
-        reader.Require(message is [0, <= 2, ..] or [1 or 3, ..], "its type is unknown");
-        payload = type == 3 ? [] : reader.ReadBytes().ToArray();
+        var type = (MessageType)reader.ReadByte();
+        SyncStep step = type == MessageType.Sync ? (SyncStep)reader.ReadByte() : default;
+        bool isKnown = type is MessageType.Sync or MessageType.Awareness or MessageType.QueryAwareness;
+        reader.Require(isKnown && step <= SyncStep.Update, "its type is unknown");
+        payload = type == MessageType.QueryAwareness ? [] : reader.ReadBytes().ToArray();
         return reader.Finish() ? (type, step) : throw Malformed(reader.Error);
     }
+
+    private static byte[] Sync(SyncStep step, byte[] payload) => Write([(byte)MessageType.Sync, (byte)step], payload);
 
     private static byte[] Write(ReadOnlySpan<byte> type, ReadOnlySpan<byte> payload)
     {

@@ -21,6 +21,9 @@ internal sealed class Presence(Action<byte[]> broadcast)
     private readonly Lock _gate = new();
     private readonly Dictionary<long, State> _states = [];
 
+    /// <summary>The encoding of an empty list of states.</summary>
+    internal static ReadOnlySpan<byte> NoStates => [0];
+
     private IEnumerable<State> Local => _states.Values.Where(static state => state.Owner is Connection);
 
     /// <summary>Includes removed states. A client that finds its own among them announces itself again.</summary>
@@ -76,7 +79,8 @@ internal sealed class Presence(Action<byte[]> broadcast)
         reader.Require(count <= ushort.MaxValue, "it has more than 65,535 states");
         for (; count > 0 && reader.Error is null; count--)
         {
-            (long client, long clock) = (reader.ReadNumber(), reader.ReadNumber());
+            long client = reader.ReadNumber();
+            long clock = reader.ReadNumber();
             ReadOnlySpan<byte> json = reader.ReadString().Trim(" \t\r\n"u8);
             reader.Require(YjsUpdate.IsJson(json), "a state is not JSON");
             states.Add(new(client, clock, json.ToArray(), json.SequenceEqual("null"u8) ? null : owner, owner));
@@ -99,23 +103,35 @@ internal sealed class Presence(Action<byte[]> broadcast)
         return writer.WrittenSpan.ToArray();
     }
 
-    private bool IsAccepted(State state) => _states.GetValueOrDefault(state.Client) switch
+    private bool IsAccepted(State state)
     {
-        { Owner: not null } held => held.Owner == state.Sender
-            && (state.Clock > held.Clock || (state.Clock == held.Clock && state.Owner is null)),
-        var removed => state.Owner is not null && state.Clock > (removed?.Clock ?? -1),
-    };
+        State? known = _states.GetValueOrDefault(state.Client);
+        bool isRemoval = state.Owner is null;
+        if (known?.Owner is null)
+        {
+            return !isRemoval && (known is null || state.Clock > known.Clock);
+        }
+
+        return known.Owner == state.Sender && (state.Clock > known.Clock || (isRemoval && state.Clock == known.Clock));
+    }
 
     private IEnumerable<State> Removed(Func<State, bool> which) =>
         _states.Values.Where(which).Select(static it => new State(it.Client, it.Clock, [.. "null"u8], null, null));
 
     private bool Set(List<State> states)
     {
-        states.ForEach(state => _states[state.Client] = state);
+        foreach (State state in states)
+        {
+            _states[state.Client] = state;
+        }
+
         if (states.Exists(static state => state.Owner is null))
         {
-            _states.Values.Where(static state => state.Owner is null).OrderByDescending(static state => state.Time)
-                .Skip(RemovedMax).ToList().ForEach(state => _states.Remove(state.Client));
+            State[] removed = [.. _states.Values.Where(static state => state.Owner is null)];
+            foreach (State state in removed.OrderByDescending(static state => state.Time).Skip(RemovedMax))
+            {
+                _ = _states.Remove(state.Client);
+            }
         }
 
         if (states.Count > 0)

@@ -14,6 +14,11 @@ namespace CoreEngine.Yjs.Rooms;
 internal sealed class PresenceExchange(Engine engine, string room, Presence presence)
 {
     internal const string Handler = "coreengine.yjs.presence";
+
+    // A request is one of these bytes, and then the room's name.
+    internal const byte Unchanged = 0;
+    internal const byte Changed = 1;
+
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
@@ -48,7 +53,10 @@ internal sealed class PresenceExchange(Engine engine, string room, Presence pres
 
         lock (_gate)
         {
-            _peers.Values.Where(static peer => peer.IsPolled).ToList().ForEach(peer => Schedule(peer.Replica, false));
+            foreach (Peer peer in _peers.Values.Where(static peer => peer.IsPolled))
+            {
+                Schedule(peer.Replica, hasChanged: false);
+            }
         }
     }
 
@@ -56,7 +64,12 @@ internal sealed class PresenceExchange(Engine engine, string room, Presence pres
     {
         lock (_gate)
         {
-            Peer peer = _peers[replica] = _peers.GetValueOrDefault(replica) ?? new Peer(replica);
+            if (!_peers.TryGetValue(replica, out Peer? peer))
+            {
+                peer = new Peer(replica);
+                _peers.Add(replica, peer);
+            }
+
             peer.IsDue = true;
             peer.HasChanged |= hasChanged;
             peer.Calling ??= Task.Run(() => CallAsync(peer));
@@ -70,12 +83,12 @@ internal sealed class PresenceExchange(Engine engine, string room, Presence pres
             CallResult result = await engine.Calls.CallAsync(peer.Replica, Handler, request, Timeout)
                 .ConfigureAwait(false);
             bool hasFailed = result.Status != CallStatus.Replied;
-            _ = presence.Replace(peer, hasFailed ? [0] : result.Reply.Span);
+            _ = presence.Replace(peer, hasFailed ? Presence.NoStates : result.Reply.Span);
             lock (_gate)
             {
                 // A peer that cannot be reached has dropped this replica's states too.
                 peer.HasChanged |= hasFailed;
-                peer.IsPolled = result.Reply.Span is not [0];
+                peer.IsPolled = !result.Reply.Span.SequenceEqual(Presence.NoStates);
             }
         }
     }
@@ -90,8 +103,9 @@ internal sealed class PresenceExchange(Engine engine, string room, Presence pres
                 return null;
             }
 
-            byte[] request = [peer.HasChanged ? (byte)1 : (byte)0, .. Encoding.UTF8.GetBytes(room)];
-            (peer.IsDue, peer.HasChanged) = (false, false);
+            byte[] request = [peer.HasChanged ? Changed : Unchanged, .. Encoding.UTF8.GetBytes(room)];
+            peer.IsDue = false;
+            peer.HasChanged = false;
             return request;
         }
     }

@@ -21,7 +21,9 @@ internal sealed class Room
 
     internal Room(RoomServer server, string name, Document document, SendQueue first)
     {
-        (Server, Name, _clients) = (server, name, [first]);
+        Server = server;
+        Name = name;
+        _clients = [first];
         Store = new RoomStore(document);
         Presence = new Presence(Broadcast);
         Exchange = new PresenceExchange(server.Engine, name, Presence);
@@ -49,8 +51,13 @@ internal sealed class Room
     {
         lock (_gate)
         {
-            _clients = _closed.IsCancellationRequested ? _clients : _clients.Add(client);
-            return !_closed.IsCancellationRequested;
+            if (_closed.IsCancellationRequested)
+            {
+                return false;
+            }
+
+            _clients = _clients.Add(client);
+            return true;
         }
     }
 
@@ -60,7 +67,11 @@ internal sealed class Room
         lock (_gate)
         {
             _clients = _clients.Remove(client);
-            _ = _clients.IsEmpty ? _closed.CancelAsync() : null;
+            if (_clients.IsEmpty)
+            {
+                _ = _closed.CancelAsync();
+            }
+
             return _clients.Count;
         }
     }
@@ -69,13 +80,23 @@ internal sealed class Room
     {
         lock (_gate)
         {
-            _clients.ForEach(client => client.Close(new(reason, detail)));
+            foreach (SendQueue client in _clients)
+            {
+                client.Close(new(reason, detail));
+            }
+
             _ = _closed.CancelAsync();
             _ = _loaded.TrySetResult();
         }
     }
 
-    private void Broadcast(byte[] message) => _clients.ForEach(client => client.Add(message));
+    private void Broadcast(byte[] message)
+    {
+        foreach (SendQueue client in _clients)
+        {
+            client.Add(message);
+        }
+    }
 
     private async Task RunAsync(Func<Task> work)
     {
@@ -108,10 +129,14 @@ internal sealed class Room
             await Task.Delay(RandomNumberGenerator.GetInt32(2000, 3000), _closed.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Exchange.Tick();
-            _compaction = _compaction.IsCompleted ? RunAsync(CompactAsync) : _compaction;
+            if (_compaction.IsCompleted)
+            {
+                _compaction = RunAsync(CompactAsync);
+            }
+
             if (tick % KeepAliveTicks == 0)
             {
-                Broadcast(Messages.Awareness([0]));
+                Broadcast(Messages.Awareness(Presence.NoStates));
             }
         }
     }
@@ -122,7 +147,11 @@ internal sealed class Room
         {
             // The watch ends with the last connection, and may not have reported the latest changes.
             bool isLast = _clients.IsEmpty;
-            await (isLast ? Store.LoadAsync(default, default) : Task.CompletedTask).ConfigureAwait(false);
+            if (isLast)
+            {
+                _ = await Store.LoadAsync(default, default).ConfigureAwait(false);
+            }
+
             await Store.CompactAsync(isLast).ConfigureAwait(false);
         }
         catch (CloseException error) when (error.Reason == CloseReason.Unavailable)

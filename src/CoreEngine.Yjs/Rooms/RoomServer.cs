@@ -26,7 +26,8 @@ internal sealed class RoomServer : IDisposable
 
     internal RoomServer(Engine engine, YjsOptions options, IServiceProvider services)
     {
-        (Engine, Options) = (engine, options);
+        Engine = engine;
+        Options = options;
         try
         {
             _handler = engine.Calls.Register(PresenceExchange.Handler, AnswerPeerAsync);
@@ -57,7 +58,10 @@ internal sealed class RoomServer : IDisposable
         lock (_gate)
         {
             _isStopping = true;
-            _rooms.Values.ToList().ForEach(static room => room.Close(CloseReason.Stopping, "The replica is stopping."));
+            foreach (Room room in _rooms.Values)
+            {
+                room.Close(CloseReason.Stopping, "The replica is stopping.");
+            }
         }
 
         _handler.Dispose();
@@ -81,7 +85,8 @@ internal sealed class RoomServer : IDisposable
         if (rejection is (int status, string detail))
         {
             Telemetry.Rejected(status, detail);
-            (context.Response.StatusCode, context.Response.ContentType) = (status, "text/plain; charset=utf-8");
+            context.Response.StatusCode = status;
+            context.Response.ContentType = "text/plain; charset=utf-8";
             await context.Response.WriteAsync(detail).ConfigureAwait(false);
         }
     }
@@ -161,7 +166,8 @@ internal sealed class RoomServer : IDisposable
 
             if (!_rooms.TryGetValue(name, out Room? room) || !room.TryAdd(outbox))
             {
-                _rooms[name] = room = new Room(this, name, document, outbox);
+                room = new Room(this, name, document, outbox);
+                _rooms[name] = room;
             }
 
             _connections++;
@@ -174,7 +180,8 @@ internal sealed class RoomServer : IDisposable
         lock (_gate)
         {
             _connections--;
-            if (room.Remove(outbox) == 0 && _rooms.GetValueOrDefault(room.Name) == room)
+            int remaining = room.Remove(outbox);
+            if (remaining == 0 && _rooms.GetValueOrDefault(room.Name) == room)
             {
                 _ = _rooms.Remove(room.Name);
             }
@@ -190,6 +197,7 @@ internal sealed class RoomServer : IDisposable
             room = _rooms.GetValueOrDefault(Encoding.UTF8.GetString(request.Span[1..]));
         }
 
-        return new(room?.Exchange.Answer(caller, hasChanged: request.Span[0] == 1) ?? [0]);
+        bool hasChanged = request.Span[0] == PresenceExchange.Changed;
+        return new(room?.Exchange.Answer(caller, hasChanged) ?? Presence.NoStates.ToArray());
     }
 }

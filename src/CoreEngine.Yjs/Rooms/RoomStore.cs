@@ -19,6 +19,13 @@ internal sealed class RoomStore(Document document)
     private const int PartBytes = 192 << 10;
     private const int RemovalsMax = 1024;
     private const int EntryOverheadBytes = 96;
+    private const int EncodedBytesPerTick = 256 << 10;
+
+    // An entry's key starts with its kind. That of a part continues with ".TIME.COUNT/INDEX".
+    private const char UpdateKind = 'u';
+    private const char UnionKind = 'm';
+    private const int TimeField = 1;
+    private const int CountField = 2;
 
     /// <summary>A writer gives up after half this time, so that older incomplete parts are abandoned.</summary>
     private const int AbandonedSeconds = 600;
@@ -60,7 +67,11 @@ internal sealed class RoomStore(Document document)
         IReadOnlyDictionary<string, byte[]> all = Granted(await _fields.ReadAsync(read, token).ConfigureAwait(false))!;
         lock (_gate)
         {
-            all.ToList().ForEach(entry => Apply(entry.Key, entry.Value));
+            foreach ((string key, byte[] value) in all)
+            {
+                Apply(key, value);
+            }
+
             return all;
         }
     }
@@ -78,7 +89,10 @@ internal sealed class RoomStore(Document document)
             {
                 string[] known = Read(_ => _entries.Keys.Concat(_parts.Values.SelectMany(it => it.Keys)).ToArray());
                 IReadOnlyDictionary<string, byte[]> all = await LoadAsync(default, token).ConfigureAwait(false);
-                Array.ForEach(known, old => Apply(old, all.GetValueOrDefault(old)));
+                foreach (string old in known)
+                {
+                    Apply(old, all.GetValueOrDefault(old));
+                }
             }
             else
             {
@@ -109,27 +123,25 @@ internal sealed class RoomStore(Document document)
             }
         }
 
-        return WriteAsync("u" + Hash(update), update, int.Min(options.Copies, MemberCount));
+        return WriteAsync(UpdateKind + Hash(update), update, int.Min(options.Copies, MemberCount));
     }
 
     /// <summary>Replaces the entries by their union if that saves a third, and removes abandoned parts.</summary>
     /// <param name="isLast">Whether to look for deleted content now, however large the room is.</param>
     internal async Task CompactAsync(bool isLast)
     {
-        // Only encoding shows how much was deleted. Each tick pays for 256 KiB of that.
-        (byte[]? union, string[] replaced) = Read<(byte[]?, string[])>(_ =>
-            (IsWasteful || (_encoded.Added > 0 && (isLast || ++_encoded.Ticks << 18 >= _encoded.Size)))
-                && Encode() is var all && IsWasteful ? (all, [.. _entries.Keys]) : (null, []));
+        (byte[]? union, string[] replaced) = PlanCompaction(isLast);
         if (union is not null)
         {
             // The key depends on those that it replaces, so concurrent compactions never replace each other's result.
             byte[] keys = Encoding.UTF8.GetBytes(string.Concat(replaced.Order(StringComparer.Ordinal)));
-            await WriteAsync("m" + Hash([.. SHA256.HashData(union), .. keys]), union, 1).ConfigureAwait(false);
+            string id = UnionKind + Hash([.. SHA256.HashData(union), .. keys]);
+            await WriteAsync(id, union, copies: 1).ConfigureAwait(false);
             await RemoveAsync(replaced).ConfigureAwait(false);
         }
 
         long before = Now - AbandonedSeconds;
-        string[] Abandoned() => Read(_ => _parts.Where(it => NumberIn(it.Key, 1) < before)
+        string[] Abandoned() => Read(_ => _parts.Where(it => NumberIn(it.Key, TimeField) < before)
             .SelectMany(static it => it.Value.Keys).ToArray());
         if (Abandoned().Length > 0)
         {
@@ -152,16 +164,41 @@ internal sealed class RoomStore(Document document)
         _ => new(CloseReason.Unavailable, outcome ?? refusal.ToString()),
     };
 
+    /// <summary>Returns the union and the keys that it replaces, or null if compaction would save too little.</summary>
+    private (byte[]? Union, string[] Replaced) PlanCompaction(bool isLast)
+    {
+        lock (_gate)
+        {
+            if (_encoded.Added > 0)
+            {
+                _encoded.Ticks++;
+            }
+
+            // Only encoding shows how much was deleted. Each tick pays for a part of that work.
+            bool isPaidFor = _encoded.Ticks * EncodedBytesPerTick >= _encoded.Size;
+            bool isDue = _encoded.Added > 0 && (isLast || isPaidFor);
+            if (!IsWasteful && !isDue)
+            {
+                return (null, []);
+            }
+
+            // Encoding updates the size that IsWasteful compares with.
+            byte[] union = Encode();
+            return IsWasteful ? (union, [.. _entries.Keys]) : (null, []);
+        }
+    }
+
     private byte[] Encode()
     {
         byte[] all = _content.Encode();
-        _encoded = (all.Length, 0, 0);
+        _encoded = (Size: all.Length, Added: 0, Ticks: 0);
         return all;
     }
 
     private async Task WriteAsync(string id, byte[] update, int copies)
     {
-        (long started, int count) = (Now, (update.Length + PartBytes - 1) / PartBytes);
+        long started = Now;
+        int count = (update.Length + PartBytes - 1) / PartBytes;
         foreach ((int index, byte[] part) in update.Chunk(PartBytes).Index())
         {
             // Changes replicate in order, so the copies of the last part imply those of the others.
@@ -183,7 +220,10 @@ internal sealed class RoomStore(Document document)
         {
             await CommitAsync(some.Aggregate(new DocumentChange(), (change, key) => change.Remove(_fields, key)), 1)
                 .ConfigureAwait(false);
-            Array.ForEach(some, key => Apply(key, null));
+            foreach (string key in some)
+            {
+                Apply(key, null);
+            }
         }
     }
 
@@ -204,18 +244,35 @@ internal sealed class RoomStore(Document document)
         {
             if (value is null)
             {
-                _storedBytes -= _entries.Remove(key, out int size) ? size : 0;
-                _ = _parts.TryGetValue(id, out var rest) && rest.Remove(key) && rest.Count == 0 && _parts.Remove(id);
+                Forget(id, key);
             }
             else if (!_entries.ContainsKey(key))
             {
                 SortedList<string, byte[]> parts = _parts.GetValueOrDefault(id) ?? new(StringComparer.Ordinal);
-                (_parts[id], parts[key]) = (parts, value);
-                if (id == key || parts.Count == NumberIn(id, 2))
+                parts[key] = value;
+                _parts[id] = parts;
+                if (id == key || parts.Count == NumberIn(id, CountField))
                 {
                     Include(parts);
                     _ = _parts.Remove(id);
                 }
+            }
+        }
+    }
+
+    private void Forget(string id, string key)
+    {
+        if (_entries.Remove(key, out int size))
+        {
+            _storedBytes -= size;
+        }
+
+        if (_parts.TryGetValue(id, out SortedList<string, byte[]>? parts))
+        {
+            _ = parts.Remove(key);
+            if (parts.Count == 0)
+            {
+                _ = _parts.Remove(id);
             }
         }
     }
@@ -228,18 +285,24 @@ internal sealed class RoomStore(Document document)
             throw new IOException($"Entry '{parts.Keys[0]}' of document '{document.Name}' is no Yjs update: {error}.");
         }
 
-        byte[]? before = _relay is not null && parts.Keys[0][0] == 'm' ? _content.StateVector() : null;
+        byte[]? before = _relay is not null && parts.Keys[0][0] == UnionKind ? _content.StateVector() : null;
         if (_content.Add(update))
         {
             // Clients have nearly all of a compacted room.
-            update = before is not null && _content.TryEncodeSince(before, out byte[] missing) ? missing : update;
+            if (before is not null && _content.TryEncodeSince(before, out byte[] missing))
+            {
+                update = missing;
+            }
+
             _encoded.Added += update.Length;
             _relay?.Invoke(update);
         }
 
         foreach ((string key, byte[] part) in parts)
         {
-            _storedBytes += _entries[key] = part.Length + EntryOverheadBytes;
+            int size = part.Length + EntryOverheadBytes;
+            _entries[key] = size;
+            _storedBytes += size;
         }
     }
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Threading.Tasks;
+using CoreEngine.Yjs.Rooms;
 using Microsoft.AspNetCore.Http;
 
 namespace CoreEngine.Yjs;
@@ -34,22 +35,21 @@ public sealed record YjsOptions
     /// If too few do so in time, the client is disconnected. The default is 1.</summary>
     public int Copies { get; init; } = 1;
 
-    /// <summary>The largest message that a client may send, from 1 KiB to 256 MiB. The default is 16 MiB.</summary>
-    public int MaxMessageBytes { get; init; } = 16 << 20;
-
-    /// <summary>The size up to which a room accepts insertions, from 1 KiB to 256 MiB. The default is 64 MiB.</summary>
+    /// <summary>The size up to which a room accepts insertions, which also limits a message with edits. From 1 KiB to
+    /// 256 MiB; the default is 64 MiB.</summary>
     public int MaxRoomBytes { get; init; } = 64 << 20;
 
     /// <summary>How much may wait to be sent to a client, apart from the largest message, before the client is
     /// disconnected. From 1 KiB to 256 MiB; the default is 16 MiB.</summary>
     public int MaxQueuedBytes { get; init; } = 16 << 20;
 
+    internal Timeouts Timeouts { get; init; } = Timeouts.Default;
+
     internal void Validate()
     {
         ArgumentNullException.ThrowIfNull(Authorize);
         ArgumentNullException.ThrowIfNull(AllowedOrigins);
         ArgumentOutOfRangeException.ThrowIfLessThan(Copies, 1);
-        ValidateSize(MaxMessageBytes, nameof(MaxMessageBytes));
         ValidateSize(MaxRoomBytes, nameof(MaxRoomBytes));
         ValidateSize(MaxQueuedBytes, nameof(MaxQueuedBytes));
         foreach (string origin in AllowedOrigins)

@@ -55,7 +55,8 @@ internal static class YjsTargets
             {
                 (MessageType.Sync, SyncStep.StateVector) => StateVector(payload),
                 (MessageType.Sync, _) => YjsUpdate.TryAccept(payload, out _),
-                (MessageType.Awareness, _) => new Presence(static _ => { }).Replace(new object(), payload),
+                (MessageType.Awareness, _) =>
+                    new Presence(static _ => { }, Timeouts.Default.Renewal).Replace(new object(), payload),
                 _ => true,
             };
         }

@@ -19,6 +19,8 @@ internal static class YjsUpdate
     /// <summary>Bounds the memory for one client's update, since a struct of two bytes takes about 160.</summary>
     internal const int PartsMax = 1_000_000;
 
+    internal const string TooManyParts = "it has more than 1,000,000 clients, structs and deleted ranges";
+
     private const byte BytesTag = 116;
     private const byte ArrayTag = 117;
     private const byte ObjectTag = 118;
@@ -94,7 +96,7 @@ internal static class YjsUpdate
     {
         int count = reader.ReadCount();
         allowed -= 1L + count;
-        reader.Require(allowed >= 0, "it has more than 1,000,000 clients, structs and deleted ranges");
+        reader.Require(allowed >= 0, TooManyParts);
         return count;
     }
 

@@ -10,10 +10,9 @@ internal enum CloseReason
     Stopping = 1012,
     Unavailable = 1013,
     Malformed = 1007,
-    TooLarge = 1009,
     SlowReader = 1008,
     RoomDeleted = 4404,
-    RoomFull = 4413,
+    TooLarge = 4413,
 }
 
 /// <summary>Ends one connection, or all connections of a room.</summary>

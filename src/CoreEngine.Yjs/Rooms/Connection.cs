@@ -15,9 +15,15 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
     private const int BatchBytesMax = 64 << 10;
     private const int BufferBytes = 1 << 10;
 
+    /// <summary>Only edits that may be stored are buffered beyond this size.</summary>
+    private const int SmallMessageBytesMax = 1 << 20;
+
     private readonly List<byte[]> _batch = [];
     private ArrayBufferWriter<byte> _message = new();
     private int _batchBytes;
+
+    /// <summary>Whether the rest of the current message is discarded.</summary>
+    private bool _isSkipping;
 
     /// <summary>Returns once the client has closed the connection, or has been too slow to.</summary>
     internal async Task ReceiveAsync()
@@ -66,13 +72,16 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         _message.Advance(frame.Count);
         try
         {
-            int max = room.Server.Options.MaxMessageBytes;
-            if (_message.WrittenCount > max)
+            if (!_isSkipping && _message.WrittenCount > SmallMessageBytesMax)
             {
-                throw new CloseException(CloseReason.TooLarge, $"A message exceeds {max} bytes (MaxMessageBytes).");
+                LimitLargeMessage();
             }
 
-            if (frame.EndOfMessage)
+            if (_isSkipping)
+            {
+                SkipFrame(frame.EndOfMessage);
+            }
+            else if (frame.EndOfMessage)
             {
                 if (frame.MessageType != WebSocketMessageType.Binary)
                 {
@@ -90,6 +99,41 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         }
 
         return true;
+    }
+
+    /// <summary>Decides from its first bytes whether a large message is read on, skipped or refused.</summary>
+    private void LimitLargeMessage()
+    {
+        int roomBytes = room.Server.Options.MaxRoomBytes;
+        if (Messages.IsAwareness(_message.WrittenSpan))
+        {
+            room.Server.Telemetry.PresenceDropped(room.Name);
+            _isSkipping = true;
+        }
+        else if (!Messages.HasEdits(_message.WrittenSpan))
+        {
+            throw new CloseException(CloseReason.TooLarge, "A message without edits exceeds 1 MiB.");
+        }
+        else if (access != YjsAccess.ReadWrite)
+        {
+            // A reader sends the whole room when it loads its saved copy, and must stay connected.
+            outbox.Add(Messages.ReadOnly());
+            _isSkipping = true;
+        }
+        else if (_message.WrittenCount > roomBytes + Messages.HeaderBytesMax)
+        {
+            throw new CloseException(CloseReason.TooLarge, $"An update exceeds {roomBytes} bytes (MaxRoomBytes).");
+        }
+    }
+
+    private void SkipFrame(bool isLast)
+    {
+        _message.ResetWrittenCount();
+        if (isLast)
+        {
+            _isSkipping = false;
+            ResetMessage();
+        }
     }
 
     private void ResetMessage()
@@ -126,7 +170,9 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
     {
         if (!YjsUpdate.TryAccept(update, out string? error))
         {
-            throw Messages.Malformed(error);
+            throw error == YjsUpdate.TooManyParts
+                ? new CloseException(CloseReason.TooLarge, $"The update is too large: {error}.")
+                : Messages.Malformed(error);
         }
 
         _batch.Add(update);
@@ -192,9 +238,14 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
 
     private void UpdatePresence(byte[] states)
     {
-        if (room.Presence.Update(this, states))
+        if (room.Presence.Update(this, states, out bool isDropped))
         {
             room.Exchange.Notify(hasChanged: true);
+        }
+
+        if (isDropped)
+        {
+            room.Server.Telemetry.PresenceDropped(room.Name);
         }
     }
 

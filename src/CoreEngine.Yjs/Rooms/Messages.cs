@@ -24,6 +24,9 @@ internal enum SyncStep : byte
 /// <summary>Reads and writes y-websocket's messages: a type, for some a subtype, and a payload.</summary>
 internal static class Messages
 {
+    /// <summary>The most that a type, a step and a payload's length take.</summary>
+    internal const int HeaderBytesMax = 8;
+
     private const byte PermissionDenied = 0;
 
     internal static byte[] StateVector(byte[] vector) => Sync(SyncStep.StateVector, vector);
@@ -36,6 +39,11 @@ internal static class Messages
 
     internal static byte[] ReadOnly() =>
         Write([(byte)MessageType.Auth, PermissionDenied], "The room is read-only. Your edits are not stored."u8);
+
+    internal static bool IsAwareness(ReadOnlySpan<byte> start) => start is [(byte)MessageType.Awareness, ..];
+
+    internal static bool HasEdits(ReadOnlySpan<byte> start) =>
+        start is [(byte)MessageType.Sync, (byte)SyncStep.Missing or (byte)SyncStep.Update, ..];
 
     internal static CloseException Malformed(string? error) =>
         new(CloseReason.Malformed, $"The message is malformed: {error}.");
@@ -55,7 +63,7 @@ internal static class Messages
 
     private static byte[] Write(ReadOnlySpan<byte> type, ReadOnlySpan<byte> payload)
     {
-        var writer = new ArrayBufferWriter<byte>(payload.Length + 8);
+        var writer = new ArrayBufferWriter<byte>(payload.Length + HeaderBytesMax);
         writer.Write(type);
         writer.WriteBytes(payload);
         return writer.WrittenSpan.ToArray();

@@ -9,14 +9,11 @@ namespace CoreEngine.Yjs.Rooms;
 
 /// <summary>The awareness states of a room's clients at all replicas (docs/internals/yjs.md). Thread-safe.</summary>
 /// <remarks>A state belongs to the connection or peer that first reported it, until that one removes it.</remarks>
-internal sealed class Presence(Action<byte[]> broadcast)
+internal sealed class Presence(Action<byte[]> broadcast, TimeSpan renewal)
 {
     private const int StateBytesMax = 64 << 10;
     private const int LocalBytesMax = 512 << 10;
     private const int RemovedMax = 1024;
-
-    /// <summary>Clients renew their state every 15 s, and drop others' after 30 s.</summary>
-    private const int ExpiryMs = 30_000;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<long, State> _states = [];
@@ -32,8 +29,10 @@ internal sealed class Presence(Action<byte[]> broadcast)
     internal byte[] EncodeLocal() => Locked(() => Encode([.. Local]));
 
     /// <summary>Takes a connection's own state from its message, and returns true if that changed.</summary>
-    internal bool Update(Connection owner, ReadOnlySpan<byte> update)
+    /// <remarks>A state that exceeds a limit is dropped, so that presence never keeps a client from editing.</remarks>
+    internal bool Update(Connection owner, ReadOnlySpan<byte> update, out bool isDropped)
     {
+        isDropped = false;
         bool hasChanged = false;
         lock (_gate)
         {
@@ -46,9 +45,11 @@ internal sealed class Presence(Action<byte[]> broadcast)
                     continue;
                 }
 
-                if (state.Json.Length > int.Min(StateBytesMax, LocalBytesMax - others.Sum(static it => it.Json.Length)))
+                int free = LocalBytesMax - others.Sum(static other => other.Json.Length);
+                if (state.Owner is not null && state.Json.Length > int.Min(StateBytesMax, free))
                 {
-                    throw new CloseException(CloseReason.TooLarge, "Presence exceeds 64 KiB, or 512 KiB in all.");
+                    isDropped = true;
+                    continue;
                 }
 
                 hasChanged = Set([state]);
@@ -68,8 +69,11 @@ internal sealed class Presence(Action<byte[]> broadcast)
     }
 
     /// <summary>Removes the states of silent connections, and returns true if there were any.</summary>
-    internal bool Expire() => Locked(() =>
-        Set([.. Removed(static it => it.Owner is Connection && it.Time < Environment.TickCount64 - ExpiryMs)]));
+    internal bool Expire()
+    {
+        long oldest = Environment.TickCount64 - (long)renewal.TotalMilliseconds;
+        return Locked(() => Set([.. Removed(state => state.Owner is Connection && state.Time < oldest)]));
+    }
 
     private static List<State> Decode(ReadOnlySpan<byte> update, object owner)
     {

@@ -11,7 +11,7 @@ namespace CoreEngine.Yjs.Rooms;
 /// <remarks>States travel only in replies, and one call to a peer is in flight at a time. So they arrive in order,
 /// changes coalesce, and a slow peer holds nothing up. A request says whether the caller's own states changed.
 /// </remarks>
-internal sealed class PresenceExchange(Engine engine, string room, Presence presence)
+internal sealed class PresenceExchange(Engine engine, string room, Presence presence, TimeSpan timeout)
 {
     internal const string Handler = "coreengine.yjs.presence";
 
@@ -19,7 +19,6 @@ internal sealed class PresenceExchange(Engine engine, string room, Presence pres
     internal const byte Unchanged = 0;
     internal const byte Changed = 1;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<uint, Peer> _peers = [];
@@ -80,7 +79,7 @@ internal sealed class PresenceExchange(Engine engine, string room, Presence pres
     {
         while (NextRequest(peer) is { } request)
         {
-            CallResult result = await engine.Calls.CallAsync(peer.Replica, Handler, request, Timeout)
+            CallResult result = await engine.Calls.CallAsync(peer.Replica, Handler, request, timeout)
                 .ConfigureAwait(false);
             bool hasFailed = result.Status != CallStatus.Replied;
             _ = presence.Replace(peer, hasFailed ? Presence.NoStates : result.Reply.Span);

@@ -25,8 +25,8 @@ internal sealed class Room
         Name = name;
         _clients = [first];
         Store = new RoomStore(document);
-        Presence = new Presence(Broadcast);
-        Exchange = new PresenceExchange(server.Engine, name, Presence);
+        Presence = new Presence(Broadcast, server.Options.Timeouts.Renewal);
+        Exchange = new PresenceExchange(server.Engine, name, Presence, server.Options.Timeouts.Peer);
         _ = Task.Run(() => RunAsync(
             () => Store.FollowAsync(_loaded, update => Broadcast(Messages.Update(update)), _closed.Token)));
         _ = Task.Run(() => RunAsync(MaintainAsync));

@@ -131,7 +131,7 @@ internal sealed class RoomServer : IDisposable
         }
 
         Document document = await Engine.Documents.OpenAsync(path, context.RequestAborted).ConfigureAwait(false);
-        using var outbox = new SendQueue(Options.MaxQueuedBytes);
+        using var outbox = new SendQueue(Options.MaxQueuedBytes, Options.Timeouts.Close);
         if (Join(name, document, outbox) is not { } room)
         {
             return (503, $"The replica is stopping, or room '{name}' has {RoomConnectionsMax} connections here.");

@@ -115,11 +115,12 @@ internal sealed class RoomStore(Document document)
             }
 
             // An update that starts with zero only deletes, which must be possible in a full room.
-            long limit = (options.MaxRoomBytes * (update[0] == 0 ? 2L : 1)) - update.Length;
-            if (_encoded.Size + _encoded.Added > limit && Encode().Length > limit)
+            bool onlyDeletes = update[0] == 0;
+            long limit = options.MaxRoomBytes * (onlyDeletes ? 2L : 1);
+            if (!Fits(update, limit))
             {
                 throw new CloseException(
-                    CloseReason.RoomFull, $"The room would exceed {options.MaxRoomBytes} bytes (MaxRoomBytes).");
+                    CloseReason.TooLarge, $"The room would exceed {options.MaxRoomBytes} bytes (MaxRoomBytes).");
             }
         }
 
@@ -186,6 +187,27 @@ internal sealed class RoomStore(Document document)
             byte[] union = Encode();
             return IsWasteful ? (union, [.. _entries.Keys]) : (null, []);
         }
+    }
+
+    /// <summary>Returns true if the room stays within a size with the update. Tries cheap upper bounds first.</summary>
+    private bool Fits(byte[] update, long limit)
+    {
+        if (_encoded.Size + _encoded.Added + update.Length <= limit)
+        {
+            return true;
+        }
+
+        byte[] current = Encode();
+        if (current.Length + update.Length <= limit)
+        {
+            return true;
+        }
+
+        // The update may repeat much of the room, as a client's saved copy does.
+        UpdateSet union = new();
+        _ = union.Add(current);
+        _ = union.Add(update);
+        return union.Encode().Length <= limit;
     }
 
     private byte[] Encode()

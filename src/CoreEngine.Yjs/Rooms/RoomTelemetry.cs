@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.Metrics;
 using System.Globalization;
+using System.Threading;
 using Microsoft.Extensions.Logging;
 
 namespace CoreEngine.Yjs.Rooms;
@@ -9,10 +10,14 @@ namespace CoreEngine.Yjs.Rooms;
 /// <summary>The endpoint's metrics and log events.</summary>
 internal sealed partial class RoomTelemetry : IDisposable
 {
+    private const int DropLogIntervalMs = 60_000;
+
     private readonly ILogger _logger;
     private readonly Meter _meter;
     private readonly Counter<long> _closes;
+    private readonly Counter<long> _drops;
     private readonly KeyValuePair<string, object?> _replica;
+    private long _nextDropLog;
 
     internal RoomTelemetry(ILoggerFactory loggers, uint replica, Func<int> rooms, Func<int> connections)
     {
@@ -20,6 +25,7 @@ internal sealed partial class RoomTelemetry : IDisposable
         _replica = new("replica.id", replica.ToString(CultureInfo.InvariantCulture));
         _meter = new Meter(Engine.MeterName, null, [new("replica", _replica.Value), new("endpoint", "yjs")]);
         _closes = _meter.CreateCounter<long>("coreengine.yjs.closes", null, "Connections that ended or were rejected.");
+        _drops = _meter.CreateCounter<long>("coreengine.yjs.presence.dropped", null, "Presence updates above a limit.");
         _ = _meter.CreateObservableGauge(
             "coreengine.yjs.rooms", () => new Measurement<int>(rooms(), _replica), null, "Rooms with connections.");
         _ = _meter.CreateObservableGauge(
@@ -41,6 +47,17 @@ internal sealed partial class RoomTelemetry : IDisposable
         LogRejected(status, detail);
     }
 
+    internal void PresenceDropped(string room)
+    {
+        _drops.Add(1, _replica);
+        long now = Environment.TickCount64;
+        long due = Volatile.Read(ref _nextDropLog);
+        if (now >= due && Interlocked.CompareExchange(ref _nextDropLog, now + DropLogIntervalMs, due) == due)
+        {
+            LogPresenceDropped(room);
+        }
+    }
+
     [LoggerMessage(5202, LogLevel.Warning, "Cannot compact room '{Room}', and will retry in a minute: {Detail}")]
     internal partial void CompactionFailed(string room, string detail);
 
@@ -52,4 +69,8 @@ internal sealed partial class RoomTelemetry : IDisposable
 
     [LoggerMessage(5201, LogLevel.Information, "Rejected a Yjs connection with status {Status}: {Detail}")]
     private partial void LogRejected(int status, string detail);
+
+    [LoggerMessage(5204, LogLevel.Warning, "Dropped presence in room '{Room}': a state may have 64 KiB, and a room "
+        + "512 KiB at each replica. Send links instead of images. This is logged at most once a minute.")]
+    private partial void LogPresenceDropped(string room);
 }

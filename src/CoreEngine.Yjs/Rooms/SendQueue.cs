@@ -9,11 +9,10 @@ using System.Threading.Tasks;
 namespace CoreEngine.Yjs.Rooms;
 
 /// <summary>The messages that wait to be sent to one client, and why its connection ends. Thread-safe.</summary>
-internal sealed class SendQueue(int bytesMax) : IDisposable
+internal sealed class SendQueue(int bytesMax, TimeSpan closeTimeout) : IDisposable
 {
     private const int OverheadBytes = 32;
     private const int CloseTextBytesMax = 123;
-    private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
     private readonly Channel<byte[]> _messages = Channel.CreateUnbounded<byte[]>(new() { SingleReader = true });
@@ -64,7 +63,7 @@ internal sealed class SendQueue(int bytesMax) : IDisposable
             {
                 Closure = closure;
                 _messages.Writer.Complete();
-                _abort.CancelAfter(CloseTimeout);
+                _abort.CancelAfter(closeTimeout);
             }
         }
     }

@@ -4,8 +4,11 @@ using System.Diagnostics.Metrics;
 using System.Linq;
 using System.Net.Http;
 using System.Net.WebSockets;
+using System.Security.Claims;
 using System.Threading.Tasks;
+using Microsoft.AspNetCore.Authentication;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Xunit;
 using static CoreEngine.Yjs.Tests.Rooms.Client;
@@ -38,6 +41,69 @@ public sealed class GuardTests
         await writer.UpdateAsync(Typing("yes"));
         await UntilAsync(() => reader.Has(Typing("yes")));
         Assert.Equal(Typing("yes"), await site.Engine(1).ReadYjsRoomAsync("room"));
+    }
+
+    [Fact]
+    public async Task A_read_only_client_that_sends_its_copy_of_a_large_room_stays_connected()
+    {
+        await using Site site = await Site.StartAsync(1, ByQuery with { MaxRoomBytes = 1 << 20 });
+        (Client writer, Client reader) = (await site.JoinAsync(1), await site.JoinAsync(1, "room?as=ReadOnly"));
+        await reader.UpdateAsync(Typing(new string('x', 17 << 20), 2));
+        await reader.SyncAsync();
+        Assert.Equal(1, reader.Count(2, 0));
+        await writer.UpdateAsync(Typing("yes"));
+        await UntilAsync(() => reader.Has(Typing("yes")));
+    }
+
+    [Fact]
+    public async Task RequireAuthorization_rejects_a_stranger_and_passes_the_user_to_Authorize()
+    {
+        YjsOptions byUser = new()
+        {
+            Authorize = static (context, _) =>
+                new(context.User.Identity!.Name == "bob" ? YjsAccess.Denied : YjsAccess.ReadWrite),
+        };
+        await using var site = new Site(1, byUser)
+        {
+            AddServices = static services => services.AddAuthorization().AddSingleton(new UserInQuery())
+                .AddAuthenticationCore(static schemes => schemes.AddScheme<UserInQuery>("query", null)),
+            ConfigureEndpoint = static endpoint => endpoint.RequireAuthorization(),
+        };
+        await site.StartAsync(1);
+        Assert.Equal(401, (await site.ConnectAsync(1)).Status);
+        Assert.Equal(403, (await site.ConnectAsync(1, "room?user=bob")).Status);
+        Assert.Empty(await site.Engine(1).Documents.ListAsync());
+        Assert.Equal(101, (await site.ConnectAsync(1, "room?user=ann")).Status);
+    }
+
+    [Fact]
+    public async Task A_room_admits_a_limited_number_of_connections()
+    {
+        await using Site site = await Site.StartAsync(1);
+        Client first = await site.JoinAsync(1);
+        for (int count = 1; count < 1024; count++)
+        {
+            Client client = await site.ConnectAsync(1);
+            Assert.Equal(101, client.Status);
+            client.StartReading();
+        }
+
+        Assert.Equal(503, (await site.ConnectAsync(1)).Status);
+        Assert.Equal(101, (await site.ConnectAsync(1, "other")).Status);
+        await first.LeaveAsync();
+        await UntilAsync(async () => (await site.ConnectAsync(1)).Status == 101);
+    }
+
+    [Fact]
+    public async Task An_update_with_too_many_structs_ends_the_retries()
+    {
+        await using Site site = await Site.StartAsync(1);
+        Client client = await site.JoinAsync(1);
+
+        // One client with 2^20 collected structs of one clock each.
+        byte[] structs = [.. Enumerable.Range(0, 2 << 20).Select(static at => (byte)(at % 2))];
+        await client.UpdateAsync([1, 0x80, 0x80, 0x40, 1, 0, .. structs, 0]);
+        Assert.Equal(4413, await client.ClosedAsync());
     }
 
     [Fact]
@@ -78,15 +144,15 @@ public sealed class GuardTests
     [Fact]
     public async Task A_bad_message_closes_only_its_connection_and_is_not_stored()
     {
-        await using Site site = await Site.StartAsync(1, new() { MaxMessageBytes = 100_000 });
+        await using Site site = await Site.StartAsync(1, new() { MaxRoomBytes = 100_000 });
         Client bystander = await site.JoinAsync(1);
         (byte[] Message, int Code)[] cases =
         [
             ([], 1007), ([9], 1007), ([0], 1007), ([0, 3, 0], 1007), ([0, 2, 200], 1007), ([3, 0], 1007),
             ([0, 0, 1, 5], 1007), (Frame([0, 2], Typing("cut").AsSpan(..^2)), 1007),
             ([.. Frame([0, 2], Typing("trailing")), 0], 1007), (Presence(7, 1, "{"), 1007), (Frame([1], [9]), 1007),
-            (Presence(7, 1, $"\"{new string('x', 70_000)}\""), 1009),
-            (Frame([0, 2], Typing(new string('x', 100_000))), 1009),
+            (Frame([0, 2], Typing(new string('x', 100_000))), 4413),
+            (Frame([0, 1], Typing(new string('x', 2_000_000))), 4413),
         ];
         foreach ((byte[] message, int code) in cases)
         {
@@ -138,6 +204,8 @@ public sealed class GuardTests
         }
 
         slow.StartReading();
+        Assert.Equal(1008, await slow.ClosedAsync());
+        slow.Dispose();
         await UntilAsync(() => site.Lines.Any(static line => line.Contains("(SlowReader)", StringComparison.Ordinal)));
         await writer.SyncAsync();
         Assert.True((await site.JoinAsync(1)).Has(Typing(new string('x', Length), 20)));
@@ -186,5 +254,34 @@ public sealed class GuardTests
         await using WebApplication app = builder.Build();
         app.MapYjs("/{room}");
         Assert.Throws<InvalidOperationException>(() => app.MapYjs("/again/{room}"));
+    }
+
+    /// <summary>Authenticates the user that the query names. It serves one request at a time.</summary>
+    private sealed class UserInQuery : IAuthenticationHandler
+    {
+        private HttpContext _context = null!;
+
+        public Task InitializeAsync(AuthenticationScheme scheme, HttpContext context)
+        {
+            _context = context;
+            return Task.CompletedTask;
+        }
+
+        public Task<AuthenticateResult> AuthenticateAsync()
+        {
+            string? name = _context.Request.Query["user"];
+            return Task.FromResult(name is null
+                ? AuthenticateResult.NoResult()
+                : AuthenticateResult.Success(
+                    new(new(new ClaimsIdentity([new Claim(ClaimTypes.Name, name)], "query")), "query")));
+        }
+
+        public Task ChallengeAsync(AuthenticationProperties? properties)
+        {
+            _context.Response.StatusCode = 401;
+            return Task.CompletedTask;
+        }
+
+        public Task ForbidAsync(AuthenticationProperties? properties) => throw new NotSupportedException();
     }
 }

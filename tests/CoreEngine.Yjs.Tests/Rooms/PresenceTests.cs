@@ -1,7 +1,10 @@
 using System;
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Yjs.Rooms;
 using Xunit;
 using static CoreEngine.Yjs.Tests.Rooms.Client;
 
@@ -60,39 +63,69 @@ public sealed class PresenceTests
     [Fact]
     public async Task The_presence_of_a_dead_replica_goes_and_the_others_continue()
     {
-        await using Site site = await Site.StartAsync();
+        await using Site site = await Site.StartAsync(timeouts: Site.Patient with { Peer = Timeouts.Default.Peer });
         Client ann = await site.JoinAsync(1);
         (Client bob, Client eve) = (await site.JoinAsync(2), await site.JoinAsync(3));
-        await ann.SendAsync(Presence(7, 1, "1"));
-        await Task.WhenAll(bob.SeesAsync(7, "1"), eve.SeesAsync(7, "1"));
+        await RenewUntilSeenAsync(ann, 7, "1", bob, eve);
         await site.Engine(1).DisposeAsync();
         Assert.Equal(1012, await ann.ClosedAsync());
-        await bob.SendAsync(Presence(8, 1, "2"));
-        await Task.WhenAll(bob.SeesAsync(7, "null"), eve.SeesAsync(7, "null"), eve.SeesAsync(8, "2"));
+        await RenewUntilSeenAsync(bob, 8, "2", eve);
+        await Task.WhenAll(bob.SeesAsync(7, "null"), eve.SeesAsync(7, "null"));
         Assert.Equal(503, (await site.ConnectAsync(1)).Status);
     }
 
     [Fact]
-    public async Task A_rooms_presence_is_bounded()
+    public async Task Presence_above_a_limit_is_dropped_and_its_client_still_edits()
     {
-        await using Site site = await Site.StartAsync(1);
-        string state = $"\"{new string('x', 60_000)}\"";
-        for (int id = 1; id <= 9; id++)
+        // No other test has a replica with this ID.
+        await using var site = new Site(0);
+        ConcurrentDictionary<string, long> values = [];
+        using MeterListener listener = Site.Listen(42, values);
+        await site.StartAsync(42);
+        Client late = await site.JoinAsync(42);
+        await late.SendAsync(Presence(9, 1, Text(70_000)));
+        await late.SendAsync(Presence(9, 2, Text(2_000_000)));
+        await late.SyncAsync();
+        for (int id = 1; id <= 8; id++)
         {
-            Client client = await site.JoinAsync(1);
-            await client.SendAsync(Presence(id, 1, state));
-            await (id <= 8 ? client.SeesAsync(id, state) : UntilAsync(async () => await client.ClosedAsync() == 1009));
+            Client client = await site.JoinAsync(42);
+            await client.SendAsync(Presence(id, 1, Text(60_000)));
+            await client.SeesAsync(id, Text(60_000));
         }
+
+        await late.SendAsync(Presence(9, 3, Text(60_000)));
+        await late.UpdateAsync(Typing("stored"));
+        await late.SyncAsync();
+        Assert.True(late.Has(Typing("stored")));
+        Assert.False(late.States.ContainsKey(9));
+        Assert.Equal(3, values["coreengine.yjs.presence.dropped"]);
+        Assert.Single(site.Lines, static line => line.StartsWith("Warning 5204", StringComparison.Ordinal));
+        await late.SendAsync(Presence(9, 4, "1"));
+        await late.SeesAsync(9, "1");
+
+        static string Text(int length) => $"\"{new string('x', length)}\"";
     }
 
     [Fact]
     [Trait("Category", "Long")]
     public async Task A_silent_client_is_kept_alive_and_its_state_expires()
     {
-        await using Site site = await Site.StartAsync(1);
+        await using Site site = await Site.StartAsync(1, timeouts: Timeouts.Default);
         Client client = await site.JoinAsync(1);
         await client.SendAsync(Presence(7, 1, "1"));
         await client.SeesAsync(7, "null");
-        Assert.True(client.Count(1, 1, 0) >= 2);
+        await UntilAsync(() => client.Count(1, 1, 0) >= 2);
+    }
+
+    /// <summary>Renews a state as real clients do, since a call between replicas that times out removes it.</summary>
+    private static async Task RenewUntilSeenAsync(Client owner, long id, string json, params Client[] others)
+    {
+        long clock = 0;
+        await UntilAsync(async () =>
+        {
+            clock++;
+            await owner.SendAsync(Presence(id, clock, json));
+            return others.All(other => other.States.TryGetValue(id, out string? state) && state == json);
+        });
     }
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Threading.Tasks;
+using CoreEngine.Yjs.Rooms;
 using Xunit;
 
 namespace CoreEngine.Yjs.Tests.Rooms;
@@ -9,7 +10,7 @@ public sealed class RealClientTests
     [InstalledFact("node", "npm", Packages = "nodejs npm")]
     public async Task Clients_converge_through_offline_edits_a_stopped_replica_and_a_large_paste()
     {
-        await using Site site = await Site.StartAsync();
+        await using Site site = await Site.StartAsync(timeouts: Site.Patient with { Peer = Timeouts.Default.Peer });
         using Process node = await Node.StartAsync("clients.mjs", site.Url(1), site.Url(2), site.Url(3));
         try
         {

@@ -5,6 +5,7 @@ using System.Diagnostics.Metrics;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
+using CoreEngine.Yjs.Rooms;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -18,12 +19,22 @@ internal sealed class Site(int size, YjsOptions? options = null) : DiskCluster(s
     private readonly ConcurrentDictionary<uint, string> _hosts = [];
     private readonly ConcurrentBag<Client> _clients = [];
 
+    /// <summary>Timeouts that do not pass during a test, however slow the machine is.</summary>
+    internal static Timeouts Patient { get; } =
+        new(Close: TimeSpan.FromMinutes(5), Peer: TimeSpan.FromMinutes(5), Renewal: TimeSpan.FromHours(1));
+
     /// <summary>What the endpoints have logged.</summary>
     internal ConcurrentQueue<string> Lines { get; } = [];
 
-    internal static async Task<Site> StartAsync(int size = 3, YjsOptions? options = null)
+    internal Action<IServiceCollection>? AddServices { get; init; }
+
+    internal Action<IEndpointConventionBuilder>? ConfigureEndpoint { get; init; }
+
+    internal Timeouts Timeouts { get; init; } = Patient;
+
+    internal static async Task<Site> StartAsync(int size = 3, YjsOptions? options = null, Timeouts? timeouts = null)
     {
-        var site = new Site(size, options);
+        var site = new Site(size, options) { Timeouts = timeouts ?? Patient };
         await Task.WhenAll(site.Replicas.Select(site.StartAsync));
         return site;
     }
@@ -44,7 +55,8 @@ internal sealed class Site(int size, YjsOptions? options = null) : DiskCluster(s
         };
         listener.SetMeasurementEventCallback<int>((instrument, value, _, _) => values[instrument.Name] = value);
         listener.SetMeasurementEventCallback<long>(
-            (_, value, tags, _) => values.AddOrUpdate($"{tags[1].Value}", value, (_, sum) => sum + value));
+            (instrument, value, tags, _) => values.AddOrUpdate(
+                tags.Length > 1 ? $"{tags[1].Value}" : instrument.Name, value, (_, sum) => sum + value));
         listener.Start();
         return listener;
     }
@@ -59,9 +71,12 @@ internal sealed class Site(int size, YjsOptions? options = null) : DiskCluster(s
         builder.Logging.ClearProviders().AddProvider(this).SetMinimumLevel(LogLevel.Warning)
             .AddFilter("CoreEngine.Yjs", LogLevel.Debug);
         builder.Services.AddSingleton(await StartEngineAsync(replica));
+        AddServices?.Invoke(builder.Services);
         WebApplication app = _apps[replica] = builder.Build();
         app.Urls.Add($"http://{Host(replica)}");
-        app.MapYjs("/yjs/{*room}", options);
+        YjsOptions settings = (options ?? new()) with { Timeouts = Timeouts };
+        IEndpointConventionBuilder endpoint = app.MapYjs("/yjs/{*room}", settings);
+        ConfigureEndpoint?.Invoke(endpoint);
         await app.StartAsync();
     }
 

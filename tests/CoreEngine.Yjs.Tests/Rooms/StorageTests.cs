@@ -57,6 +57,30 @@ public sealed class StorageTests
     }
 
     [Fact]
+    public async Task Offline_edits_that_fit_the_room_arrive_in_one_reply()
+    {
+        await using Site site = await Site.StartAsync(1);
+        Client client = await site.JoinAsync(1);
+        byte[] edits = Typing(new string('x', 18_000_000));
+        await client.SendAsync(Frame([0, 1], edits));
+        await client.SyncAsync();
+        byte[]? stored = await site.Engine(1).ReadYjsRoomAsync("room");
+        Assert.True(edits.AsSpan().SequenceEqual(stored));
+    }
+
+    [Fact]
+    public async Task What_a_room_already_holds_does_not_count_twice_against_its_limit()
+    {
+        await using Site site = await Site.StartAsync(1, new() { MaxRoomBytes = 10_000 });
+        Client client = await site.JoinAsync(1);
+        await client.UpdateAsync(Typing(new string('x', 6000)));
+        await client.SyncAsync();
+        await client.UpdateAsync(Typing(new string('x', 9000)));
+        await client.SyncAsync();
+        Assert.True(client.Has(Typing(new string('x', 9000))));
+    }
+
+    [Fact]
     public async Task Deleting_a_room_closes_its_connections_and_a_new_one_starts_empty()
     {
         await using Site site = await Site.StartAsync();
@@ -180,14 +204,25 @@ public sealed class StorageTests
     public async Task An_author_is_disconnected_if_too_few_replicas_store_its_edit()
     {
         await using var site = new Site(3, new() { Copies = 3 });
-        site.Options = static options => options with { ProposalTimeout = TimeSpan.FromSeconds(2) };
         await Task.WhenAll(site.Replicas.Select(site.StartAsync));
         await Task.WhenAll(site.Replicas.Select(site.FieldsAsync));
-        Client client = await site.JoinAsync(1);
+
+        // The timeout is short only once the replicas have joined, which may take any time.
+        await site.StopAsync(1);
+        site.Options = static options => options with { ProposalTimeout = TimeSpan.FromSeconds(2) };
+        await site.StartAsync(1);
+        Client client = null!;
+        await UntilAsync(async () =>
+        {
+            client = await site.ConnectAsync(1);
+            return client.Status == 101;
+        });
+        client.StartReading();
         await site.StopAsync(3);
         await client.UpdateAsync(Typing("two copies"));
         Assert.Equal(1013, await client.ClosedAsync());
-        Assert.True((await site.JoinAsync(1)).Has(Typing("two copies")));
+        Client reader = await site.JoinAsync(2);
+        await UntilAsync(() => reader.Has(Typing("two copies")));
     }
 
     [NeedsFact(Need.Mount)]

@@ -1,0 +1,14 @@
+using System;
+
+namespace CoreEngine.Yjs.Rooms;
+
+/// <summary>How long the endpoint waits. Tests lengthen these, so that a stalled machine does not fail them.</summary>
+/// <param name="Close">For a client to complete the closing handshake.</param>
+/// <param name="Peer">For another replica's presence.</param>
+/// <param name="Renewal">For a client to renew its state. Clients do so every 15 s, and drop others' after 30 s.
+/// </param>
+internal sealed record Timeouts(TimeSpan Close, TimeSpan Peer, TimeSpan Renewal)
+{
+    internal static Timeouts Default { get; } =
+        new(Close: TimeSpan.FromSeconds(5), Peer: TimeSpan.FromSeconds(5), Renewal: TimeSpan.FromSeconds(30));
+}

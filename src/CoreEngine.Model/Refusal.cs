@@ -329,6 +329,6 @@ public readonly record struct Refusal(RefusalCode Code, ulong First = 0, ulong S
     public string Statement =>
         string.Format(CultureInfo.InvariantCulture, RefusalText.StatementOf(this), First, Second);
 
-    /// <summary>Code and statement.</summary>
-    public override string ToString() => $"{Code}: {Statement}";
+    /// <summary>Code and statement, or "None".</summary>
+    public override string ToString() => Code == RefusalCode.None ? nameof(RefusalCode.None) : $"{Code}: {Statement}";
 }

@@ -41,6 +41,21 @@ internal static class ObjectPath
     internal static bool HoldsObjects(ObjectKind kind) =>
         kind is ObjectKind.Root or ObjectKind.Map or ObjectKind.UpdateWinsMap;
 
+    /// <summary>Whether any level of a validated path has a kind.</summary>
+    internal static bool Contains(ReadOnlySpan<byte> path, ObjectKind kind)
+    {
+        var levels = new ByteReader(path[1..]);
+        while (levels.TryByte(out byte level) && levels.TryBytes(path.Length, out _))
+        {
+            if ((ObjectKind)level == kind)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
     /// <summary>The kind of the innermost object of a validated path.</summary>
     internal static ObjectKind KindOf(ReadOnlySpan<byte> path)
     {

@@ -23,6 +23,7 @@ public sealed class Document
 
     /// <summary>Null for a numbered document.</summary>
     private readonly DocumentScope? _scope;
+    private readonly Document? _partition;
 
     internal Document(Group log, DocumentReplication replication, Group control)
     {
@@ -37,6 +38,7 @@ public sealed class Document
     internal Document(Document partition, string name, DocumentScope scope)
     {
         (_log, _replication, _order, _scope) = (partition._log, partition._replication, partition._order, scope);
+        _partition = partition;
         Control = partition.Control;
         Identity = partition.Identity with { Name = name, Generation = scope.Generation };
     }
@@ -276,6 +278,16 @@ public sealed class Document
 
     [ThreadStatic]
     private static DocumentChange? _single;
+
+    /// <summary>Compacts a text once a deletion is closed, even if this handle has been closed by then.</summary>
+    internal void CompactLater(byte[] path, long deleted, DocumentToken deletion)
+    {
+        // In a KeepsKey map, a snapshot would undo a concurrent removal of the key.
+        if (deleted >= DeferredCompactions.DeletedMin && !ObjectPath.Contains(path, ObjectKind.UpdateWinsMap))
+        {
+            _replication.Compactions.Add(new DocumentText(_partition ?? this, path), deletion);
+        }
+    }
 
     /// <summary>Reads an object between two changes.</summary>
     /// <param name="path">Empty for the keyspace.</param>

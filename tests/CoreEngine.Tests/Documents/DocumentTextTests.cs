@@ -218,6 +218,83 @@ public sealed class DocumentTextTests : IDisposable
         Assert.True(editor.Text.ToString() == await ReadAsync(document, receipt));
     }
 
+    [Theory]
+    [InlineData("flush")]
+    [InlineData("import")]
+    [InlineData("removal")]
+    public async Task The_last_deletion_frees_its_space_without_further_edits(string how)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(2, options: QuickClose);
+        Document[] documents = await OpenAsync(cluster, 2, Token);
+        var local = new LocalDocument(documents[0].Name);
+        await AppendAsync(documents[0], new Random(1).GetString("abcdefghijklmnopqrstuvwxyz", 200_000));
+        Assert.True(local.Import((await documents[0].ExportAsync(local.Version(), default, Token)).Value).IsApplied);
+        await AppendAsync(documents[0], "left");
+        TextEditor atReplica = await EditAsync(documents[0]);
+        LocalTextEditor atClient = local.Edit(local.Map("pages").Text("note"));
+        (how == "flush" ? atReplica.Text : atClient.Text).Delete(0, 200_000);
+        LocalResult result = how == "removal"
+            ? local.Commit(new DocumentChange().Remove(local.Map("pages"), "note"))
+            : atClient.Flush();
+        Assert.Contains("Refusal = None,", result.ToString(), StringComparison.Ordinal);
+        _ = await atReplica.FlushAsync(1, Token);
+        DocumentReceipt last = await documents[0].ImportAsync(local.ExportPending(), 2, cancellationToken: Token);
+
+        await UntilAsync(async () => (await documents[1].ExportAsync([], default, Token)).Value!.Length < 10_000);
+        Assert.Equal("left", await ReadAsync(documents[1], last));
+    }
+
+    [Fact]
+    public async Task Unflushed_insertions_keep_their_order_when_the_text_is_removed()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document document = (await OpenAsync(cluster, 1, Token))[0];
+        for (int seed = 0; seed < 30; seed++)
+        {
+            var random = new Random(seed);
+            TextEditor editor = await EditAsync(document);
+            editor.Text.Replace(0, editor.Text.Length, "......");
+            _ = await editor.FlushAsync(1, Token);
+            for (char letter = 'a'; letter < 'a' + 2 + (seed % 12); letter++)
+            {
+                editor.Text.Insert(random.Next(editor.Text.Length + 1), $"{letter}{char.ToUpperInvariant(letter)}");
+                editor.Text.Delete(random.Next(editor.Text.Length), random.Next(4) / 3);
+            }
+
+            string expected = editor.Text.ToString().Replace(".", "", StringComparison.Ordinal);
+            _ = await document.Map("pages").RemoveAsync("note", 1, Token);
+            _ = await editor.PullAsync(default, Token);
+            Assert.Equal(expected, editor.Text.ToString());
+            Assert.Equal(expected, await ReadAsync(document, await editor.FlushAsync(1, Token)));
+        }
+    }
+
+    [Fact]
+    public async Task A_deletion_is_freed_after_its_handle_closes_except_in_a_map_that_keeps_keys()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(replicas: 1);
+        string content = new Random(1).GetString("abcdefghijklmnopqrstuvwxyz", 100_000);
+        foreach (DocumentMapKind kind in new[] { DocumentMapKind.KeepsKey, DocumentMapKind.KeepsChange })
+        {
+            Document document = await cluster[1].Documents.OpenAsync($"{kind}", cancellationToken: Token);
+            TextEditor editor = (await document.Map("pages", kind).Text("note").OpenAsync(default, Token)).Value!;
+            editor.Text.Insert(0, content);
+            _ = await editor.FlushAsync(1, Token);
+            editor.Text.Delete(0, content.Length);
+            _ = await editor.FlushAsync(1, Token);
+            await document.CloseAsync(Token);
+        }
+
+        await UntilAsync(async () => await SizeAsync(DocumentMapKind.KeepsChange) < 10_000);
+        Assert.True(await SizeAsync(DocumentMapKind.KeepsKey) > 50_000);
+
+        async Task<int> SizeAsync(DocumentMapKind kind)
+        {
+            Document document = await cluster[1].Documents.OpenAsync($"{kind}", cancellationToken: Token);
+            return (await document.ExportAsync([], default, Token)).Value!.Length;
+        }
+    }
+
     private static DocumentText NoteOf(Document document) => document.Map("pages").Text("note");
 
     private async Task<TextEditor> EditAsync(Document document) =>

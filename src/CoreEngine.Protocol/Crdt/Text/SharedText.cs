@@ -245,6 +245,9 @@ public sealed class SharedText
         Sequence = rebuilt;
     }
 
+    /// <inheritdoc cref="TextOutbox.Reanchor"/>
+    internal void ReanchorUnsent(TextSequence rebuilt) => _outbox.Reanchor(Tree, rebuilt);
+
     /// <summary>Encodes unsent edits, up to about a size. The result is valid until the next call.</summary>
     internal ReadOnlySpan<byte> Encode(int bytesMax)
     {

@@ -18,6 +18,10 @@ internal sealed class TextOutbox
     /// <summary>The other editors that the update names. They follow the author in its list.</summary>
     private readonly EditorTable _named = new();
     private readonly ByteBuffer _edits = new(0);
+
+    /// <summary>By the first ID of an unsent run: the origins to send instead of its own, where they are not 0.
+    /// </summary>
+    private Dictionary<ulong, (ulong Left, ulong Right)>? _origins;
     private long _sent;
     private long _next;
 
@@ -52,6 +56,40 @@ internal sealed class TextOutbox
         }
     }
 
+    /// <summary>If a removal took an origin of an unsent insertion, gives each its nearest neighbours that remain or
+    /// were typed before it, so that they keep their order. Take all updates before the next edit.</summary>
+    internal void Reanchor(RunTree tree, TextSequence rebuilt)
+    {
+        Dictionary<ulong, (ulong Left, ulong Right)> origins = [];
+        Stack<(ulong First, ulong Last)> withoutRight = [];
+        (ulong survivor, bool hasLostOrigin) = (0, false);
+        for (RunSpot spot = _sent < _next ? tree.First : default; !spot.IsNone;)
+        {
+            bool isUnsent = IsUnsent(spot.Id);
+            bool remains = !rebuilt.Tree.Find(spot.Id, out int count).IsNone;
+            count = int.Min(count, spot.Remaining);
+            bool endsUnsent = IsUnsent(spot.Id + (ulong)count - 1);
+            count = endsUnsent == isUnsent ? count : (int)(_sent - CharId.CounterOf(spot.Id));
+            while (withoutRight.TryPeek(out var run) && (remains || (isUnsent && run.First > spot.Id)))
+            {
+                origins[withoutRight.Pop().First] = (origins[run.First].Left, spot.Id);
+            }
+
+            ulong last = spot.Id + (ulong)count - 1;
+            if (isUnsent)
+            {
+                origins[spot.Id] = (withoutRight.TryPeek(out var earlier) ? earlier.Last : survivor, 0);
+                withoutRight.Push((spot.Id, last));
+                hasLostOrigin |= IsLost(spot.Run.LeftAt(spot.Offset), rebuilt) || IsLost(spot.Run.Right, rebuilt);
+            }
+
+            survivor = remains ? last : survivor;
+            spot = spot.Skip(count);
+        }
+
+        _origins = hasLostOrigin ? origins : null;
+    }
+
     /// <summary>Encodes unsent edits and marks them as sent.</summary>
     /// <param name="bytesMax">No edit is added beyond this size, so the update may exceed it by one run.</param>
     internal void Take(RunTree tree, EditorTable editors, ByteBuffer target, int bytesMax)
@@ -71,6 +109,7 @@ internal sealed class TextOutbox
         }
 
         _deleted.RemoveRange(0, deletes);
+        _origins = _sent < _next ? _origins : null;
         target.Byte(TextUpdate.Tag);
         target.Varint((ulong)_named.Count + 1);
         target.Varint(editors[Self]);
@@ -86,6 +125,10 @@ internal sealed class TextOutbox
 
     private int Size => _edits.Length + (_named.Count * Varint.BytesMax);
 
+    private bool IsUnsent(ulong id) => CharId.EditorOf(id) == Self && CharId.CounterOf(id) >= _sent;
+
+    private bool IsLost(ulong id, TextSequence rebuilt) => id != 0 && !IsUnsent(id) && !rebuilt.HasSeen(id, 1);
+
     private void WriteInsertion(RunTree tree, EditorTable editors)
     {
         RunSpot spot = tree.Find(CharId.Of(Self, _sent), out int length);
@@ -93,8 +136,9 @@ internal sealed class TextOutbox
         bool isKeystroke = content is [< '\u0080'];
         int bytes = isKeystroke ? 1 : Encoding.UTF8.GetByteCount(content);
         WriteHead(bytes == 0 ? EditKind.InsertDeleted : EditKind.Insert, bytes == 0 ? length : bytes);
-        WriteId(editors, spot.Run.LeftAt(spot.Offset));
-        WriteId(editors, spot.Run.Right);
+        (ulong left, ulong right) = _origins?.GetValueOrDefault(spot.Id) ?? default;
+        WriteId(editors, left == 0 ? spot.Run.LeftAt(spot.Offset) : left);
+        WriteId(editors, right == 0 ? spot.Run.Right : right);
         if (isKeystroke)
         {
             _edits.Byte((byte)content[0]);

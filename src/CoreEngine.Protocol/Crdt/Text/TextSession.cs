@@ -64,15 +64,21 @@ internal sealed class TextSession(ulong editor)
             return;
         }
 
-        Seal();
         feed.Entries.AddRange(_pending);
         TextSequence rebuilt = feed.Build(Text.Sequence.Editors, out ulong time);
+
+        // The unsent edits become the latest batches, so every reader merges them last, as here.
+        _time = ulong.Max(_time, time);
+        Text.ReanchorUnsent(rebuilt);
+        Seal();
+        feed.Entries.Clear();
+        feed.Entries.AddRange(_pending);
+        _ = feed.Merge(rebuilt, batch => TextKey.TimeOf(batch.Key) > time, null);
         if (patches is not null)
         {
             TextDiff.Compare(Text.Tree, rebuilt.Tree, patches);
         }
 
         Text.Rebuild(rebuilt);
-        _time = ulong.Max(_time, time);
     }
 }

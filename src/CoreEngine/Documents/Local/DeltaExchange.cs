@@ -97,7 +97,8 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         }
 
         // Compacting first means that whatever is concurrent with the compaction is concurrent with an edit too.
-        await CompactTextsAsync(changes).ConfigureAwait(false);
+        Dictionary<ulong, (byte[] Path, long Deleted)> texts = TextsIn(changes);
+        await CompactTextsAsync(texts.Values, changes.Count).ConfigureAwait(false);
         _isOrdered = changes.Exists(change => change.NeedsOrderIn(Mode) || _options.HasFlag(DeltaOptions.InOrder));
         DocumentReceipt last = default;
         for (int start = 0, count; start < changes.Count; start += count)
@@ -110,6 +111,11 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
                 // Refused would promise that nothing took effect.
                 return last with { Outcome = _applied > 0 ? Outcome.Unknown : last.Outcome, Result = _applied };
             }
+        }
+
+        foreach ((byte[] path, long deleted) in texts.Values)
+        {
+            document.CompactLater(path, deleted, last.Token);
         }
 
         if (changes.Count == 0 || last.Copies < copies)
@@ -184,13 +190,13 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
 
     /// <summary>Clients never compact a text. A compaction that is refused changes nothing, and the next import tries
     /// again.</summary>
-    private async Task CompactTextsAsync(List<ClientChange> changes)
+    private async Task CompactTextsAsync(IEnumerable<(byte[] Path, long Deleted)> texts, int writes)
     {
-        foreach (byte[] path in TextsIn(changes))
+        foreach ((byte[] path, _) in texts)
         {
             Reading<bool> isDue = await document.ReadAsync(
                 path,
-                (store, row) => row >= 0 && TextCompaction.IsSampled(store.Objects[row], changes.Count)
+                (store, row) => row >= 0 && TextCompaction.IsSampled(store.Objects[row], writes)
                     && TextCompaction.IsDue(State, row),
                 default,
                 cancellationToken).ConfigureAwait(false);
@@ -201,22 +207,26 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         }
     }
 
-    private List<byte[]> TextsIn(List<ClientChange> changes)
+    /// <summary>The texts that changes write to, by the hash of the path, with the characters deleted.</summary>
+    private Dictionary<ulong, (byte[] Path, long Deleted)> TextsIn(List<ClientChange> changes)
     {
-        (List<byte[]> paths, HashSet<ulong> seen) = ([], []);
+        Dictionary<ulong, (byte[] Path, long Deleted)> texts = [];
         foreach (ClientChange change in changes)
         {
             var steps = new ByteReader(change.Steps);
             while (Operation.TryRead(ref steps, out Operation step))
             {
-                if (ObjectPath.KindOf(step.Path) == ObjectKind.Text && seen.Add(StateHash.Of(step.Path)))
+                if (ObjectPath.KindOf(step.Path) == ObjectKind.Text)
                 {
-                    paths.Add(ObjectPath.Join(document.Root, step.Path));
+                    ulong hash = StateHash.Of(step.Path);
+                    (byte[]? path, long deleted) = texts.GetValueOrDefault(hash);
+                    deleted += TextRule.DeletedBy(step.Value);
+                    texts[hash] = (path ?? ObjectPath.Join(document.Root, step.Path), deleted);
                 }
             }
         }
 
-        return paths;
+        return texts;
     }
 
     private static int BatchLength(List<ClientChange> changes, int start)

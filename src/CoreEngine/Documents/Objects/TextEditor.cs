@@ -145,7 +145,7 @@ public sealed class TextEditor
 
         for (int left = _session.Pending.Count; left > 0 || _stored is null; left -= _change.Count)
         {
-            FillChange();
+            long deleted = FillChange();
             DocumentReceipt receipt = await Document.CommitAsync(_change, 1, cancellationToken).ConfigureAwait(false);
             if (receipt.Outcome != Outcome.Acknowledged)
             {
@@ -158,23 +158,29 @@ public sealed class TextEditor
             }
 
             _stored = receipt;
+            Document.CompactLater(_target.Handle.Path, deleted, receipt.Token);
             _untilCheck -= _change.Count + (_change.Operations.Length / 256);
         }
 
         return _stored.Value;
     }
 
-    private void FillChange()
+    /// <returns>The number of characters that the change deletes.</returns>
+    private long FillChange()
     {
+        long deleted = 0;
         _ = _change.Clear();
         foreach (TextEntry batch in _session.Pending)
         {
             _ = _change.Write(OperationCode.Add, _target.Handle.Path, batch.Key, batch.Value);
+            deleted += TextRule.DeletedBy(batch.Value);
             if (_change.Operations.Length >= TextSession.BatchBytes)
             {
                 break;
             }
         }
+
+        return deleted;
     }
 
     /// <summary>A compaction that is refused changes no text, and the flush that follows reports the cause.</summary>

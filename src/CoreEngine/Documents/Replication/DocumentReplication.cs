@@ -36,6 +36,8 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>Work deferred while <see cref="IsBusy"/>. Created on first use.</summary>
     private DocumentBacklog? _backlog;
 
+    private DeferredCompactions? _compactions;
+
     /// <summary>Scratch space for <see cref="TryPropose"/>.</summary>
     private byte[] _batch = new byte[4096];
 
@@ -115,6 +117,9 @@ internal sealed class DocumentReplication : ISyncPort
 
     internal DocumentWaits Waits => _waits;
 
+    /// <summary>Any thread. Created on first use.</summary>
+    internal DeferredCompactions Compactions => LazyInitializer.EnsureInitialized(ref _compactions, static () => new());
+
     internal DocumentStatus Status => DocumentStatus.Of(_machine.State, _sync);
 
     /// <summary>The next time that a turn is needed, in monotonic nanoseconds.</summary>
@@ -179,6 +184,7 @@ internal sealed class DocumentReplication : ISyncPort
         }
 
         Rights.Turn();
+        _compactions?.Turn(this);
         _machine.ReplayGuard.Record(this);
         DeadlineNs = long.Min(
             long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.ReplayGuard.DeadlineNs),
@@ -201,6 +207,8 @@ internal sealed class DocumentReplication : ISyncPort
 
     /// <summary>Gives the document a turn. Without one, an idle document costs the shard nothing.</summary>
     internal void Wake() => _turns.Wake(this);
+
+    internal void WakeFromAnyThread() => _loop.Post(Wake, static () => { });
 
     private void FollowControl()
     {

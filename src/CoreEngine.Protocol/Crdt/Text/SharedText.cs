@@ -235,8 +235,7 @@ public sealed class SharedText
     /// replica that keeps its old state may order later edits differently.</remarks>
     public byte[] SaveCollected() => TextSnapshot.Write(TextCollection.Collect(Sequence, Tree));
 
-    /// <summary>Replaces the sequence with one that has the same editor table. There must be no update to take.
-    /// </summary>
+    /// <summary>Replaces the sequence with one that has the same editor table and all unsent edits.</summary>
     internal void Rebuild(TextSequence rebuilt)
     {
         RunTree lost = TextCollection.Lost(Tree, rebuilt, out bool isCollected);
@@ -246,7 +245,10 @@ public sealed class SharedText
     }
 
     /// <inheritdoc cref="TextOutbox.Reanchor"/>
-    internal void ReanchorUnsent(TextSequence rebuilt) => _outbox.Reanchor(Tree, rebuilt);
+    internal bool ReanchorUnsent(TextSequence rebuilt) => _outbox.Reanchor(Tree, rebuilt);
+
+    /// <inheritdoc cref="TextOutbox.Peek"/>
+    internal byte[] PeekUpdate() => _outbox.Peek(Tree, Sequence.Editors);
 
     /// <summary>Encodes unsent edits, up to about a size. The result is valid until the next call.</summary>
     internal ReadOnlySpan<byte> Encode(int bytesMax)

@@ -58,7 +58,8 @@ internal sealed class TextOutbox
 
     /// <summary>If a removal took an origin of an unsent insertion, gives each its nearest neighbours that remain or
     /// were typed before it, so that they keep their order. Take all updates before the next edit.</summary>
-    internal void Reanchor(RunTree tree, TextSequence rebuilt)
+    /// <returns>Whether an origin was lost.</returns>
+    internal bool Reanchor(RunTree tree, TextSequence rebuilt)
     {
         Dictionary<ulong, (ulong Left, ulong Right)> origins = [];
         Stack<(ulong First, ulong Last)> withoutRight = [];
@@ -88,6 +89,18 @@ internal sealed class TextOutbox
         }
 
         _origins = hasLostOrigin ? origins : null;
+        return hasLostOrigin;
+    }
+
+    /// <summary>Encodes all unsent edits, which stay unsent.</summary>
+    internal byte[] Peek(RunTree tree, EditorTable editors)
+    {
+        (long sent, (ulong, int)[] deleted) = (_sent, [.. _deleted]);
+        var target = new ByteBuffer();
+        Take(tree, editors, target, int.MaxValue);
+        _sent = sent;
+        _deleted.AddRange(deleted);
+        return [.. target.Written];
     }
 
     /// <summary>Encodes unsent edits and marks them as sent.</summary>

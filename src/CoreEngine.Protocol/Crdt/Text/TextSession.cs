@@ -69,10 +69,18 @@ internal sealed class TextSession(ulong editor)
 
         // The unsent edits become the latest batches, so every reader merges them last, as here.
         _time = ulong.Max(_time, time);
-        Text.ReanchorUnsent(rebuilt);
-        Seal();
         feed.Entries.Clear();
-        feed.Entries.AddRange(_pending);
+        if (Text.ReanchorUnsent(rebuilt))
+        {
+            Seal();
+            feed.Entries.AddRange(_pending);
+        }
+        else if (Text.HasUpdate)
+        {
+            // They stay unsent, so that a snapshot does not change what a later removal does to them.
+            feed.Entries.Add(new(TextKey.OfBatch(_time + 1, editor), Text.PeekUpdate()));
+        }
+
         _ = feed.Merge(rebuilt, batch => TextKey.TimeOf(batch.Key) > time, null);
         if (patches is not null)
         {

@@ -53,7 +53,8 @@ internal static class DocumentRefusalText
             "nothing: the type has checked it",
             "the type's invariants",
             "the custom type refused the operation or threw (see DocumentStatus.TypeFault); nothing was changed. "
-            + "In a successful import, a 0.2.0 client's removal of a text may have been left out; repeat it"),
+            + "In a successful import, a 0.2.0 client's removal of a text may have been left out; repeat it. "
+            + "Or a client moved a tree node that was purged; insert it again"),
         _ => OfCoordination(code),
     };
 

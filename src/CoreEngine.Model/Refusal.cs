@@ -201,8 +201,8 @@ public enum RefusalCode : byte
     /// <summary>This replica's clock is too far ahead of the leader's.</summary>
     ClockAhead = 100,
 
-    /// <summary>The object's custom type refused the operation or threw an exception, or a text refused a
-    /// 0.2.0 client's removal.</summary>
+    /// <summary>The object's custom type refused the operation or threw an exception, or an import left out a
+    /// 0.2.0 client's removal of a text or a client's move of a purged tree node.</summary>
     RefusedByType = 101,
 
     /// <summary>This replica's lease on its bounded counter rights has expired.</summary>

@@ -31,14 +31,15 @@ public sealed class ReleasedDataTests : IDisposable
     {
         await CheckAsync(archive, static () => { });
 
-        // 0.1.0 must refuse the directory from now on, because it would replay the new changes wrongly.
+        // Both releases must refuse the directory from now on, because they would replay the new changes wrongly.
         byte[] bytes = await File.ReadAllBytesAsync(Path.Combine(_root, LogFormat.SuperblockFile));
         Assert.True(Superblock.TryChoose(bytes, out Superblock superblock, out _, out _));
         Assert.Equal(LogFormat.TimedDocuments, superblock.Features & LogFormat.TimedDocuments);
+        Assert.Equal(LogFormat.RevisedDocuments, superblock.Features & LogFormat.RevisedDocuments);
     }
 
     [FakeTimeTheory]
-    [MemberData(nameof(Archives), "typed sql-scripts documents recipes signed-raft hotstuff")]
+    [MemberData(nameof(Archives), "typed sql-scripts documents replay recipes signed-raft hotstuff")]
     public Task A_crashed_application_opens_with_the_same_state(string archive) =>
         CheckAsync(archive, static () => { });
 

@@ -7,7 +7,7 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?name the commit of the release}
 tree=$(cd "${2:?name the checkout of the release}" && pwd)
 shift 2
-[ $# != 0 ] || set -- log snapshot typed sql-scripts documents recipes signed-raft hotstuff
+[ $# != 0 ] || set -- log snapshot typed sql-scripts documents replay recipes signed-raft hotstuff
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 

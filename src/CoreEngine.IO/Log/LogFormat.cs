@@ -78,9 +78,13 @@ internal static class LogFormat
     /// </summary>
     internal const uint ExtendedSnapshots = 512;
 
+    /// <summary>The log may hold document commands with two prefix bytes, which 0.2.0 would skip as malformed. Set in
+    /// the superblock when a document opens.</summary>
+    internal const uint RevisedDocuments = 1024;
+
     /// <summary>The features that are marked only once they are used.</summary>
     internal const uint IncompatibleOnUse =
-        ReclaimedSpace | TimedDocuments | HotStuffGroups | DeletedGroups | ExtendedSnapshots;
+        ReclaimedSpace | TimedDocuments | HotStuffGroups | DeletedGroups | ExtendedSnapshots | RevisedDocuments;
 
     private const string SegmentPrefix = "seg-";
 

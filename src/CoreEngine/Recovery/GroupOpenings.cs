@@ -86,7 +86,7 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
 
         if (opening.Request.Options.IsLocal)
         {
-            loop.Shard.Log.RequireFeature(LogFormat.TimedDocuments);
+            loop.Shard.Log.RequireFeature(LogFormat.TimedDocuments | LogFormat.RevisedDocuments);
         }
 
         RecoveredGroup recovered = opening.Recovered ??= recovery.Find(id);

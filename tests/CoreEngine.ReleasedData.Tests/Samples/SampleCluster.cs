@@ -17,6 +17,9 @@ internal interface ISample
 {
     int Replicas => 1;
 
+    /// <summary>The snapshot policy of named documents.</summary>
+    SnapshotOptions Snapshots => new() { LogBytes = 1 << 16 };
+
     /// <summary>Opens the sample's groups and leaves them open.</summary>
     Task OpenAsync(IReadOnlyList<Replica> replicas);
 
@@ -139,7 +142,7 @@ internal static class SampleCluster
             Listen = self.Address,
             Peers = [.. peers.Where(peer => peer != self)],
             SegmentBytes = SegmentBytes,
-            NamedDocuments = new() { Snapshots = new SnapshotOptions { LogBytes = 1 << 16 } },
+            NamedDocuments = new() { Snapshots = sample.Snapshots },
             ProposalTimeout = TimeSpan.FromMinutes(1),
             Log = line => Console.Error.WriteLine($"{self.Replica}: {line}"),
         });

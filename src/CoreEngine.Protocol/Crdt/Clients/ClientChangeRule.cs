@@ -25,8 +25,9 @@ internal enum ImportMode : byte
 /// <remarks>Because the events are new, they follow every cut, however long the client was offline.</remarks>
 internal static class ClientChangeRule
 {
-    /// <summary>Added to the result of an import that kept a text: see <see cref="TextRemoval.Protects"/>.</summary>
-    internal const long KeptText = 1L << 32;
+    /// <summary>Added to the result of an import that left out a removal of a text (see
+    /// <see cref="TextRemoval.Protects"/>) or a move of a purged node.</summary>
+    internal const long Partial = 1L << 32;
 
     /// <summary>Executes <see cref="OperationCode.Import"/> on the ledger. The result is 1 unless the change was
     /// applied before.</summary>
@@ -67,10 +68,11 @@ internal static class ClientChangeRule
         }
 
         TextRemoval? texts = mutation.IsLegacy ? null : new(mutation, change);
+        bool losesMove = MovesPurgedNode(mutation, store.Objects[ledger].Parent, change);
         OperationRefusal outcome = change.NeedsOrderIn(mode) && mutation.Actor != 0
             ? OperationRefusal.NeedsOrder
             : Apply(mutation, types, change, ledger, texts);
-        result = texts is { HasProtected: true } ? 1 + KeptText : 1;
+        result = losesMove || texts is { HasProtected: true } ? 1 + Partial : 1;
         return outcome;
     }
 
@@ -113,6 +115,31 @@ internal static class ClientChangeRule
         }
 
         return refusal;
+    }
+
+    /// <summary>Whether a change moves a node that the tree no longer has, and neither writes nor removes it.
+    /// </summary>
+    private static bool MovesPurgedNode(Mutation mutation, int root, ClientChange change)
+    {
+        DotStore store = mutation.Store;
+        Dictionary<(ulong Tree, long Node), bool>? isLost = null;
+        var reader = new ByteReader(mutation.IsLegacy ? default : change.Steps);
+        while (Operation.TryRead(ref reader, out Operation step))
+        {
+            if ((ClientStep)step.Code == ClientStep.Put && ObjectPath.KindOf(step.Path) == ObjectKind.Tree
+                && Open(store.Objects, root, step.Path) is >= 0 and int row)
+            {
+                store.Objects.Hold(row);
+                (ulong Tree, long Node) key = (store.Objects[row].Path, SequenceEntries.ItemOf(step.Element));
+                isLost ??= [];
+                isLost[key] = isLost.GetValueOrDefault(key, true) && SequenceEntries.IsPlacement(step.Element)
+                    && SequenceEntries.ItemOf(step.Value[LwwRule.TimestampBytes..]) != SequenceEntries.Trash
+                    && SequenceEntries.Find(store, row, key.Node, isPlacement: false) < 0;
+                store.Objects.Release(row);
+            }
+        }
+
+        return isLost?.ContainsValue(true) == true;
     }
 
     /// <summary>Opens a path that starts at the document's row; -1 if it would be too deep.</summary>

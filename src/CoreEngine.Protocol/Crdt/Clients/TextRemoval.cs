@@ -12,6 +12,10 @@ namespace CoreEngine.Protocol.Crdt.Clients;
 /// <see cref="ClientStep.Drop"/> removes all entries if no character is left.</remarks>
 internal sealed class TextRemoval(Mutation mutation, ClientChange change)
 {
+    /// <summary>How often a transaction builds a text without removing it. After that the text's key stays, as it does
+    /// after a concurrent edit. Its characters are deleted all the same.</summary>
+    internal const int BuildsMax = 8;
+
     private Dictionary<int, bool>? _hasUnseenSnapshot;
 
     internal bool HasProtected => _hasUnseenSnapshot?.ContainsValue(true) == true;
@@ -55,8 +59,10 @@ internal sealed class TextRemoval(Mutation mutation, ClientChange change)
     internal void DropIfEmpty()
     {
         int row = mutation.Object;
-        if (mutation.Store.Objects[row].Kind == ObjectKind.Text && Build(mutation.Store, row).Tree.Units == 0)
+        if (mutation.Store.Objects[row].Kind == ObjectKind.Text && TryCountBuild(row)
+            && Build(mutation.Store, row).Tree.Units == 0)
         {
+            _ = mutation.TextBuilds.Remove(mutation.Store.Objects[row].Path);
             _ = ResetRule.Reset(mutation, row);
         }
     }
@@ -85,7 +91,15 @@ internal sealed class TextRemoval(Mutation mutation, ClientChange change)
     /// <param name="seen">Includes the <see cref="HashOf"/> of each text that the client saw.</param>
     internal bool ShowsOnly(HashSet<ulong> seen, int slot) => TextRule.IsPart(mutation.Store, slot)
         && (mutation.Store.ElementOf(slot) is not [.., 0, 0]
-            || seen.Contains(HashOf(mutation.Store, mutation.Store[slot].Object)));
+            || (TryCountBuild(mutation.Store[slot].Object)
+                && seen.Contains(HashOf(mutation.Store, mutation.Store[slot].Object))));
+
+    private bool TryCountBuild(int row)
+    {
+        ulong path = mutation.Store.Objects[row].Path;
+        mutation.TextBuilds[path] = mutation.TextBuilds.GetValueOrDefault(path) + 1;
+        return mutation.TextBuilds[path] <= BuildsMax;
+    }
 
     private static TextSequence Build(DotStore store, int row)
     {

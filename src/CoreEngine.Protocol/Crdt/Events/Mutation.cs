@@ -85,6 +85,9 @@ internal sealed class Mutation(DocumentState state)
     /// <summary>0.2.0 logged the transaction. Peers have its events, so a replay must produce the same ones.</summary>
     internal bool IsLegacy { get; set; }
 
+    /// <summary>How often the transaction's imports have built each text, by the hash of its path.</summary>
+    internal Dictionary<ulong, int> TextBuilds { get; } = [];
+
     /// <summary>
     /// A reset was that long: <see cref="Events"/> is incomplete, though <see cref="Count"/> is right.
     /// </summary>
@@ -106,6 +109,7 @@ internal sealed class Mutation(DocumentState state)
         UsedTimestamp = 0;
         IsOverLimit = false;
         (AllowsAnyReset, IsLegacy) = (false, false);
+        TextBuilds.Clear();
         _next = first;
         _events.Clear();
         _needs.Clear();

@@ -24,7 +24,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
     private bool _isOrdered;
     private long _applied;
 
-    /// <summary>Why a change was recorded without its effects, or without its removal of a text.</summary>
+    /// <summary>Why a change was recorded without its effects, or without some of them.</summary>
     private Refusal _dropped;
 
     private DocumentState State => document.State;
@@ -259,8 +259,8 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         DocumentReceipt receipt = isOrdered
             ? await document.CommitInOrderAsync(change, null, cancellationToken).ConfigureAwait(false)
             : await document.CommitAsync(change, copies, cancellationToken).ConfigureAwait(false);
-        _applied += receipt.Outcome == Outcome.Refused ? 0 : receipt.Sum % ClientChangeRule.KeptText;
-        _dropped = receipt.Sum >= ClientChangeRule.KeptText ? new Refusal(RefusalCode.RefusedByType) : _dropped;
+        _applied += receipt.Outcome == Outcome.Refused ? 0 : receipt.Sum % ClientChangeRule.Partial;
+        _dropped = receipt.Sum >= ClientChangeRule.Partial ? new Refusal(RefusalCode.RefusedByType) : _dropped;
         if (receipt.Refusal.Code is not (RefusalCode.RefusedByType or RefusalCode.CounterOutOfRange
             or RefusalCode.ChangeTooLarge or RefusalCode.OperationMalformed) || batch is [{ Steps.IsEmpty: true }])
         {

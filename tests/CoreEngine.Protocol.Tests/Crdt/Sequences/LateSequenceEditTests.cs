@@ -7,6 +7,7 @@ using CoreEngine.Protocol.Crdt.Clients;
 using CoreEngine.Protocol.Crdt.Sequences;
 using CoreEngine.Protocol.Tests.Crdt.Clients;
 using CoreEngine.Protocol.Time;
+using CoreEngine.Protocol.Wire;
 using Xunit;
 using static CoreEngine.Protocol.Crdt.OperationCode;
 
@@ -129,6 +130,26 @@ public sealed class LateSequenceEditTests
         tree.Append("z");
         Assert.Equal("yz", tree.Shape());
         Assert.Equal('c', tree.Children(SequenceEntries.Trash)[^1]);
+    }
+
+    [Theory]
+    [InlineData((byte)Move, 'f', true)]
+    [InlineData((byte)Move, 'u', false)]
+    [InlineData((byte)Insert, 'n', false)]
+    [InlineData((byte)Assign, 'f', false)]
+    [InlineData((byte)Remove, 'f', false)]
+    public void OnlyAMoveOfAPurgedNode_IsReported(byte code, char node, bool isReported)
+    {
+        SequenceSteps tree = Shared(ObjectKind.Tree, "fgu");
+        Offline(tree, (OperationCode)code, new(node, AnchorKind.Last, 'g'));
+        tree.Remove('f');
+        FillTrash(tree);
+        tree.Append("z");
+        Assert.Null(tree.Index.Find('f'));
+        byte[] import = ClientSteps.Op(Import, ClientLedger.PathUnder([]), [], _client.Pending().Single().Bytes);
+        var results = new ByteBuffer();
+        Assert.Equal(default, _replica.State.Execute(import, _replica.Clock, results));
+        Assert.Equal(CrdtReplica.Amount(isReported ? 1 + ClientChangeRule.Partial : 1), results.Written.ToArray());
     }
 
     [Fact]

@@ -119,9 +119,33 @@ public sealed class TextRemovalTests
         byte[] import = Op(OperationCode.Import, ClientLedger.PathUnder([]), [], [.. change.Written]);
         (byte[] prefix, var results) = (new byte[isGuarded ? 2 : 1], new ByteBuffer());
         Assert.Equal(default, Replica.State.Execute([.. prefix, .. import], Replica.Clock, results));
-        long result = compacts && isGuarded ? 1 + ClientChangeRule.KeptText : 1;
+        long result = compacts && isGuarded ? 1 + ClientChangeRule.Partial : 1;
         Assert.Equal(CrdtReplica.Amount(result), results.Written.ToArray());
         Assert.Equal(expected, writer.Pull());
+    }
+
+    [Fact]
+    public void RepeatedEmptyDrops_BuildTheTextABoundedNumberOfTimes()
+    {
+        string text = new Random(1).GetString("abcdefghijklmnopqrstuvwxyz", 50_000);
+        Editor writer = Write(text);
+        long few = BytesToImport(writer: 21, TextRemoval.BuildsMax);
+        Assert.InRange(BytesToImport(writer: 22, drops: 1000), 1, 2 * few);
+        Assert.Equal(text, writer.Pull());
+
+        long BytesToImport(ulong writer, int drops)
+        {
+            var change = new ByteBuffer();
+            ClientChange.WriteHead(change, new ChangeId(writer, 1), [], Replica.State.Vector);
+            for (int i = 0; i < drops; i++)
+            {
+                change.Raw(Op((OperationCode)ClientStep.Drop, Note));
+            }
+
+            long before = GC.GetAllocatedBytesForCurrentThread();
+            Assert.Equal(OperationRefusal.None, Replica.Import(ClientChange.Parse(change.Written)!));
+            return GC.GetAllocatedBytesForCurrentThread() - before;
+        }
     }
 
     [Fact]

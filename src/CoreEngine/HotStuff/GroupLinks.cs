@@ -13,18 +13,27 @@ using CoreEngine.Protocol.HotStuff;
 namespace CoreEngine.HotStuff;
 
 /// <summary>Sends a group's frames and tracks what the peers report. Reports are hints and decide nothing.</summary>
-/// <remarks>The correlation field holds the hash of the group's settings, and the term field a core's epoch.</remarks>
+/// <remarks>The correlation field holds the hash of the group's settings, and the term field a core's epoch.
+/// In a status the term field is <c>Unix milliseconds &lt;&lt; 8 | flags</c>; 0.2.0 sends 0 and ignores it.</remarks>
+/// <param name="isVoting">Whether this replica votes.</param>
 internal sealed class GroupLinks(
-    ShardContext shard, PeerIncarnations peers, GroupContext group, Ledger ledger, ulong settings)
+    ShardContext shard, PeerIncarnations peers, GroupContext group, Ledger ledger, ulong settings, Func<bool> isVoting)
 {
     private const int ControlBytesMax = 16 * 1024;
+    private const int FlagBits = 8;
+    private const ulong NotVotingFlag = 1;
+    private const long NsPerMs = 1_000_000;
 
     internal List<PeerReport> Peers { get; } = [];
 
     internal long QuorumContactNs { get; private set; }
 
-    /// <summary>A quorum has reported within an election timeout.</summary>
+    /// <summary>A quorum of voting members has reported within an election timeout.</summary>
     internal bool HasQuorum { get; private set; }
+
+    /// <summary>Whether a replica votes: this one, or a peer that has said so within an election timeout.</summary>
+    internal bool IsUpAndVoting(uint replica) => replica == shard.Replica ? isVoting()
+        : Find(replica) is { IsVoting: true } peer && peer.ValidUntilNs > shard.Now;
 
     internal void Send(uint to, MessageType type, ulong index, ReadOnlySpan<byte> body, ulong epoch = 0)
     {
@@ -90,6 +99,9 @@ internal sealed class GroupLinks(
 
         (peer.LastIndex, peer.Trimmed) = (header.Sequence, BinaryPrimitives.ReadUInt64LittleEndian(body));
         peer.ValidUntilNs = shard.Now + (shard.Options.ElectionMax.Ticks * 100);
+        peer.IsVoting = (header.Term & NotVotingFlag) == 0;
+        long wallMs = long.Min((long)(header.Term >> FlagBits), long.MaxValue / NsPerMs);
+        peer.ClockOffsetNs = wallMs == 0 ? null : (wallMs * NsPerMs) - long.Max(shard.WallNs, 0);
         if (!HasQuorum)
         {
             CountQuorum();
@@ -113,11 +125,13 @@ internal sealed class GroupLinks(
         {
             Span<byte> body = stackalloc byte[sizeof(ulong)];
             BinaryPrimitives.WriteUInt64LittleEndian(body, group.Suffix.BaseIndex);
-            Send(replica, MessageType.HotStuffStatus, LastIndexFor(replica), body);
+            ulong wallMs = (ulong)long.Max(shard.WallNs / NsPerMs, 1);
+            ulong flags = isVoting() ? 0 : NotVotingFlag;
+            Send(replica, MessageType.HotStuffStatus, LastIndexFor(replica), body, (wallMs << FlagBits) | flags);
         }
     }
 
-    private PeerReport? Find(uint replica)
+    internal PeerReport? Find(uint replica)
     {
         foreach (PeerReport peer in Peers)
         {
@@ -133,13 +147,13 @@ internal sealed class GroupLinks(
     private void CountQuorum()
     {
         KeyRing ring = ledger.State.Ring;
-        int inContact = ring.IndexOf(shard.Replica) >= 0 ? 1 : 0;
-        foreach (PeerReport peer in Peers)
+        int voting = 0;
+        for (int i = 0; i < ring.Count; i++)
         {
-            inContact += peer.ValidUntilNs > shard.Now && ring.IndexOf(peer.Replica) >= 0 ? 1 : 0;
+            voting += IsUpAndVoting(ring[i].Replica) ? 1 : 0;
         }
 
-        HasQuorum = inContact >= ring.Quorum;
+        HasQuorum = voting >= ring.Quorum;
         QuorumContactNs = HasQuorum ? shard.Now : QuorumContactNs;
     }
 }
@@ -157,6 +171,12 @@ internal sealed class PeerReport(uint replica)
     internal ulong Trimmed { get; set; }
 
     internal long ValidUntilNs { get; set; }
+
+    /// <summary>It says that it votes in the epoch that it has reached. A replica of 0.2.0 always does.</summary>
+    internal bool IsVoting { get; set; }
+
+    /// <summary>How far its clock is ahead of this one, less the message's delay. Null if it does not say.</summary>
+    internal long? ClockOffsetNs { get; set; }
 
     internal bool IsMismatchLogged { get; set; }
 

@@ -31,7 +31,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         Evidence.Open(state.Ring.Scheme);
         Writes = new LogWrites(loop.Shard, group.Context);
         Ledger = new Ledger(group.Context, Writes, state);
-        Links = new GroupLinks(loop.Shard, loop.Peers, group.Context, Ledger, settings);
+        Links = new GroupLinks(loop.Shard, loop.Peers, group.Context, Ledger, settings, () => Consensus!.Core.IsVoting);
         Batches = new OwnBatches(loop, group);
         Reads = new OrderedReads(loop.Shard, group.Context, Batches);
         Reconfigurations = new Reconfigurations(loop.Shard, loop.Requests, Ledger, Batches);

@@ -26,7 +26,8 @@ internal static class HotStuffRefusalText
             "the approval of the command validator",
             "whether the state machine can apply the command",
             "availability",
-            "HotStuffOptions.ValidateCommand rejected the command or threw an exception; correct the command"),
+            "HotStuffOptions.ValidateCommand rejected the command or threw an exception, here or on so many members "
+                + "that it cannot commit; correct the command, or wait until all members accept it"),
         RefusalCode.TooFewReachable => new(
             "recent messages from a quorum",
             "whether the request could be ordered",

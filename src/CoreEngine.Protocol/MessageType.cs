@@ -84,6 +84,9 @@ internal enum MessageType : byte
     HotStuffBlock = 70,
     HotStuffEvidence = 71,
 
+    /// <summary>Tells a batch's origin which of its commands the sender's validator rejects.</summary>
+    HotStuffRejection = 72,
+
     /// <summary>The range of committed entries that the sender can supply.</summary>
     HotStuffStatus = 80,
 

@@ -20,7 +20,8 @@ public sealed record HotStuffOptions
     /// <summary>Decides whether a command may be committed. The default, null, accepts all, and the state machine must
     /// then handle arbitrary bytes without throwing.</summary>
     /// <remarks>It runs on the shard's thread before each vote and must be fast. It must depend only on its argument
-    /// and be the same on all replicas. An exception rejects the command.</remarks>
+    /// and be the same on all replicas, except during a deployment: a command that more than f members reject is then
+    /// refused. An exception rejects the command.</remarks>
     public Func<ReadOnlySpan<byte>, bool>? ValidateCommand { get; init; }
 
     /// <summary>Allows running without <see cref="EngineOptions.TransportSecurity"/>, for tests. Any local process can

@@ -55,6 +55,20 @@ internal sealed class BatchPool
         return true;
     }
 
+    /// <summary>Gives up this replica's open batches. The next one starts a boot, and so may follow any of them.
+    /// </summary>
+    internal bool TryWithdraw()
+    {
+        if (!_state.Safety.TryRaiseBoot())
+        {
+            return false;
+        }
+
+        _queues[_state.Committee.Self].RemoveThrough(ulong.MaxValue);
+        _submitted = 0;
+        return true;
+    }
+
     internal DropReason OnBatch(ReadOnlySpan<byte> batch)
     {
         if (!IsWellFormed(batch))

@@ -20,6 +20,9 @@ internal sealed class BatchQueue
     /// <summary>The time and the committed height at which the next batch began to wait.</summary>
     internal (long Time, ulong Height) WaitingSince { get; set; }
 
+    /// <summary>The terms that have timed out while the next batch waited.</summary>
+    internal int FailedTerms { get; set; }
+
     internal bool HasSpace(int bytes) => Count < MaxBatches && _batches.Length + bytes <= MaxBytes;
 
     internal void Add(ReadOnlySpan<byte> batch)
@@ -38,23 +41,24 @@ internal sealed class BatchQueue
         return !batch.IsEmpty && new BatchHeader(batch).Sequence == sequence ? batch : [];
     }
 
-    /// <summary>The first batch that may execute directly after a sequence, or empty.</summary>
+    /// <summary>The batch to execute directly after a sequence, or empty. It is one of the origin's latest boot, with
+    /// which the origin has given up the earlier ones.</summary>
     internal ReadOnlySpan<byte> Following(ulong sequence)
     {
-        int offset = 0;
-        while (offset < _batches.Length && !new BatchHeader(At(offset)).Follows(sequence))
+        int found = _batches.Length;
+        for (int offset = 0; offset < _batches.Length; offset += At(offset).Length)
         {
-            offset += At(offset).Length;
+            found = new BatchHeader(At(offset)).Follows(sequence) ? offset : found;
         }
 
-        return At(offset);
+        return At(found);
     }
 
     internal void RemoveThrough(ulong sequence)
     {
         _batches.RemoveFirst(OffsetAfter(sequence, out int removed));
         Count -= removed;
-        RetryAt = 0;
+        (RetryAt, FailedTerms) = (0, 0);
     }
 
     private ReadOnlySpan<byte> At(int offset)

@@ -8,6 +8,7 @@ namespace CoreEngine.Protocol.HotStuff;
 internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
 {
     private ulong _term;
+    private ulong _failedTerm;
     private ulong _sent;
     private ulong _height;
 
@@ -15,6 +16,7 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
 
     internal void Tick(long timeoutNs)
     {
+        DropRejectedBatches();
         bool isNewTerm = _term != state.Term;
         _term = state.Term;
         _sent = isNewTerm && !IsRotating ? 0 : _sent;
@@ -57,6 +59,27 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
         }
 
         return false;
+    }
+
+    /// <summary>A batch that too few members accept would end every term, and its origin may be gone or faulty. An
+    /// origin that still wants it sends it again.</summary>
+    private void DropRejectedBatches()
+    {
+        if (_failedTerm == state.Safety.HighTC.View.Term)
+        {
+            return;
+        }
+
+        _failedTerm = state.Safety.HighTC.View.Term;
+        for (int origin = 0; origin < state.Committee.Count; origin++)
+        {
+            BatchQueue queue = pool[origin];
+            queue.FailedTerms += queue.RetryAt == 0 ? 0 : 1;
+            if (origin != state.Committee.Self && queue.FailedTerms > state.Committee.Quorum)
+            {
+                queue.RemoveThrough(ulong.MaxValue);
+            }
+        }
     }
 
     /// <param name="shouldWait">Whether to wait while other origins have their turn. A relay must not, because the

@@ -152,6 +152,14 @@ internal sealed class HotStuffCore
         return true;
     }
 
+    /// <summary>Replaces the open batches with a new one. They can still commit before it, but never after it.
+    /// </summary>
+    internal bool TryReplaceOpen(ReadOnlySpan<byte> body, out ulong sequence)
+    {
+        sequence = 0;
+        return IsActive && _pool.TryWithdraw() && TrySubmit(body, out sequence);
+    }
+
     /// <summary>Verifies and delivers the block after <see cref="Height"/>, as a peer has stored it.</summary>
     internal bool Import(ReadOnlySpan<byte> encoded, ReadOnlySpan<byte> proof)
     {

@@ -23,6 +23,9 @@ internal interface IHotStuffHost
     /// <summary>Validates a batch before it gets a vote. The result must depend on the bytes alone.</summary>
     bool IsValidBatch(ReadOnlySpan<byte> body);
 
+    /// <summary>Whether this replica has itself observed that a member is down. It affects only liveness.</summary>
+    bool IsDown(uint replica) => false;
+
     /// <summary>Delivers each committed block once, oldest first.</summary>
     /// <returns>False to end the epoch with this block.</returns>
     bool Commit(in CommittedBlock block);

@@ -22,11 +22,16 @@ internal sealed class Pacemaker(ReplicaState state, BatchPool pool, BatchRelay r
         || (state.Store.Proposal.View.Term == state.Term && state.Store.Proposal.View > state.HighQC.View
             && state.HasUndeliveredBatches(state.Store.Proposal));
 
+    /// <summary>Rotation returns to a leader that is down, and would wait for it each time. A stable leader gets its
+    /// full timeout, because a replica that times out alone loses its vote for the whole term.</summary>
+    private bool SkipsLeader =>
+        state.Options.RoundsPerLeader > 0 && state.Host.IsDown(state.Committee.Ring[state.Leader].Replica);
+
     internal void Tick()
     {
         // A replica that is behind cannot know whether its work is done.
         bool hasWork = !state.IsBehind && HasWork;
-        bool suspects = _timer.Tick(hasWork) || (hasWork && relay.IsCensored(2 * TimeoutNs));
+        bool suspects = _timer.Tick(hasWork) || (hasWork && (SkipsLeader || relay.IsCensored(2 * TimeoutNs)));
         bool joins = _timeouts.View.Term == state.Term && _timeouts.Count > state.Committee.Ring.Faults;
         if ((suspects || joins) && Rules.TryTimeOut(state.Term, state.HighQC.View))
         {

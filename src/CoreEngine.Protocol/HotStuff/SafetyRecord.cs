@@ -65,6 +65,19 @@ internal sealed class SafetyRecord(CoreOptions options, Committee committee, IHo
     internal bool EnsureDurable(ulong ticket = 0) =>
         ulong.Max(ticket, _firstTicket == 0 ? Save() : _firstTicket) <= _durableTicket;
 
+    /// <summary>Starts a boot without a restart. Half of the counts are kept for restarts.</summary>
+    internal bool TryRaiseBoot()
+    {
+        if (Boot >= MaxBoot / 2)
+        {
+            return false;
+        }
+
+        Boot++;
+        _firstTicket = 0;
+        return true;
+    }
+
     internal void StopVoting()
     {
         _isStopUnsaved |= IsVoting;

@@ -49,6 +49,9 @@ internal sealed class ByzantineReplica : IDisposable
 
     internal Func<JournalMachine> CreateMachine { get; set; }
 
+    /// <summary>The length of the commands that only this replica's validator rejects, or 0.</summary>
+    internal int RejectedLength { get; set; }
+
     /// <summary>Lets a test open further groups at each start.</summary>
     internal Action<EngineLoop, GroupRecovery, GroupOptions, GroupMembership>? Opening { get; set; }
 
@@ -199,7 +202,7 @@ internal sealed class ByzantineReplica : IDisposable
         {
             RoundsPerLeader = _world.Options.RoundsPerLeader,
             AllowUnauthenticatedPeers = true,
-            ValidateCommand = static command => command.Length >= sizeof(ulong),
+            ValidateCommand = command => command.Length >= sizeof(ulong) && command.Length != RejectedLength,
             IgnoresRollback = !IsHonest,
         };
         return GroupOptions.HotStuff(Keys, options) with

@@ -51,6 +51,8 @@ internal sealed class Consensus : IHotStuffHost
     public bool IsValidBatch(ReadOnlySpan<byte> body) =>
         CommandBatch.IsValid(body, _group.Options.Byzantine!.ValidateCommand, _group.Releases);
 
+    public bool IsDown(uint replica) => _links.HasQuorum && !_links.IsUpAndVoting(replica);
+
     public bool Commit(in CommittedBlock block) => _ledger.Append(block, _batches);
 
     void IHotStuffHost.Evidence(uint replica, EvidenceKind kind, ReadOnlySpan<byte> evidence)

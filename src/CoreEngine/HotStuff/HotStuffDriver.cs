@@ -20,6 +20,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     private readonly EngineLoop _loop;
     private readonly GroupRuntime _group;
     private readonly IdleSessions _sessions;
+    private readonly RejectedCommands _rejected;
     private readonly long[] _dropped = new long[(int)DropReason.OverBudget + 1];
     private long _heartbeatAt;
     private ulong _copiesTicket;
@@ -39,6 +40,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         CatchUp = new CatchUp(loop.Shard, group.Context, Links, Consensus);
         SyncServer = new SyncServer(loop.Shard, group, Links);
         _sessions = new IdleSessions(loop.Shard, group);
+        _rejected = new RejectedCommands(loop.Shard, group, Links, Batches, Consensus);
         group.Sessions.HasSignedEntries = true;
         group.Sessions.SignedKeyScale = group.Options.KeyScale;
         EndTurn();
@@ -112,6 +114,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             Consensus.CheckKey();
             CatchUp.Check();
             Batches.Expire();
+            _rejected.WithdrawIfBlocked();
             Reads.Expire(Obstacle);
             _sessions.Expire(Obstacle);
         }
@@ -264,6 +267,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             MessageType.HotStuffStatus => Links.ReadStatus(peer, header, body),
             MessageType.HotStuffSyncRequest => SyncServer.Request(peer, header.Sequence),
             MessageType.HotStuffSyncReply => CatchUp.Receive(peer, header.Sequence, body),
+            MessageType.HotStuffBatch => _rejected.ReceiveBatch(header, body),
+            MessageType.HotStuffRejection => _rejected.ReceiveRejection(header, body),
             _ => Consensus.Receive(header, body),
         };
 }

@@ -42,7 +42,7 @@ internal sealed class Ledger(GroupContext group, LogWrites writes, LedgerState s
             ReadOnlySpan<byte> body = block.Encoded.Slice(range.Offset, range.Length);
             bool isValid = CommandBatch.TryOpen(body, out CommandBatch batch);
             Invariant.Holds(isValid);
-            own.Committed(range.Origin, body, log.LastIndex + 1, term);
+            own.Committed(range, body, log.LastIndex + 1, term);
             stamp = AppendCommands(batch, range.Origin, term, stamp);
             next ??= State.Approve(range.Origin, batch.Approval);
         }

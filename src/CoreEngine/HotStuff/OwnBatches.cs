@@ -12,6 +12,8 @@ namespace CoreEngine.HotStuff;
 /// <summary>This replica's uncommitted batches and the proposals in them.</summary>
 /// <remarks>
 /// A batch is recognized by its bytes in a committed block. No message from a peer can complete or refuse a proposal.
+/// To take a command back, an empty batch replaces all open ones. When it commits, those that have not committed never
+/// will, and they are signed again without the command.
 /// </remarks>
 internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
 {
@@ -19,11 +21,14 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     private const int SmallBatchesMax = 3;
     private const int LargeQueueBytes = 128 * 1024;
 
-    private readonly List<Batch> _open = [];
-    private readonly Stack<Batch> _free = new();
+    private readonly List<OwnBatch> _open = [];
+    private readonly Stack<OwnBatch> _free = new();
 
     /// <summary>How many of the open batches the current core has accepted.</summary>
     private int _submitted;
+
+    /// <summary>The pending withdrawal and the sequence of its empty batch. Nothing is submitted meanwhile.</summary>
+    private (Blockade Cause, ulong Sequence)? _withdrawal;
 
     /// <summary>The number of the newest batch. Numbers start at 1 in each process.</summary>
     internal ulong LastCreated { get; private set; }
@@ -31,6 +36,9 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     internal ulong LastCommitted { get; private set; }
 
     internal bool IsEmpty => _open.Count == 0;
+
+    /// <summary>The batch that holds up the others, unless it is being withdrawn.</summary>
+    internal OwnBatch? Oldest => _submitted > 0 && _withdrawal is null ? _open[0] : null;
 
     internal bool HasWaiters => _open.Exists(static batch => batch.Waiters.Count > 0);
 
@@ -43,7 +51,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     /// <param name="proposals">A part of the proposal queue, or empty.</param>
     internal void Add(ReadOnlySpan<byte> proposals, ReadOnlySpan<byte> approval)
     {
-        Batch batch = _free.TryPop(out Batch? free) ? free : new Batch();
+        OwnBatch batch = _free.TryPop(out OwnBatch? free) ? free : new OwnBatch();
         (batch.Number, batch.Deadline) = (++LastCreated, loop.Shard.Now + loop.Shard.ProposalTimeoutNs);
         batch.Body.Clear();
         CommandBatch.WriteHeader(batch.Body, group.Context.BootId, batch.Number, approval);
@@ -64,25 +72,44 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
             batch.Waiters.Add((correlation, hasIdentity));
         }
 
+        batch.Commands = batch.Waiters.Count;
         loop.Shard.Counters.Proposals += batch.Waiters.Count;
         _open.Add(batch);
     }
 
     internal void SubmitTo(HotStuffCore core)
     {
-        while (_submitted < _open.Count && core.TrySubmit(_open[_submitted].Body.Written, out _))
+        while (_withdrawal is null && _submitted < _open.Count
+            && core.TrySubmit(_open[_submitted].Body.Written, out ulong sequence))
         {
-            _submitted++;
+            _open[_submitted++].Signed(sequence);
         }
     }
 
+    /// <summary>The open batch that the current core has signed with a sequence, or null.</summary>
+    internal OwnBatch? Find(ulong sequence) =>
+        _open.FindIndex(0, _submitted, batch => batch.Sequence == sequence) is >= 0 and var i ? _open[i] : null;
+
+    internal bool TryWithdraw(HotStuffCore core, Blockade cause)
+    {
+        var empty = new ByteBuffer();
+        CommandBatch.WriteHeader(empty, group.Context.BootId, number: 0, approval: default);
+        _withdrawal = core.TryReplaceOpen(empty.Written, out ulong sequence) ? (cause, sequence) : null;
+        return _withdrawal is not null;
+    }
+
     /// <summary>Batches signed for an epoch that has ended can never commit, so they are signed again.</summary>
-    internal void EpochEnded() => _submitted = 0;
+    internal void EpochEnded() => SignAgain();
 
     /// <summary>If the batch is one of these, hands its proposals to the applier.</summary>
-    internal void Committed(uint origin, ReadOnlySpan<byte> body, ulong index, ulong term)
+    internal void Committed(BatchRange range, ReadOnlySpan<byte> body, ulong index, ulong term)
     {
-        for (int i = 0; origin == loop.Shard.Replica && i < _submitted; i++)
+        if (range.Origin == loop.Shard.Replica && range.Sequence == _withdrawal?.Sequence)
+        {
+            SignAgain();
+        }
+
+        for (int i = 0; range.Origin == loop.Shard.Replica && i < _submitted; i++)
         {
             if (body.SequenceEqual(_open[i].Body.Written))
             {
@@ -104,9 +131,25 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     }
 
     /// <summary>Drops all batches when their outcome can no longer be observed.</summary>
-    internal void Abandon() => RemoveOldest(_open.Count);
+    internal void Abandon()
+    {
+        RemoveOldest(_open.Count);
+        _withdrawal = null;
+    }
 
-    private void AwaitApply(Batch batch, ulong index, ulong term)
+    /// <summary>Call only when no signed batch can commit any more.</summary>
+    private void SignAgain()
+    {
+        Expire();
+        for (int i = 0; _withdrawal is { Cause: var cause } && i < _submitted; i++)
+        {
+            _open[i].RemoveBlocked(cause, group);
+        }
+
+        (_submitted, _withdrawal) = (0, null);
+    }
+
+    private void AwaitApply(OwnBatch batch, ulong index, ulong term)
     {
         foreach ((ulong correlation, bool hasIdentity) in batch.Waiters)
         {
@@ -140,7 +183,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
         _submitted = int.Max(0, _submitted - count);
     }
 
-    private void CompleteAsUnknown(Batch batch)
+    private void CompleteAsUnknown(OwnBatch batch)
     {
         foreach ((ulong correlation, _) in batch.Waiters)
         {
@@ -148,17 +191,5 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
         }
 
         batch.Waiters.Clear();
-    }
-
-    private sealed class Batch
-    {
-        internal ByteBuffer Body { get; } = new();
-
-        /// <summary>One for each command, or none after the deadline.</summary>
-        internal List<(ulong Correlation, bool HasIdentity)> Waiters { get; } = [];
-
-        internal ulong Number { get; set; }
-
-        internal long Deadline { get; set; }
     }
 }

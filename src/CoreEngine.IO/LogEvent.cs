@@ -30,6 +30,7 @@ internal enum LogEvent
     DuplicateGroupName = 2006,
     CommandFailed = 2007,
     KeyTableFilling = 2008,
+    FaultToleranceLost = 2020,
     ValidatorsDisagree = 2030,
     PeerDisconnected = 2100,
     PeerUnreachable = 2101,

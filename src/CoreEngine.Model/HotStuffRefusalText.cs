@@ -34,6 +34,22 @@ internal static class HotStuffRefusalText
             "bounded waiting",
             "HotStuff needs more than two thirds of the members, and fewer are reachable; start them or repair the "
             + "network"),
+        RefusalCode.KeyNotLoaded => new(
+            "the private keys of enough members", "whether the new members could vote and sign", "progress and proofs",
+            "replica {0} lacks its new or its previous key, or has retired it; load both there "
+            + "(GroupKeys.AddSigner, or 'coreengine admin reload-keys'), or give it a fresh one"),
+        RefusalCode.MemberUnreachable => new(
+            "an answer from a quorum of the new members", "whether they could commit", "progress",
+            "the new members would lack a quorum, because replica {0} does not answer; start it and check its "
+            + "address, or set AllowLagging"),
+        RefusalCode.MemberLags => new(
+            "a quorum of new members that have the log", "when they could commit", "progress",
+            "the new members would lack a quorum, because replica {0} lacks {1} entries; it is fetching them, so "
+            + "retry, or set AllowLagging"),
+        RefusalCode.HandoverPending => new(
+            "the previous signers' endorsement", "whether the new members could sign", "proofs and snapshots",
+            "the last change has not been endorsed; run the members with their previous keys too or, if those are "
+            + "lost, call RestartSignersAsync on every member"),
         _ => new(
             "the signature of the replica that opened the session",
             "whether the request comes from the session's client",

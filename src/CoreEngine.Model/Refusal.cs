@@ -239,6 +239,18 @@ public enum RefusalCode : byte
     /// <summary>This replica cannot reach a quorum of the HotStuff group.</summary>
     TooFewReachable = 145,
 
+    /// <summary>A replica cannot sign with a key that a reconfiguration needs. Argument: the replica.</summary>
+    KeyNotLoaded = 146,
+
+    /// <summary>A reconfiguration needs a replica that does not answer. Argument: the replica.</summary>
+    MemberUnreachable = 147,
+
+    /// <summary>A reconfiguration needs a replica that lags. Arguments: the replica, its missing entries.</summary>
+    MemberLags = 148,
+
+    /// <summary>The previous checkpoint signers have not endorsed the current members.</summary>
+    HandoverPending = 149,
+
     /// <summary>A proof was requested from a group without keys.</summary>
     NoKeys = 150,
 

@@ -203,7 +203,7 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "whether a later one can be written",
             "bounded log",
             "the state machine threw or the disk is full; the log and Group.Problems name the cause"),
-        >= RefusalCode.NotSupportedByProtocol and <= RefusalCode.TooFewReachable => HotStuffRefusalText.Of(code),
+        >= RefusalCode.NotSupportedByProtocol and <= RefusalCode.HandoverPending => HotStuffRefusalText.Of(code),
         >= RefusalCode.NoKeys and <= RefusalCode.SnapshotsDiffer => CheckpointRefusalText.Of(code),
         >= RefusalCode.ForeignFeedPosition and <= RefusalCode.TooManyFeedConsumers => FeedRefusalText.Of(code),
         >= RefusalCode.NotDeployed and <= RefusalCode.NotSerializable => ReleaseRefusalText.Of(code),

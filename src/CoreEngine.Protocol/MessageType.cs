@@ -96,6 +96,12 @@ internal enum MessageType : byte
     /// <summary>The requested records, or none if they are unavailable.</summary>
     HotStuffSyncReply = 82,
 
+    /// <summary>Asks whether the peer holds the private key for the public key in the body.</summary>
+    HotStuffKeyQuery = 86,
+
+    /// <summary>The same public key, with the answer in the sequence field.</summary>
+    HotStuffKeyReply = 87,
+
     /// <summary>Asks a peer for the certificate of its newest snapshot.</summary>
     SnapshotQuery = 88,
 

@@ -1,5 +1,7 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.HotStuff;
@@ -16,24 +18,106 @@ public sealed partial class Group
     /// <summary>The latest 256 proofs of misbehavior that this replica has seen. They survive restarts.</summary>
     public IReadOnlyList<Evidence> Evidence => (_runtime.Driver as HotStuffDriver)?.Evidence.All ?? [];
 
+    /// <summary>The members' approvals of lists that are not in effect, by replica ID. Empty for a Raft group.
+    /// </summary>
+    public IReadOnlyList<MembershipApproval> PendingApprovals => _runtime.Driver is HotStuffDriver driver
+        ? MembershipApproval.Of(driver.Ledger.State)
+        : [];
+
     /// <summary>Approves new members, keys or addresses for a HotStuff group. The change takes effect once more members
-    /// than <see cref="HotStuffStatus.ToleratedFaults"/> have approved the same list.</summary>
+    /// than <see cref="HotStuffStatus.ToleratedFaults"/> have approved the same list. It is refused unless a quorum of
+    /// the list is reachable, has caught up and holds its keys, or if it undoes a change made during the call.
+    /// </summary>
     /// <param name="members">The complete new membership, each with its <see cref="Member.Key"/>.</param>
     /// <param name="cancellationToken">Stops the wait, not the approval.</param>
-    /// <returns>Committed once the list is in effect. After Unknown the approval may stand until the epoch ends;
-    /// approve the current <see cref="Members"/> to withdraw it.</returns>
+    /// <returns>Committed once the list is in effect and, if this replica stays a member, the old keys are no longer
+    /// needed. After Unknown the approval may stand until the epoch ends; approve the current <see cref="Members"/> to
+    /// withdraw it.</returns>
     /// <exception cref="ArgumentException">The list is empty, or a member is invalid or listed twice.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
     public Task<MembershipOutcome> ReconfigureAsync(
         IReadOnlyList<Member> members, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(members);
-        if (_runtime.Driver is not HotStuffDriver driver)
+        return _runtime.Driver is HotStuffDriver driver
+            ? ApproveAsync(driver, members, driver.Ledger.State.Roster, null, cancellationToken)
+            : RefuseChange(new Refusal(RefusalCode.NotSupportedByProtocol));
+    }
+
+    /// <summary>Approves the list that results from applying a change to a HotStuff group's current members. An
+    /// approval that has not taken effect within the proposal timeout is withdrawn.</summary>
+    /// <param name="change">Quorum sizes and joint consensus are not supported.</param>
+    /// <param name="cancellationToken">Stops the wait, not the approval.</param>
+    /// <returns>Committed once the list is in effect and, if this replica stays a member, the old keys are no longer
+    /// needed.</returns>
+    /// <inheritdoc cref="ReconfigureAsync(IReadOnlyList{Member}, CancellationToken)" path="/exception"/>
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
+    public Task<MembershipOutcome> ReconfigureAsync(
+        MembershipChange change, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(change);
+        if (_runtime.Driver is not HotStuffDriver driver
+            || change is not { ElectionSize: null, CommitSize: null, StaysJoint: false, Leave: false })
         {
-            return Task.FromResult(new MembershipOutcome(Outcome.Refused, 0, new(RefusalCode.NotSupportedByProtocol)));
+            return RefuseChange(new Refusal(RefusalCode.NotSupportedByProtocol));
         }
 
-        var roster = Roster.Of(_runtime.Options.Keys!.Trusted.Scheme, members);
-        return RequestAsync(done => driver.Reconfigurations.Start(roster, done), cancellationToken);
+        // A replica that was just removed is accepted, because the other approvals may have sufficed.
+        LedgerState state = driver.Ledger.State;
+        Roster basis = state.Roster;
+        if (change.Remove.Where(id => basis.KeyOf(id) is null).Except(state.Removed).ToArray() is [uint unknown, ..])
+        {
+            return RefuseChange(new Refusal(RefusalCode.NoSuchMember, unknown));
+        }
+
+        uint[] replaced = [.. change.Remove, .. change.Set.Select(static member => member?.Replica ?? 0)];
+        if (change.Set.Any(member => member is not null && change.Remove.Contains(member.Replica)))
+        {
+            throw new ArgumentException("A replica is both set and removed. List it once.", nameof(change));
+        }
+
+        Member[] members = [.. basis.ToMembers().Where(member => !replaced.Contains(member.Replica)), .. change.Set];
+        return ApproveAsync(driver, members, basis, change, cancellationToken);
+    }
+
+    /// <summary>Votes to let a HotStuff group's members sign checkpoints although the previous members never endorsed
+    /// them, because their keys are lost. It takes effect once every member has voted. From then on, verifiers and
+    /// joining replicas must trust the current members' keys, since earlier ones no longer lead to them.</summary>
+    /// <returns>Committed once the members sign checkpoints, and without a vote if they already do. After Unknown the
+    /// vote may stand.</returns>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public Task<MembershipOutcome> RestartSignersAsync(CancellationToken cancellationToken = default) =>
+        _runtime.Driver is not HotStuffDriver driver
+            ? RefuseChange(new Refusal(RefusalCode.NotSupportedByProtocol))
+            : RequestAtOnceAsync(
+                done => _runtime.Checkpoints!.Handover.Restart(
+                    () => done.SetResult(new(Outcome.Committed, driver.Ledger.State.EpochIndex, default)),
+                    _ => done.SetResult(new(Outcome.Unknown, 0, default))),
+                cancellationToken);
+
+    private static Task<MembershipOutcome> RefuseChange(Refusal refusal) =>
+        Task.FromResult(new MembershipOutcome(Outcome.Refused, 0, refusal));
+
+    private Task<MembershipOutcome> ApproveAsync(
+        HotStuffDriver driver,
+        IReadOnlyList<Member> members,
+        Roster basis,
+        MembershipChange? change,
+        CancellationToken cancellationToken)
+    {
+        var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, change);
+        return RequestAtOnceAsync(done => driver.Reconfigurations.Start(request, done), cancellationToken);
+    }
+
+    /// <summary>Does not wait for a pending handover of the signers, which the request may be meant to repair.
+    /// </summary>
+    private Task<MembershipOutcome> RequestAtOnceAsync(
+        Action<TaskCompletionSource<MembershipOutcome>> start, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        var done = new TaskCompletionSource<MembershipOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _runtime.Inbox.Post(() => start(done), refusal => done.SetResult(new(Outcome.Refused, 0, refusal)));
+        return done.Task.WaitAsync(cancellationToken);
     }
 }

@@ -82,9 +82,13 @@ internal static class LogFormat
     /// the superblock when a document opens.</summary>
     internal const uint RevisedDocuments = 1024;
 
+    /// <summary>A HotStuff group's log may start a new chain of signers, which 0.2.0 would ignore.</summary>
+    internal const uint RestartedSigners = 16384;
+
     /// <summary>The features that are marked only once they are used.</summary>
     internal const uint IncompatibleOnUse =
-        ReclaimedSpace | TimedDocuments | HotStuffGroups | DeletedGroups | ExtendedSnapshots | RevisedDocuments;
+        ReclaimedSpace | TimedDocuments | HotStuffGroups | DeletedGroups | ExtendedSnapshots | RevisedDocuments
+        | RestartedSigners;
 
     private const string SegmentPrefix = "seg-";
 

@@ -48,6 +48,8 @@ public sealed class GroupKeys
         }
     }
 
+    internal bool Holds(VerifyingKey key) => Array.Exists(_signers, signer => signer.Key == key);
+
     /// <summary>Returns the private key that the ring names for this replica, or null if there is none.</summary>
     internal ISigner? SignerFor(KeyRing ring)
     {

@@ -18,7 +18,7 @@ internal enum CheckpointAction : byte
     /// <summary>Raft only: a replica's public key.</summary>
     Announce = 5,
 
-    /// <summary>Raft only: see <see cref="SignerSet.Replace"/>.</summary>
+    /// <summary>See <see cref="SignerSet.Replace"/>. With HotStuff it is a member's vote and has no body.</summary>
     ReplaceSigners = 6,
 
     /// <summary>Raft only: restarts the history here, for a replica whose snapshot was taken without keys.</summary>

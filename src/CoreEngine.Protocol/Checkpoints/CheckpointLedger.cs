@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Numerics;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
@@ -12,6 +13,15 @@ namespace CoreEngine.Protocol.Checkpoints;
 internal sealed class CheckpointLedger(KeyRing genesis, bool isByzantine)
 {
     private const ulong FormatVersion = 1;
+
+    /// <summary>HotStuff only: who has voted for a new chain since the last snapshot, which stores no votes.</summary>
+    private HashSet<uint>? _restartVotes;
+
+    /// <summary>HotStuff only: finds the members' encoded keys in the record that ends a block.</summary>
+    internal Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>>? RingAt { get; init; }
+
+    /// <summary>This process has seen HotStuff's members start a new chain, which 0.2.0 would not replay.</summary>
+    internal bool HasRestartedChain { get; private set; }
 
     /// <summary>The section of a snapshot from a backup: the history starts after it, with the initial keys.</summary>
     internal static ReadOnlySpan<byte> NewHistory => [0];
@@ -125,12 +135,9 @@ internal sealed class CheckpointLedger(KeyRing genesis, bool isByzantine)
     private bool Execute(ReadOnlySpan<byte> record)
     {
         _ = EntryCodec.TryRead(RecordHeader.Read(record), record, out Entry entry);
-        if ((entry.Flags & EntryFlags.NoOp) != 0 && BitOperations.PopCount(SnapshotRequests) >= Signers.Ring.Quorum)
+        if ((entry.Flags & EntryFlags.NoOp) != 0)
         {
-            // HotStuff can resume only at the end of a block, which this entry marks.
-            SnapshotRequests = 0;
-            SnapshotRound = NewRound(record);
-            return true;
+            return EndBlock(record);
         }
 
         if (entry.Identity is not { Kind: EntryFlags.SessionControl, Control: SessionControl.Checkpoint })
@@ -143,7 +150,8 @@ internal sealed class CheckpointLedger(KeyRing genesis, bool isByzantine)
         uint replica = (uint)reader.Number(uint.MaxValue);
         ulong basis = reader.Number();
         ReadOnlySpan<byte> body = reader.Bytes(Signature.Bytes + SignerChain.RingBytesMax);
-        bool isAllowed = !isByzantine || (replica == entry.Origin.Replica && action <= CheckpointAction.Endorse);
+        bool isAllowed = !isByzantine || (replica == entry.Origin.Replica
+            && action is <= CheckpointAction.Endorse or CheckpointAction.ReplaceSigners);
         if (!reader.IsComplete || !isAllowed)
         {
             return Reject();
@@ -155,7 +163,58 @@ internal sealed class CheckpointLedger(KeyRing genesis, bool isByzantine)
             return true;
         }
 
+        if (isByzantine && action == CheckpointAction.ReplaceSigners)
+        {
+            return VoteForRestart(replica, basis, body);
+        }
+
         return History is not null && Dispatch(action, Signers.Ring.IndexOf(replica), basis, body, record);
+    }
+
+    private bool EndBlock(ReadOnlySpan<byte> record)
+    {
+        if (BitOperations.PopCount(SnapshotRequests) >= Signers.Ring.Quorum)
+        {
+            // HotStuff can resume only at the end of a block, which this entry marks.
+            SnapshotRequests = 0;
+            SnapshotRound = NewRound(record);
+            _restartVotes = null;
+            return true;
+        }
+
+        return _restartVotes is not null && RingAt is not null && TryRestartChain(RingAt(record), _restartVotes);
+    }
+
+    private bool VoteForRestart(uint replica, ulong basis, ReadOnlySpan<byte> body)
+    {
+        if (!body.IsEmpty)
+        {
+            return Reject();
+        }
+
+        if (basis == Signers.Ring.Epoch)
+        {
+            _restartVotes ??= [];
+            _ = _restartVotes.Add(replica);
+        }
+
+        return false;
+    }
+
+    /// <summary>Needs the vote of every member, which also shows that none runs 0.2.0 and ignores this rule.</summary>
+    private bool TryRestartChain(ReadOnlySpan<byte> ring, HashSet<uint> votes)
+    {
+        for (int offset = 1; offset < ring.Length; offset += MemberKey.Bytes)
+        {
+            if (!votes.Contains(MemberKey.Read(ring[offset..]).Replica))
+            {
+                return false;
+            }
+        }
+
+        bool isRestarted = Digest.Of(ring) != Signers.Ring.Digest && HandOver(Signers.Replace(ring));
+        HasRestartedChain |= isRestarted;
+        return isRestarted;
     }
 
     private bool Dispatch(
@@ -233,6 +292,7 @@ internal sealed class CheckpointLedger(KeyRing genesis, bool isByzantine)
         }
 
         Signers = next;
+        _restartVotes = null;
         HasNewCommands |= Round is { Certificate: null };
         Round = null;
         SnapshotRound = null;

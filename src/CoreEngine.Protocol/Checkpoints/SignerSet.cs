@@ -111,7 +111,7 @@ internal sealed class SignerSet(SignerChain chain, KeyRing ring)
         return new SignerSet(chain.Extend(next, endorsements), next) { Announced = Announced };
     }
 
-    /// <summary>Raft only: starts a new chain because too few signers are left to endorse the new keys.</summary>
+    /// <summary>Starts a new chain because too few signers are left to endorse the new keys.</summary>
     internal SignerSet Replace(ReadOnlySpan<byte> encoded) =>
         ReadNext(encoded) is { } next ? new SignerSet(new SignerChain(next), next) { Announced = Announced } : this;
 

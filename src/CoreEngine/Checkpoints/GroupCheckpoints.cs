@@ -35,7 +35,10 @@ internal sealed class GroupCheckpoints
         _snapshots = snapshots;
         _lastAtOpen = group.Suffix.LastIndex;
         var scope = new SigningScope(group.Shard.Log.Identity.Cluster, group.Id, 0);
-        _ledger = new CheckpointLedger(group.Options.Keys!.Trusted.CreateRing(scope), byzantine is not null);
+        _ledger = new CheckpointLedger(group.Options.Keys!.Trusted.CreateRing(scope), byzantine is not null)
+        {
+            RingAt = byzantine is null ? null : byzantine.RingAt,
+        };
         _outbox = new CheckpointOutbox(group, queue);
         SnapshotAgreement? agreement = byzantine is null ? null : new SnapshotAgreement(group.Shard, group, _ledger);
         snapshots.Signed = new SignedSnapshots(_ledger, agreement);

@@ -1,3 +1,4 @@
+using System;
 using CoreEngine.Model.Signing;
 
 namespace CoreEngine.Checkpoints;
@@ -10,4 +11,10 @@ internal interface IByzantineDriver
 
     /// <summary>Peers claim to have trimmed entries that this replica lacks.</summary>
     bool NeedsSnapshot { get; }
+
+    /// <summary>Whether a replica may download this one's snapshots.</summary>
+    bool MayFetch(uint replica);
+
+    /// <summary>The encoded keys of the membership after the block that a log record ends.</summary>
+    ReadOnlySpan<byte> RingAt(ReadOnlySpan<byte> marker);
 }

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Context;
 using CoreEngine.IO;
+using CoreEngine.IO.Log;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using CoreEngine.Protocol.Checkpoints;
@@ -24,7 +25,13 @@ internal sealed class SignerHandover(
     private bool _lacksKey;
     private int _remaining;
 
-    private KeyRing Current => ledger.Signers.Ring;
+    /// <summary>HotStuff only: until then this replica votes for a new chain.</summary>
+    private long _restartUntilNs;
+
+    /// <summary>HotStuff only: when a pending handover is logged as overdue, or 0 if none is pending.</summary>
+    private long _overdueAtNs;
+
+    internal KeyRing Current => ledger.Signers.Ring;
 
     /// <summary>Delays a membership change until the previous one is endorsed, since it may remove the endorsers.
     /// </summary>
@@ -39,8 +46,21 @@ internal sealed class SignerHandover(
         _waiters.Enqueue((start, refuse, group.Shard.Now + (group.Shard.ProposalTimeoutNs / 2)));
     }
 
+    /// <summary>HotStuff only: votes to make the members the signers without the previous signers' endorsement.
+    /// </summary>
+    internal void Restart(Action settled, Action<Refusal> unsettled)
+    {
+        _restartUntilNs = Target().Digest == Current.Digest ? 0 : group.Shard.Now + group.Shard.ProposalTimeoutNs;
+        Defer(settled, unsettled);
+    }
+
     internal void ReleaseWaiters()
     {
+        if (ledger.HasRestartedChain)
+        {
+            group.Shard.Log.RequireFeature(LogFormat.RestartedSigners);
+        }
+
         while (_waiters.TryPeek(out var waiter))
         {
             bool isSettled = Target().Digest == Current.Digest && !_lacksKey;
@@ -84,10 +104,16 @@ internal sealed class SignerHandover(
         KeyRing target = Target();
         if (target.Digest == Current.Digest)
         {
+            (_restartUntilNs, _overdueAtNs) = (0, 0);
             return;
         }
 
         ulong key = target.Digest.First ^ Current.Epoch;
+        if (byzantine is not null)
+        {
+            WatchPendingHandover(key);
+        }
+
         if (byzantine is null && _remaining < SignerChain.EndorsementsNeeded(Current, isByzantine: false))
         {
             if (outbox.IsDue(OutboxSlot.Handover, key))
@@ -106,6 +132,28 @@ internal sealed class SignerHandover(
         {
             outbox.Propose(
                 OutboxSlot.Handover, CheckpointEntries.Endorse(self, signer, Current, target, ledger.IsByzantine));
+        }
+    }
+
+    private void WatchPendingHandover(ulong key)
+    {
+        _overdueAtNs = _overdueAtNs == 0 ? group.Shard.Now + group.Shard.ProposalTimeoutNs : _overdueAtNs;
+        if (outbox.HasReached(_overdueAtNs))
+        {
+            _overdueAtNs = long.MaxValue;
+            outbox.Log(
+                LogEvent.CheckpointSignersLost,
+                "too few previous members have endorsed the current ones, so there are no proofs or snapshots. Run "
+                + "the members with their previous keys too or, if those are lost, call Group.RestartSignersAsync "
+                + "('coreengine admin restart-signers') on every member");
+        }
+
+        if (group.Shard.Now < _restartUntilNs && group.Shard.Log.TryUseFeatures(LogFormat.RestartedSigners)
+            && outbox.IsDue(OutboxSlot.Reset, key))
+        {
+            outbox.Propose(
+                OutboxSlot.Reset,
+                CheckpointEntries.Encode(CheckpointAction.ReplaceSigners, _keys.Replica, Current.Epoch));
         }
     }
 

@@ -102,7 +102,7 @@ internal sealed class SnapshotFetcher(
     {
         if (type is MessageType.SnapshotQuery or MessageType.SnapshotChunkRequest)
         {
-            return driver.Ring.IndexOf(from) < 0 ? ReceiveResult.Stranger : UploadTo(from).Receive(type, body);
+            return driver.MayFetch(from) ? UploadTo(from).Receive(type, body) : ReceiveResult.Stranger;
         }
 
         if (from == _source && type == MessageType.SnapshotOffer && _isQuerying)

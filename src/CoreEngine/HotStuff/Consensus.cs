@@ -118,6 +118,14 @@ internal sealed class Consensus : IHotStuffHost
         }
     }
 
+    internal KeyState StateOf(VerifyingKey key)
+    {
+        bool hasStopped = _signer?.Key == key && !Core.IsVoting;
+        return !_group.Options.Keys!.Holds(key) ? KeyState.Missing
+            : hasStopped || _votes.IsRetired(key) ? KeyState.Retired
+            : KeyState.Usable;
+    }
+
     /// <summary>Resumes from the ledger as after a crash, when blocks may have been skipped.</summary>
     internal void Restart()
     {
@@ -130,6 +138,14 @@ internal sealed class Consensus : IHotStuffHost
         if (Ring == _ledger.State.Ring)
         {
             return;
+        }
+
+        if (Ring.Faults > 0 && _ledger.State.Ring.Faults == 0)
+        {
+            Log(
+                LogEvent.FaultToleranceLost,
+                "with fewer than four members the group tolerates no fault: one that stops halts it, and one that "
+                + "lies can change its members. Add members until there are four");
         }
 
         CreateCore();

@@ -26,6 +26,9 @@ internal sealed class GroupLinks(
 
     internal List<PeerReport> Peers { get; } = [];
 
+    /// <summary>The replicas that this one was asked to add. They may fetch the log and snapshots.</summary>
+    internal uint[] Invited { get; set; } = [];
+
     internal long QuorumContactNs { get; private set; }
 
     /// <summary>A quorum of voting members has reported within an election timeout.</summary>
@@ -45,19 +48,27 @@ internal sealed class GroupLinks(
         _ = shard.TrySend(isBulk ? Lane.Bulk : Lane.Control, header, body, default);
     }
 
+    internal bool IsMemberOrInvited(uint replica) =>
+        ledger.State.Ring.IndexOf(replica) >= 0 || Invited.AsSpan().Contains(replica);
+
     /// <summary>The last index that a replica may fetch, or 0 if it may fetch nothing.</summary>
     internal ulong LastIndexFor(uint replica) =>
-        ledger.State.Ring.IndexOf(replica) >= 0 ? group.Suffix.LastIndex
+        IsMemberOrInvited(replica) ? group.Suffix.LastIndex
         : ledger.State.Removed.Contains(replica) ? ledger.State.EpochIndex - 1
         : 0;
 
-    /// <summary>Tells current and just removed members which entries this replica has.</summary>
+    /// <summary>Tells current, invited and just removed members which entries this replica has.</summary>
     internal void Announce()
     {
         KeyRing ring = ledger.State.Ring;
         for (int i = 0; i < ring.Count; i++)
         {
             Announce(ring[i].Replica);
+        }
+
+        foreach (uint replica in Invited)
+        {
+            Announce(replica);
         }
 
         foreach (uint replica in ledger.State.Removed)

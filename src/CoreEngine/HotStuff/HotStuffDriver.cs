@@ -35,7 +35,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         Links = new GroupLinks(loop.Shard, loop.Peers, group.Context, Ledger, settings, () => Consensus!.Core.IsVoting);
         Batches = new OwnBatches(loop, group);
         Reads = new OrderedReads(loop.Shard, group.Context, Batches);
-        Reconfigurations = new Reconfigurations(loop.Shard, loop.Requests, Ledger, Batches);
+        Reconfigurations = new Reconfigurations(loop, group, this);
         Consensus = new Consensus(loop.Shard, group, recovered.Votes, this, _dropped);
         CatchUp = new CatchUp(loop.Shard, group.Context, Links, Consensus);
         SyncServer = new SyncServer(loop.Shard, group, Links);
@@ -92,6 +92,13 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         : !Links.HasQuorum ? RefusalCode.TooFewReachable
         : RefusalCode.None);
 
+    public bool MayFetch(uint replica) => Links.IsMemberOrInvited(replica);
+
+    public ReadOnlySpan<byte> RingAt(ReadOnlySpan<byte> marker) =>
+        BlockMarker.TryRead(marker, out var read) && LedgerState.TryReadRoster(read.State, out _, out var roster)
+            ? roster[..(1 + (roster[0] * MemberKey.Bytes))]
+            : default;
+
     public void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         try
@@ -113,6 +120,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             Links.Announce();
             Consensus.CheckKey();
             CatchUp.Check();
+            Reconfigurations.Readiness?.Poll();
             Batches.Expire();
             _rejected.WithdrawIfBlocked();
             Reads.Expire(Obstacle);
@@ -269,6 +277,24 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             MessageType.HotStuffSyncReply => CatchUp.Receive(peer, header.Sequence, body),
             MessageType.HotStuffBatch => _rejected.ReceiveBatch(header, body),
             MessageType.HotStuffRejection => _rejected.ReceiveRejection(header, body),
+            MessageType.HotStuffKeyQuery or MessageType.HotStuffKeyReply => ReceiveKey(header, body),
             _ => Consensus.Receive(header, body),
         };
+
+    private DropReason ReceiveKey(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        if (body.Length != VerifyingKey.Bytes)
+        {
+            return DropReason.Malformed;
+        }
+
+        var key = VerifyingKey.Read(body);
+        if ((MessageType)header.Type == MessageType.HotStuffKeyReply)
+        {
+            return Reconfigurations.Readiness?.Receive(header.From, key, header.Sequence) ?? DropReason.Stale;
+        }
+
+        Links.Send(header.From, MessageType.HotStuffKeyReply, (ulong)Consensus.StateOf(key), body);
+        return DropReason.None;
+    }
 }

@@ -28,6 +28,9 @@ internal sealed class LedgerState(Roster roster)
     /// <summary>By member index, the digest of the roster that the member has approved, or default.</summary>
     private Digest[] _approvals = new Digest[roster.Ring.Count];
 
+    /// <summary>Any thread. The array is replaced, never changed.</summary>
+    internal Approval[] Approvals { get; private set; } = [];
+
     internal Roster Roster { get; private set; } = roster;
 
     internal KeyRing Ring => Roster.Ring;
@@ -153,6 +156,7 @@ internal sealed class LedgerState(Roster roster)
 
         Digest digest = reader.Rest.SequenceEqual(Roster.Encoded) ? default : Digest.Of(reader.Rest);
         _approvals[Ring.IndexOf(origin)] = digest;
+        Publish(origin, digest, reader.Rest.ToArray());
         bool isApproved = digest != default && _approvals.AsSpan().Count(digest) > Ring.Faults;
         return isApproved ? Roster.Read(Ring, epoch + 1, reader.Rest) : null;
     }
@@ -161,9 +165,15 @@ internal sealed class LedgerState(Roster roster)
     {
         Removed = [.. Ring.Members.Select(static key => key.Replica).Where(id => next.Ring.IndexOf(id) < 0)];
         (Roster, EpochIndex, TermOffset) = (next, firstIndex, lastTerm);
-        _approvals = new Digest[next.Ring.Count];
+        (_approvals, Approvals) = (new Digest[next.Ring.Count], []);
         _core.Clear();
     }
+
+    private void Publish(uint replica, Digest digest, byte[] list) => Approvals =
+    [
+        .. Approvals.Where(other => other.Replica != replica).Append(new(replica, digest, list))
+            .Where(static each => each.Digest != default).OrderBy(static each => each.Replica),
+    ];
 
     private bool TryReadLists(ref ByteReader reader)
     {
@@ -175,6 +185,7 @@ internal sealed class LedgerState(Roster roster)
             }
 
             _approvals[i] = digest.IsEmpty ? default : Digest.Read(digest);
+            Publish(Ring[i].Replica, _approvals[i], []);
         }
 
         while (!reader.IsAtEnd)
@@ -190,3 +201,6 @@ internal sealed class LedgerState(Roster roster)
         return true;
     }
 }
+
+/// <summary>A member's standing approval. Its list is not stored, so it is empty after a restart.</summary>
+internal sealed record Approval(uint Replica, Digest Digest, byte[] List);

@@ -5,6 +5,7 @@ using System.Text;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using CoreEngine.Peers;
+using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Wire;
 
@@ -88,8 +89,24 @@ internal sealed class Roster
     {
         int kept = next.Ring.Members.Count(member => Ring.IndexOf(member.Replica) >= 0);
         int required = Ring.Faults + 1 + int.Min(Ring.Faults, next.Ring.Faults);
+        required = int.Max(required, SignerChain.EndorsementsNeeded(Ring, isByzantine: true));
         return kept >= required ? default : new(RefusalCode.TooFewMembersKept, (ulong)kept, (ulong)required);
     }
+
+    internal bool IsSameAs(Roster other) => Encoded.SequenceEqual(other.Encoded);
+
+    internal MemberKey? KeyOf(uint replica) => RowOf(replica).Key;
+
+    /// <summary>Gives the members without an address the one that they have in another roster.</summary>
+    internal Roster WithAddressesOf(Roster stored) => new(
+        Ring, [.. _addresses.Select((own, i) => own.Length > 0 ? own : stored.RowOf(Ring[i].Replica).Address)]);
+
+    /// <summary>Whether every member that a change added, removed or altered is here as the change left it.</summary>
+    internal bool KeepsChange(Roster before, Roster after) => before.Ring.Members.Concat(after.Ring.Members)
+        .Select(static key => key.Replica)
+        .All(id => before.RowOf(id) == after.RowOf(id) || RowOf(id) == after.RowOf(id));
+
+    internal Member[] ToMembers() => Array.ConvertAll(ToConfiguration(0).Members.ToArray(), Member.Of);
 
     internal Configuration ToConfiguration(ulong firstIndex)
     {
@@ -103,6 +120,9 @@ internal sealed class Roster
         };
     }
 
+    private (MemberKey? Key, string Address) RowOf(uint replica) =>
+        Ring.IndexOf(replica) is >= 0 and int i ? (Ring[i], _addresses[i]) : (null, string.Empty);
+
     private static string? ErrorOf(Member? member) => member switch
     {
         null => "The list of members contains null.",
@@ -110,6 +130,8 @@ internal sealed class Roster
             $"Replica {member.Replica} needs its own key. Set Member.Key to GroupKeys.Member of that replica.",
         not { Kind: MemberKind.Voter, Weight: 1, Domain: 0 } =>
             $"Replica {member.Replica} must be a voter of weight 1 without a failure domain in a HotStuff group.",
+        { Priority: not Configuration.PriorityDefault } =>
+            $"Replica {member.Replica} has a priority, but HotStuff's members lead in turn. Leave Priority unset.",
         { Address: { } address } when MemberAddress.IsWildcard(address) || address.Port == 0 =>
             $"Replica {member.Replica} has the address {address}. Use one that the other replicas can connect to.",
         _ => null,

@@ -219,7 +219,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     }
 
     /// <summary>Runs an action in the group's next turn, unless the group stops first.</summary>
-    private void Post(Action start, Action<Refusal> refuse)
+    internal void Post(Action start, Action<Refusal> refuse)
     {
         if (_context.IsStopped(out Refusal refusal))
         {

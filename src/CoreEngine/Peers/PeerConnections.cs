@@ -90,6 +90,15 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
         }
     }
 
+    /// <summary>Dials a replica that is about to become a member, until <see cref="LinkEnded"/>.</summary>
+    internal void Invite(ConfigurationMember member)
+    {
+        if (!_wanted.Contains(member.Replica) && !peers.IsLinked(member.Replica))
+        {
+            Reach(member, AddressIn(member));
+        }
+    }
+
     /// <summary>Schedules a disconnected replica to be dropped, unless a group still needs it.</summary>
     internal void LinkEnded(uint replica) => Leave(Configuration.None, replica);
 

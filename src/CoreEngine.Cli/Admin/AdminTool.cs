@@ -45,6 +45,7 @@ internal static class AdminTool
             transfer, Add(), Remove(), Replace(), Snapshot(), Rebuild(), ForceRecover(),
             Proof(), Evidence(), RotateKey(),
             Plain("reload-keys", "Makes the replica load new private keys and shares from its key directory."),
+            Plain("restart-signers", "HotStuff: votes to sign without the endorsement of previous keys that are lost."),
             Plain("withdraw", "HotStuff: cancels this member's approval of a change that is not in effect yet."),
         });
     }

@@ -20,7 +20,9 @@ internal static class HotStuffAdmin
             ("REMOVE", 2, true) => RemoveAsync(group, words[1]),
             ("ROTATE-KEY", 2, true) => RotateAsync(group, words[1]),
             ("WITHDRAW", 1, true) => ApproveAsync(group, group.Members.Members),
-            ("ADD", 4, false) or ("ROTATE-KEY" or "WITHDRAW", _, false) => Fail(
+            ("RESTART-SIGNERS", 1, true) => AdminCommand.ChangeAsync(
+                group.RestartSignersAsync, "UNKNOWN this member has voted; run the command on every member").AsTask(),
+            ("ADD", 4, false) or ("ROTATE-KEY" or "WITHDRAW" or "RESTART-SIGNERS", _, false) => Fail(
                 "ERR this needs a HotStuff group; a Raft replica announces its own key when it joins or reloads keys"),
             _ => null,
         };

@@ -39,7 +39,7 @@ internal sealed class ByzantineReplica : IDisposable
 
     internal bool IsHonest { get; }
 
-    internal GroupKeys Keys { get; }
+    internal GroupKeys Keys { get; set; }
 
     internal Member Member => new() { Replica = Id, Key = Keys.Member };
 

@@ -145,7 +145,8 @@ internal sealed class ChangeReadiness
             : _keys.GetValueOrDefault((key.Replica, key.Key));
         return state switch
         {
-            KeyState.Unknown => mayLag ? default : new(RefusalCode.MemberUnreachable, key.Replica),
+            KeyState.Unknown when mayLag && !(MayWait && _loop.Peers.IsLinked(key.Replica)) => default,
+            KeyState.Unknown => new(RefusalCode.MemberUnreachable, key.Replica),
             _ when state < needed => new(RefusalCode.KeyNotLoaded, key.Replica),
             _ when !mayLag && peer!.LastIndex < _requiredIndex =>
                 new(RefusalCode.MemberLags, key.Replica, _requiredIndex - peer.LastIndex),

@@ -1,3 +1,5 @@
+using System.Linq;
+
 namespace CoreEngine.Simulation;
 
 /// <summary>Whether a group has begun, or could: a group begins when all its founders have met.</summary>
@@ -16,16 +18,8 @@ internal static class BootstrapPhase
     }
 
     /// <summary>No founder's disk was ever harmed: they can still meet.</summary>
-    internal static bool AreDisksSound(World world)
-    {
-        bool sound = true;
-        foreach (SimulatedReplica replica in world.Replicas)
-        {
-            sound &= !IsInitialMember(world, replica) || !replica.Disk.Faults.IsHarmed;
-        }
-
-        return sound;
-    }
+    internal static bool AreDisksSound(World world) =>
+        world.Replicas.All(replica => !IsInitialMember(world, replica) || !replica.Disk.Faults.IsHarmed);
 
     /// <summary>The group begins with it.</summary>
     internal static bool IsInitialMember(World world, SimulatedReplica replica) =>

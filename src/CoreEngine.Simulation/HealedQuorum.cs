@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Peers;
 using CoreEngine.Protocol.Log;
@@ -74,15 +75,9 @@ internal sealed class HealedQuorum
     internal static bool[]? All(World world)
     {
         var all = new HealedQuorum(world);
-        foreach (Configuration configuration in all._inPlay)
+        if (all.Voters().Any(row => IsLost(world[row.Replica], row)))
         {
-            foreach (ConfigurationMember row in configuration.Members)
-            {
-                if ((row.IsVoter || row.IsOutgoingVoter) && IsLost(world[row.Replica], row))
-                {
-                    return null;
-                }
-            }
+            return null;
         }
 
         // A half of a joint configuration may need a witness that no voter with data can follow.
@@ -127,23 +122,17 @@ internal sealed class HealedQuorum
 
     private void Fill(Prng random)
     {
-        while (!IsEnough() && !IsExhausted())
+        while (!IsEnough() && _world.Replicas.Any(one => _candidates[one.Id] && !_core[one.Id] && HearsAll(one.Id)))
         {
             long replica = random.Between(1, _core.Length);
             _core[replica] |= _candidates[replica] && HearsAll((uint)replica);
         }
     }
 
-    private bool IsExhausted()
-    {
-        bool any = false;
-        for (uint i = 1; i < _core.Length; i++)
-        {
-            any |= _candidates[i] && !_core[i] && HearsAll(i);
-        }
-
-        return !any;
-    }
+    /// <summary>The voters of every configuration in play, of both halves.</summary>
+    private IEnumerable<ConfigurationMember> Voters() => _inPlay
+        .SelectMany(static configuration => configuration.Members.ToArray())
+        .Where(static row => row.IsVoter || row.IsOutgoingVoter);
 
     /// <summary>
     /// Nobody in the core takes it for another life than it has met, and it takes nobody for one, or a third one in the
@@ -155,12 +144,8 @@ internal sealed class HealedQuorum
         bool wasIn = _core[replica];
         _core[replica] = true;
         ulong[] heard = HeardAfterAsking();
-        bool hears = true;
-        for (uint other = 1; other < _core.Length; other++)
-        {
-            hears &= other == replica || !_core[other] || IsMutual(heard, replica, other);
-        }
-
+        bool hears = _world.Replicas.All(other =>
+            other.Id == replica || !_core[other.Id] || IsMutual(heard, replica, other.Id));
         _core[replica] = wasIn;
         return hears;
     }
@@ -214,16 +199,7 @@ internal sealed class HealedQuorum
     private static bool IsMutual(ulong[] heard, uint one, uint other) =>
         Hears(heard, one, other) && Hears(heard, other, one);
 
-    private bool DoAllHearEachOther()
-    {
-        bool all = true;
-        for (uint replica = 1; replica < _core.Length; replica++)
-        {
-            all &= !_core[replica] || HearsAll(replica);
-        }
-
-        return all;
-    }
+    private bool DoAllHearEachOther() => _world.Replicas.All(replica => !_core[replica.Id] || HearsAll(replica.Id));
 
     private ulong HeardBy(SimulatedReplica replica)
     {
@@ -293,76 +269,30 @@ internal sealed class HealedQuorum
     {
         var drawn = new HealedQuorum(world);
         core.CopyTo(drawn._core, 0);
-        bool isAnyLost = false;
-        foreach (Configuration configuration in drawn._inPlay)
-        {
-            foreach (ConfigurationMember row in configuration.Members)
-            {
-                isAnyLost |= !core[row.Replica] && (row.IsVoter || row.IsOutgoingVoter);
-            }
-        }
-
+        bool isAnyLost = drawn.Voters().Any(row => !core[row.Replica]);
         return isAnyLost && !drawn.IsEnough() && Grow(world, [.. core]) == 0;
     }
 
-    private bool IsEnough()
-    {
-        foreach (Configuration configuration in _inPlay)
-        {
-            if (!Majorities.GoOn(configuration, PlacesOf(configuration, ulong.MaxValue, ulong.MaxValue)))
-            {
-                return false;
-            }
-        }
-
-        foreach (SimulatedReplica replica in _world.Replicas)
-        {
-            if (_core[replica.Id] && MayBeElected(replica) && MayBecomeWhole(replica))
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
+    private bool IsEnough() =>
+        _inPlay.All(one => Majorities.GoOn(one, PlacesOf(one, ulong.MaxValue, ulong.MaxValue)))
+        && _world.Replicas.Any(replica => _core[replica.Id] && MayBeElected(replica) && MayBecomeWhole(replica));
 
     /// <summary>It holds data in every configuration, and those whose logs are not ahead of its own elect it: a witness
     /// that alone holds the newest entries elects nobody (Raft S33).</summary>
     private bool MayBeElected(SimulatedReplica replica)
     {
         (ulong term, ulong index) = LastOf(replica);
-        foreach (Configuration configuration in _inPlay)
-        {
-            bool mayLead = configuration.Find(replica.Id) is { MayLead: true };
-            if (!mayLead || !Majorities.Elect(configuration, PlacesOf(configuration, term, index)))
-            {
-                return false;
-            }
-        }
-
-        return true;
+        return _inPlay.All(configuration => configuration.Find(replica.Id) is { MayLead: true }
+            && Majorities.Elect(configuration, PlacesOf(configuration, term, index)));
     }
 
     /// <summary>It can read all of its log, or another one with data brings it what it cannot read: who is damaged does
     /// not lead (Raft S18), and a witness holds no data.</summary>
     private bool MayBecomeWhole(SimulatedReplica replica)
     {
-        if (!IsCorrupt(replica))
-        {
-            return true;
-        }
-
         Configuration newest = _world.Monitors.Configurations.Newest;
-        foreach (SimulatedReplica other in _world.Replicas)
-        {
-            bool hasData = newest.Find(other.Id) is { Kind: not MemberKind.Witness };
-            if (other != replica && _core[other.Id] && hasData && !IsCorrupt(other))
-            {
-                return true;
-            }
-        }
-
-        return false;
+        return !IsCorrupt(replica) || _world.Replicas.Any(other => other != replica && _core[other.Id]
+            && newest.Find(other.Id) is { Kind: not MemberKind.Witness } && !IsCorrupt(other));
     }
 
     private bool IsCorrupt(SimulatedReplica replica) =>

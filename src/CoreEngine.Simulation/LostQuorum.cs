@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
@@ -148,16 +149,9 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
     /// <summary>A voter with data, sound, in the newest configuration, that decides nothing alone.</summary>
     private SimulatedReplica? Draw()
     {
-        var fit = new List<SimulatedReplica>();
         Configuration newest = world.Monitors.Configurations.Newest;
-        foreach (SimulatedReplica replica in world.Replicas)
-        {
-            if (!replica.Disk.Faults.IsHarmed && replica.HasFounded && IsFit(replica, newest))
-            {
-                fit.Add(replica);
-            }
-        }
-
+        List<SimulatedReplica> fit =
+            [.. world.Replicas.Where(one => !one.Disk.Faults.IsHarmed && one.HasFounded && IsFit(one, newest))];
         return fit.Count == 0 ? null : fit[(int)random.Between(0, fit.Count)];
     }
 
@@ -167,33 +161,18 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
         Configuration own = replica.IsSound
             ? replica.Core.Configuration
             : replica.ReadDisk().Suffix.Configurations.Latest;
-        bool isFit = !isCorrupt;
-        foreach (Configuration configuration in new[] { newest, own })
-        {
-            int place = configuration.IndexOf(replica.Id);
-            isFit = isFit
-                && configuration.Find(replica.Id) is { MayLead: true } row
-                && !HealedQuorum.IsLost(replica, row)
-                && !Majorities.Elect(configuration, 1UL << place);
-        }
-
-        return isFit;
+        return !isCorrupt && new[] { newest, own }.All(configuration =>
+            configuration.Find(replica.Id) is { MayLead: true } row
+            && !HealedQuorum.IsLost(replica, row)
+            && !Majorities.Elect(configuration, 1UL << configuration.IndexOf(replica.Id)));
     }
 
     /// <summary>What was acknowledged, and stands in the survivor's log: it is not to be lost.</summary>
-    private static List<(ulong Value, ulong Index)> Kept(Monitors before, SimulatedReplica survivor)
-    {
-        List<(ulong Value, ulong Index)> kept = [];
-        foreach ((ulong value, ulong index) in before.Committed.Acknowledged)
-        {
-            if (before.Prefix.IsIn(survivor.Core.Log, index))
-            {
-                kept.Add((value, index));
-            }
-        }
-
-        return kept;
-    }
+    private static List<(ulong Value, ulong Index)> Kept(Monitors before, SimulatedReplica survivor) =>
+    [
+        .. before.Committed.Acknowledged.Select(static pair => (Value: pair.Key, Index: pair.Value))
+            .Where(entry => before.Prefix.IsIn(survivor.Core.Log, entry.Index)),
+    ];
 
     /// <summary>An operator asks until he sees that it is done: an answer may be Unknown.</summary>
     private bool Ask(Func<Task<MembershipOutcome>> ask, Func<bool> isDone, string error)
@@ -229,18 +208,10 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
             $"replica {replica.Id} commits nothing after forced recovery");
     }
 
-    private bool AreEqual(SimulatedReplica leader)
-    {
-        bool areEqual = leader.IsLeader;
-        foreach (SimulatedReplica replica in world.Replicas)
-        {
-            areEqual &= replica.IsRunning
-                && replica.Runtime.Frontiers.Applied == leader.Runtime.Frontiers.Applied
-                && replica.Machine.StateDigest == leader.Machine.StateDigest;
-        }
-
-        return areEqual;
-    }
+    private bool AreEqual(SimulatedReplica leader) =>
+        leader.IsLeader && world.Replicas.All(replica => replica.IsRunning
+            && replica.Runtime.Frontiers.Applied == leader.Runtime.Frontiers.Applied
+            && replica.Machine.StateDigest == leader.Machine.StateDigest);
 
     /// <summary>A refusal comes at once: time must pass before the next try.</summary>
     private bool IsTime()

@@ -1,9 +1,9 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
-using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Peers;
 using CoreEngine.Raft;
@@ -96,16 +96,10 @@ internal sealed partial class SimulatedReplica
         $"again {_again}, ring {_ring?.NextEnd}, frame {_transport?.NextArrival}, deadline {_deadline}, "
         + $"now {world.Now}; groups {string.Join(", ", Groups())}; {Core.Role}, {MembersAsSeen}");
 
-    private IEnumerable<string> Groups()
-    {
-        foreach (GroupRuntime group in Loop!.Groups.ToArray())
-        {
-            yield return string.Create(
-                CultureInfo.InvariantCulture,
-                $"{group.Id}: core {group.Core.Deadline}, all {group.Deadline}, "
-                + $"snapshots {group.Snapshots.Deadline}, busy {group.Snapshots.IsBusy}, more {group.Applier.HasMore}");
-        }
-    }
+    private IEnumerable<string> Groups() => Loop!.Groups.ToArray().Select(static group => string.Create(
+        CultureInfo.InvariantCulture,
+        $"{group.Id}: core {group.Core.Deadline}, all {group.Deadline}, "
+        + $"snapshots {group.Snapshots.Deadline}, busy {group.Snapshots.IsBusy}, more {group.Applier.HasMore}"));
 
     /// <summary>Looks for one entry of the first group.</summary>
     private sealed class RecordProbe(ulong index, ulong term) : ILogVisitor

@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -80,11 +81,6 @@ internal sealed partial class SimulatedReplica
         return Group.ForceRecoverAsync(acceptDataLoss: true);
     }
 
-    private IEnumerable<uint> InitialMembers()
-    {
-        for (uint i = 1; i <= (world.Options.Founders ?? world.Options.Replicas); i++)
-        {
-            yield return i;
-        }
-    }
+    private IEnumerable<uint> InitialMembers() =>
+        Enumerable.Range(1, world.Options.Founders ?? world.Options.Replicas).Select(static i => (uint)i);
 }

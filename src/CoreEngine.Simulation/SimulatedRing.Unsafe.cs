@@ -93,21 +93,7 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
     }
 
     /// <summary>Some write is under way.</summary>
-    internal bool IsWriting
-    {
-        get
-        {
-            foreach ((Operation operation, _) in _operations.UnorderedItems)
-            {
-                if (operation.Op.Kind == IoKind.Write)
-                {
-                    return true;
-                }
-            }
-
-            return false;
-        }
-    }
+    internal bool IsWriting => _operations.UnorderedItems.Any(static item => item.Element.Op.Kind == IoKind.Write);
 
     /// <summary>The power fails: durable writes under way are torn, everything else about them is forgotten.</summary>
     internal void PowerCut()
@@ -172,17 +158,7 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
         Invariant.Holds(IsHeld);
         List<Operation> writes = InOrder().FindAll(static operation => operation.Op.Kind == IoKind.Write);
         Operation chosen = writes[place];
-        var others = new List<(Operation, (long, long))>();
-        foreach ((Operation operation, (long EndsAt, long Sequence) at) in _operations.UnorderedItems)
-        {
-            if (operation.Sequence != chosen.Sequence)
-            {
-                others.Add((operation, at));
-            }
-        }
-
-        _operations.Clear();
-        _operations.EnqueueRange(others);
+        _ = _operations.Remove(chosen, out _, out _);
         _ended.Enqueue(chosen);
     }
 

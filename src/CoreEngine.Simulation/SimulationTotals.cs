@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using CoreEngine.Simulation.Faults;
 using CoreEngine.Simulation.Monitoring;
 
@@ -82,14 +83,8 @@ internal sealed class SimulationTotals
     internal string Coverage()
     {
         int states = Enum.GetValues<RareState>().Length;
-        int kinds = 0;
-        long faults = 0;
-        foreach (long count in _faults)
-        {
-            kinds += count > 0 ? 1 : 0;
-            faults += count;
-        }
-
+        int kinds = _faults.Count(static count => count > 0);
+        long faults = _faults.Sum();
         return string.Create(
             CultureInfo.InvariantCulture,
             $"{faults} faults of {kinds} of {_faults.Length} kinds, "
@@ -109,18 +104,8 @@ internal sealed class SimulationTotals
     /// <summary>Faults by kind, and rare states reached.</summary>
     internal IEnumerable<string> Details()
     {
-        var faults = new List<string>();
-        foreach (FaultKind kind in Enum.GetValues<FaultKind>())
-        {
-            faults.Add(string.Create(CultureInfo.InvariantCulture, $"{kind} {_faults[(int)kind]}"));
-        }
-
-        var rare = new List<string>();
-        foreach (RareState state in Enum.GetValues<RareState>())
-        {
-            rare.Add(string.Create(CultureInfo.InvariantCulture, $"{state} {Rare[state]}"));
-        }
-
+        IEnumerable<string> faults = Enum.GetValues<FaultKind>().Select(kind => $"{kind} {FaultsOf(kind)}");
+        IEnumerable<string> rare = Enum.GetValues<RareState>().Select(state => $"{state} {Rare[state]}");
         yield return $"faults: {string.Join(", ", faults)}";
         yield return $"sometimes: {string.Join(", ", rare)}";
     }

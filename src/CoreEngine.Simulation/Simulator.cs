@@ -1,5 +1,6 @@
 using System;
 using System.Globalization;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Simulation.Documents;
@@ -242,7 +243,7 @@ internal sealed class Simulator : IDisposable
             return;
         }
 
-        Record(core);
+        _recorder?.Core.AddRange(_world.Replicas.Select(static replica => replica.Id).Where(id => core[id]));
         if (TryBootstrap(core))
         {
             GoOn(core);
@@ -364,17 +365,6 @@ internal sealed class Simulator : IDisposable
         return _world.Leader?.Id ?? 0;
     }
 
-    private void Record(bool[] core)
-    {
-        for (uint replica = 1; replica < core.Length; replica++)
-        {
-            if (core[replica])
-            {
-                _recorder?.Core.Add(replica);
-            }
-        }
-    }
-
     /// <summary>The leader counts on it, or sends to it: who was removed is left behind.</summary>
     private bool IsMember(SimulatedReplica replica) =>
         _world.Leader?.Core.Configuration.Find(replica.Id) is not null;
@@ -417,15 +407,8 @@ internal sealed class Simulator : IDisposable
     private bool IsEqual(bool[] core)
     {
         ulong committed = LeaderIn(core)?.Core.CommitIndex ?? 0;
-        foreach (SimulatedReplica replica in _world.Replicas)
-        {
-            if (core[replica.Id] && IsMember(replica) && !IsCalmAt(replica, committed))
-            {
-                return false;
-            }
-        }
-
-        return committed > 0;
+        return committed > 0
+            && _world.Replicas.All(replica => !core[replica.Id] || !IsMember(replica) || IsCalmAt(replica, committed));
     }
 
     private static bool IsCalmAt(SimulatedReplica replica, ulong committed)

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using CoreEngine.Simulation.Faults;
 using CoreEngine.Simulation.Monitoring;
 
@@ -56,12 +57,7 @@ internal static class TotalsText
             rare.Add(state, numbers.GetValueOrDefault($"rare.{state}"));
         }
 
-        long[] faults = new long[Enum.GetValues<FaultKind>().Length];
-        foreach (FaultKind kind in Enum.GetValues<FaultKind>())
-        {
-            faults[(int)kind] = numbers.GetValueOrDefault($"fault.{kind}");
-        }
-
+        long[] faults = [.. Enum.GetValues<FaultKind>().Select(kind => numbers.GetValueOrDefault($"fault.{kind}"))];
         foreach (string name in (string[])["seeds", "events", "virtual-ns", "operations", "acknowledged", "reads"])
         {
             if (!numbers.ContainsKey(name))

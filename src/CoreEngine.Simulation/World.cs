@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
 using System.Runtime.CompilerServices;
@@ -208,7 +207,7 @@ internal sealed class World : IDisposable
     /// <summary>What was found wrong first; null while all is well.</summary>
     internal Violation? Violation { get; private set; }
 
-    internal ReadOnlySpan<SimulatedReplica> Replicas => _replicas;
+    internal SimulatedReplica[] Replicas => _replicas;
 
     internal SimulatedReplica this[uint replica] => _replicas[replica - 1];
 
@@ -449,16 +448,7 @@ internal sealed class World : IDisposable
     }
 
     /// <summary>One line per replica.</summary>
-    internal string Describe()
-    {
-        var lines = new List<string>();
-        foreach (SimulatedReplica replica in _replicas)
-        {
-            lines.Add(replica.ToString());
-        }
-
-        return string.Join("; ", lines);
-    }
+    internal string Describe() => string.Join<SimulatedReplica>("; ", _replicas);
 
     public void Dispose()
     {

@@ -1,6 +1,6 @@
 using System;
 using System.Collections.Generic;
-using System.Text;
+using System.Linq;
 using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Simulation.Checkers;
@@ -129,17 +129,11 @@ public static class CausalConsistencyChecker
 
     private static CausalVerdict Violated(CausalPattern pattern, string why, IReadOnlyList<HistoryOperation> involved)
     {
-        var text = new StringBuilder();
-        text.Append(pattern).Append(": ").Append(why).Append(':');
-        foreach (HistoryOperation operation in involved)
-        {
-            text.Append("\n  key \"").Append(operation.Key).Append("\": ").Append(operation);
-        }
-
+        IEnumerable<string> lines = involved.Select(static operation => $"\n  key \"{operation.Key}\": {operation}");
         return new CausalVerdict
         {
             Judgement = Judgement.Violated,
-            Explanation = text.ToString(),
+            Explanation = $"{pattern}: {why}:{string.Concat(lines)}",
             Pattern = pattern,
             Involved = involved,
         };

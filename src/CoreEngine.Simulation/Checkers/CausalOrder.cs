@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Simulation.Histories;
 
@@ -74,15 +75,7 @@ internal sealed class CausalOrder
     internal bool Precedes(int one, int other) => one != other && IsIn(one, other);
 
     /// <summary>A write of the read's key in its past; -1 when there is none.</summary>
-    internal int FirstWriteBefore(int read)
-    {
-        foreach (int write in LatestWritesBefore(read))
-        {
-            return write;
-        }
-
-        return -1;
-    }
+    internal int FirstWriteBefore(int read) => LatestWritesBefore(read).FirstOrDefault(-1);
 
     /// <summary>Of each process the latest write of the read's key in the read's past.</summary>
     internal IEnumerable<int> LatestWritesBefore(int read)
@@ -192,9 +185,6 @@ internal sealed class CausalOrder
             Invariant.Holds(at >= 0 && _clocks[at] is null);
         }
 
-        for (int i = walked.Count - 1; i >= walked.IndexOf(at); i--)
-        {
-            Circle.Add(_operations[walked[i]]);
-        }
+        Circle.AddRange(walked.Skip(walked.IndexOf(at)).Reverse().Select(operation => _operations[operation]));
     }
 }

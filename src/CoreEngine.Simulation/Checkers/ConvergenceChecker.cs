@@ -43,7 +43,6 @@ public static class ConvergenceChecker
     {
         ArgumentNullException.ThrowIfNull(replicas);
         var names = new HashSet<string>(StringComparer.Ordinal);
-        var groups = new List<Group>();
         foreach (ReplicaFinal replica in replicas)
         {
             if (!names.Add(replica.Replica))
@@ -54,41 +53,27 @@ public static class ConvergenceChecker
                     Explanation = $"Replica {replica.Replica} is listed twice.",
                 };
             }
-
-            var delivered = new HashSet<string>(replica.Delivered, StringComparer.Ordinal);
-            Group? same = groups.Find(group => group.Delivered.SetEquals(delivered));
-            if (same is null)
-            {
-                same = new Group(delivered);
-                groups.Add(same);
-            }
-
-            same.Replicas.Add(replica);
         }
 
-        return Judge(groups);
+        return Judge(replicas.GroupBy(static one => one.Delivered.ToHashSet(), HashSet<string>.CreateSetComparer()));
     }
 
-    private static ConvergenceVerdict Judge(List<Group> groups)
+    private static ConvergenceVerdict Judge(IEnumerable<IGrouping<HashSet<string>, ReplicaFinal>> groups)
     {
         var divergences = new List<Divergence>();
         var text = new StringBuilder();
         long pairs = 0;
-        foreach (Group group in groups)
+        foreach (IGrouping<HashSet<string>, ReplicaFinal> group in groups)
         {
-            pairs += group.Replicas.Count * (group.Replicas.Count - 1L) / 2;
-            List<List<string>> camps = group.Camps();
+            pairs += group.Count() * (group.Count() - 1L) / 2;
+            List<List<string>> camps =
+                [.. group.GroupBy(static one => one.State, static one => one.Replica, static (_, all) => all.ToList())];
             if (camps.Count > 1)
             {
-                divergences.Add(new Divergence(group.Delivered.Count, camps));
-                text.Append("With the same ").Append(group.Delivered.Count)
+                divergences.Add(new Divergence(group.Key.Count, camps));
+                text.Append("With the same ").Append(group.Key.Count)
                     .Append(" deliveries, replicas ended in ").Append(camps.Count).Append(" states:");
-                foreach (List<string> camp in camps)
-                {
-                    text.Append(" {").AppendJoin(", ", camp).Append('}');
-                }
-
-                text.Append(". ");
+                text.AppendJoin("", camps.Select(static camp => $" {{{string.Join(", ", camp)}}}")).Append(". ");
             }
         }
 
@@ -102,20 +87,5 @@ public static class ConvergenceChecker
             Divergences = divergences,
             Pairs = pairs,
         };
-    }
-
-    /// <summary>Replicas with equal deliveries.</summary>
-    private sealed class Group(HashSet<string> delivered)
-    {
-        internal HashSet<string> Delivered { get; } = delivered;
-
-        internal List<ReplicaFinal> Replicas { get; } = [];
-
-        /// <summary>The replicas by state, states in the order of first appearance.</summary>
-        internal List<List<string>> Camps() =>
-        [
-            .. Replicas.GroupBy(static one => one.State, static one => one.Replica)
-                .Select(static camp => camp.ToList()),
-        ];
     }
 }

@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 
 namespace CoreEngine.Simulation.Checkers;
@@ -66,20 +67,13 @@ internal sealed class DependencyGraph
             }
         }
 
-        foreach (bool isMember in _isMember)
-        {
-            Members += isMember ? 1 : 0;
-        }
+        Members = _isMember.Count(static isMember => isMember);
     }
 
     private void AddKey(KeyVersions key)
     {
         var seen = new HashSet<long>(key.Longest);
-        var writers = new List<int>(key.Longest.Count);
-        foreach (long element in key.Longest)
-        {
-            writers.Add(key.Writers.GetValueOrDefault(element, -1));
-        }
+        List<int> writers = [.. key.Longest.Select(element => key.Writers.GetValueOrDefault(element, -1))];
 
         // Lists only grow: what a list that was read does not hold was appended after it.
         var unseen = new List<int>();

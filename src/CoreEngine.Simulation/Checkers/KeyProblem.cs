@@ -40,13 +40,8 @@ internal sealed class KeyProblem
     internal static KeyProblem? TryBuild(List<HistoryOperation> operations, RegisterStates states, CheckerLimits limits)
     {
         states.Reset(limits.ValueCharsMax);
-        var known = new List<HistoryOperation>(operations.Count);
-        var unknown = new List<HistoryOperation>();
-        foreach (HistoryOperation operation in operations)
-        {
-            (operation.IsUnknown ? unknown : known).Add(operation);
-        }
-
+        List<HistoryOperation> known = operations.FindAll(static operation => !operation.IsUnknown);
+        List<HistoryOperation> unknown = operations.FindAll(static operation => operation.IsUnknown);
         var problem = new KeyProblem(states, known);
         for (int i = 0; i < known.Count; i++)
         {

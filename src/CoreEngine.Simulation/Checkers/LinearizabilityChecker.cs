@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
-using System.Text;
 using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Simulation.Checkers;
@@ -58,7 +57,7 @@ public static class LinearizabilityChecker
         return worst with
         {
             Operations = operations.Count,
-            Unknowns = CountUnknowns(operations),
+            Unknowns = operations.Count(static operation => operation.IsUnknown),
             Keys = keys.Count,
             Steps = steps,
         };
@@ -67,9 +66,6 @@ public static class LinearizabilityChecker
     /// <summary>Parts by key, in the order of first appearance, each in the order of invocation.</summary>
     private static List<List<HistoryOperation>> Partition(IReadOnlyList<HistoryOperation> operations) =>
         [.. operations.GroupBy(static operation => operation.Key).Select(ProcessPrograms.InOrder)];
-
-    private static int CountUnknowns(IReadOnlyList<HistoryOperation> operations) =>
-        operations.Count(static operation => operation.IsUnknown);
 
     /// <summary>Null when the key is linearizable.</summary>
     private static LinearizabilityVerdict? CheckKey(
@@ -100,32 +96,16 @@ public static class LinearizabilityChecker
     private static LinearizabilityVerdict Explain(string key, KeyProblem problem, KeySearch search)
     {
         HistoryOperation stuck = problem.Known[search.Stuck];
-        var involved = new List<HistoryOperation> { stuck };
-        foreach (HistoryOperation operation in search.StuckWindow)
-        {
-            if (!involved.Contains(operation))
-            {
-                involved.Add(operation);
-            }
-        }
-
-        string? value = problem.States.ValueOf(search.StuckState);
-        var text = new StringBuilder();
-        text.Append("Key \"").Append(key)
-            .Append("\" is not linearizable: no order of its operations explains the first ")
-            .Append(stuck.Returned + 1).Append(" events. This operation cannot be linearized: ").Append(stuck)
-            .Append(". One of the longest orders ends with the value ")
-            .Append(value is null ? "absent" : $"\"{value}\"").Append(". Nearby operations:");
-        foreach (HistoryOperation operation in involved)
-        {
-            text.Append("\n  ").Append(operation);
-        }
-
+        List<HistoryOperation> involved = [.. search.StuckWindow.Prepend(stuck).Distinct()];
+        string value = problem.States.ValueOf(search.StuckState) is { } last ? $"\"{last}\"" : "absent";
+        string text = $"Key \"{key}\" is not linearizable: no order of its operations explains the first "
+            + $"{stuck.Returned + 1} events. This operation cannot be linearized: {stuck}. One of the longest orders "
+            + $"ends with the value {value}. Nearby operations:\n  {string.Join("\n  ", involved)}";
         return new LinearizabilityVerdict
         {
             Verdict = Verdict.Violation,
             Key = key,
-            Explanation = text.ToString(),
+            Explanation = text,
             PrefixEvents = stuck.Returned + 1,
             Involved = involved,
         };

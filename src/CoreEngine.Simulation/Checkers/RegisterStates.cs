@@ -116,21 +116,9 @@ internal sealed class RegisterStates
     private bool FindObserver(int state)
     {
         Invariant.Holds(state != None);
-        foreach (int seen in _observed)
-        {
-            if (seen == state)
-            {
-                return true;
-            }
 
-            // An absent key counts as the empty string to an append, the beginning of every value.
-            if (_hasAppends && seen != Absent &&
-                (state == Absent || _values[seen].StartsWith(_values[state], StringComparison.Ordinal)))
-            {
-                return true;
-            }
-        }
-
-        return false;
+        // An absent key counts as the empty string to an append, the beginning of every value.
+        return _observed.Exists(seen => seen == state || (_hasAppends && seen != Absent
+            && (state == Absent || _values[seen].StartsWith(_values[state], StringComparison.Ordinal))));
     }
 }

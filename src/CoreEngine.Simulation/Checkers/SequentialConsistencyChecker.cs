@@ -1,6 +1,6 @@
 using System;
 using System.Collections.Generic;
-using System.Text;
+using System.Linq;
 using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Simulation.Checkers;
@@ -39,7 +39,7 @@ public static class SequentialConsistencyChecker
     public static SequentialVerdict Check(IReadOnlyList<HistoryEvent> events, CheckerLimits? limits = null) =>
         HistoryOperation.TryPair(events, out IReadOnlyList<HistoryOperation>? operations, out string? reason)
             ? Check(operations, limits)
-            : new SequentialVerdict { Judgement = Judgement.Undecided, Explanation = $"Not a history: {reason}." };
+            : Undecided($"Not a history: {reason}.");
 
     /// <summary>Checks paired operations; within a process their invocations give the order.</summary>
     public static SequentialVerdict Check(IReadOnlyList<HistoryOperation> operations, CheckerLimits? limits = null)
@@ -52,22 +52,14 @@ public static class SequentialConsistencyChecker
             int unknown = program.FindIndex(static operation => operation.IsUnknown);
             if (unknown >= 0 && unknown != program.Count - 1)
             {
-                return new SequentialVerdict
-                {
-                    Judgement = Judgement.Undecided,
-                    Explanation = $"Not a history: {program[unknown]} is followed by another of its process.",
-                };
+                return Undecided($"Not a history: {program[unknown]} is followed by another of its process.");
             }
         }
 
         var search = ProgramOrderSearch.TryBuild(programs, limits);
         if (search is null)
         {
-            return new SequentialVerdict
-            {
-                Judgement = Judgement.Undecided,
-                Explanation = $"Gave up: the values exceed {limits.ValueCharsMax} characters.",
-            };
+            return Undecided($"Gave up: the values exceed {limits.ValueCharsMax} characters.");
         }
 
         bool isFound = search.Run();
@@ -77,14 +69,12 @@ public static class SequentialConsistencyChecker
             Explanation = "One order of all operations keeps the order of each process and explains every reply.",
             Steps = search.Steps,
         }
-            : search.GaveUp is not null ? new SequentialVerdict
-            {
-                Judgement = Judgement.Undecided,
-                Explanation = $"Gave up: {search.GaveUp}.",
-                Steps = search.Steps,
-            }
+            : search.GaveUp is not null ? Undecided($"Gave up: {search.GaveUp}.") with { Steps = search.Steps }
             : Explain(programs, search);
     }
+
+    private static SequentialVerdict Undecided(string why) =>
+        new() { Judgement = Judgement.Undecided, Explanation = why };
 
     private static SequentialVerdict Explain(List<List<HistoryOperation>> programs, ProgramOrderSearch search)
     {
@@ -98,18 +88,13 @@ public static class SequentialConsistencyChecker
             }
         }
 
-        var text = new StringBuilder();
-        text.Append("Not sequentially consistent: no order of all operations keeps the order of each process and ")
-            .Append("explains every reply. One of the longest orders stops before:");
-        for (int i = 0; i < stuck.Count && i < ReportedMax; i++)
-        {
-            text.Append("\n  key \"").Append(stuck[i].Key).Append("\": ").Append(stuck[i]);
-        }
-
+        string text = "Not sequentially consistent: no order of all operations keeps the order of each process and "
+            + "explains every reply. One of the longest orders stops before:"
+            + string.Concat(stuck.Take(ReportedMax).Select(static one => $"\n  key \"{one.Key}\": {one}"));
         return new SequentialVerdict
         {
             Judgement = Judgement.Violated,
-            Explanation = text.ToString(),
+            Explanation = text,
             Stuck = stuck,
             Steps = search.Steps,
         };

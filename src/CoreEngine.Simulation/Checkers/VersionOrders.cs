@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Simulation.Checkers;
@@ -126,12 +127,7 @@ internal sealed class VersionOrders
             }
             else if (isConsistent)
             {
-                var version = new List<long>(length);
-                for (int i = 0; i < length; i++)
-                {
-                    version.Add(list[i]);
-                }
-
+                List<long> version = [.. list.Take(length)];
                 seen.Add(step.Key, version);
                 versions.Reads.Add(new VersionRead(transaction.Number, length));
                 JudgeVersion(versions, version, transaction);
@@ -208,18 +204,8 @@ internal sealed class VersionOrders
         }
     }
 
-    private static bool HoldsOwn(KeyVersions versions, IReadOnlyList<long> list, int length, int reader)
-    {
-        for (int i = 0; i < length; i++)
-        {
-            if (versions.Writers.TryGetValue(list[i], out int writer) && writer == reader)
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
+    private static bool HoldsOwn(KeyVersions versions, IReadOnlyList<long> list, int length, int reader) =>
+        list.Take(length).Any(element => versions.Writers.TryGetValue(element, out int writer) && writer == reader);
 
     /// <summary>True when the part stands in the list at the given place.</summary>
     private static bool IsAt(IReadOnlyList<long> list, int at, IReadOnlyList<long> part)

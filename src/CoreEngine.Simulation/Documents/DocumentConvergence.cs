@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using System.Text;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Crdt;
@@ -91,14 +92,9 @@ internal static class DocumentConvergence
 
     private static bool GoesOn(World world, Configuration members, bool[] core)
     {
-        ulong places = 0;
-        for (int place = 0; place < members.Members.Length; place++)
-        {
-            ConfigurationMember row = members.Members[place];
-            bool isThere = core[row.Replica] && !HealedQuorum.IsLost(world[row.Replica], row) && !IsInDoubt(world, row);
-            places |= isThere ? 1UL << place : 0;
-        }
-
+        ulong places = world.Monitors.Configurations.PlacesOf(
+            members,
+            (replica, row) => core[row.Replica] && !HealedQuorum.IsLost(replica, row) && !IsInDoubt(world, row));
         return Majorities.GoOn(members, places);
     }
 
@@ -250,15 +246,7 @@ internal static class DocumentConvergence
     }
 
     /// <summary>None of them has told anybody anything for a while.</summary>
-    internal static bool IsSilent(World world, bool[] members)
-    {
-        bool isSilent = true;
-        foreach (SimulatedReplica replica in world.Replicas)
-        {
-            long sentNs = world.Monitors.Documents.LastSentNs(replica.Id);
-            isSilent &= !members[replica.Id] || world.Now - sentNs > SilenceNs;
-        }
-
-        return isSilent;
-    }
+    internal static bool IsSilent(World world, bool[] members) =>
+        world.Replicas.All(replica =>
+            !members[replica.Id] || world.Now - world.Monitors.Documents.LastSentNs(replica.Id) > SilenceNs);
 }

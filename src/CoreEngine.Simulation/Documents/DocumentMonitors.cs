@@ -15,13 +15,8 @@ internal sealed class DocumentMonitors
     internal DocumentMonitors(World world)
     {
         _world = world;
-        _seen = new Seen[world.Options.Replicas + 1];
+        _seen = world.PerReplica(static () => new Seen());
         _sentNs = new long[_seen.Length];
-        for (int i = 0; i < _seen.Length; i++)
-        {
-            _seen[i] = new Seen();
-        }
-
         Held = new HeldChecker(world);
         Causality = new CausalityChecker(world);
         Removals = new RemovalChecker(world);

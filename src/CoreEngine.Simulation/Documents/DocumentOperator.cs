@@ -2,6 +2,7 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
+using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
@@ -90,12 +91,7 @@ internal sealed class DocumentOperator(World world)
     /// <summary>One step towards the members wanted; null when there is none.</summary>
     private MembershipChange? Next(Configuration have, Configuration want)
     {
-        int voters = 0;
-        foreach (ConfigurationMember row in have.Members)
-        {
-            voters += row.IsVoter ? 1 : 0;
-        }
-
+        int voters = Majorities.VotersOf(have);
         foreach (ConfigurationMember row in have.Members)
         {
             // A new directory under an old number is another replica.

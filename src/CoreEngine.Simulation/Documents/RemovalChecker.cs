@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Simulation.Monitoring;
@@ -62,18 +63,9 @@ internal sealed class RemovalChecker(World world)
     internal void Wiped(SimulatedReplica replica) => _looks[replica.Id] = new Look();
 
     /// <summary>Events behind a retired number's end had been taken in, and do not count any more.</summary>
-    private static bool HasGivenUp(VersionVector before, DocumentState state)
-    {
-        foreach ((int actor, ActorEnd end) in state.Ends)
-        {
-            if (end.IsFinal && before[actor] > end.Last && state.Vector[actor] <= end.Last)
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
+    private static bool HasGivenUp(VersionVector before, DocumentState state) =>
+        state.Ends.Any(end =>
+            end.Value.IsFinal && before[end.Key] > end.Value.Last && state.Vector[end.Key] <= end.Value.Last);
 
     private static void Gather(DotStore store, List<ulong> live)
     {

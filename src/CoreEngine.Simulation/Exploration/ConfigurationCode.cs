@@ -1,6 +1,5 @@
-using System.Globalization;
+using System.Linq;
 using System.Numerics;
-using System.Text;
 using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Simulation.Exploration;
@@ -58,17 +57,6 @@ internal static class ConfigurationCode
     private static bool IsMajority(int half, ulong replicas) =>
         2 * BitOperations.PopCount((ulong)half & replicas) > BitOperations.PopCount((uint)half);
 
-    private static string Names(int half)
-    {
-        var names = new StringBuilder();
-        for (int replica = 1; replica <= HalfBits; replica++)
-        {
-            if (((half >> (replica - 1)) & 1) != 0)
-            {
-                names.Append(CultureInfo.InvariantCulture, $"{replica}");
-            }
-        }
-
-        return $"{{{names}}}";
-    }
+    private static string Names(int half) =>
+        $"{{{string.Concat(Enumerable.Range(1, HalfBits).Where(replica => ((half >> (replica - 1)) & 1) != 0))}}}";
 }

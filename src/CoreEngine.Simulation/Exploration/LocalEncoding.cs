@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Log;
@@ -54,16 +55,8 @@ internal static class LocalEncoding
     internal static LogItem[] Durable(DiskState disk) => [.. disk.Trimmed(disk.BaseIndex), .. Items(disk.Records)];
 
     /// <summary>The entries of records.</summary>
-    internal static LogItem[] Items(IReadOnlyList<byte[]> records)
-    {
-        var items = new LogItem[records.Count];
-        for (int i = 0; i < items.Length; i++)
-        {
-            items[i] = EntryReader.Read(records[i], out _);
-        }
-
-        return items;
-    }
+    internal static LogItem[] Items(IReadOnlyList<byte[]> records) =>
+        [.. records.Select(static record => EntryReader.Read(record, out _))];
 
     private static void WriteDisk(CanonicalWriter writer, LocalReplica replica)
     {
@@ -150,14 +143,6 @@ internal static class LocalEncoding
     }
 
     /// <summary>How many writes must complete until a ticket is durable.</summary>
-    private static ulong WritesUntil(DiskState disk, ulong ticket)
-    {
-        ulong writes = 0;
-        foreach (PendingWrite write in disk.Pending)
-        {
-            writes += write.Item.Ticket <= ticket ? 1u : 0;
-        }
-
-        return writes;
-    }
+    private static ulong WritesUntil(DiskState disk, ulong ticket) =>
+        (ulong)disk.Pending.Count(write => write.Item.Ticket <= ticket);
 }

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
@@ -122,22 +123,13 @@ internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, L
     /// <returns>Steps compared, and the first difference found; null when there is none.</returns>
     internal (int Compared, string? Difference) VerifyQuotient(int every)
     {
-        var known = new Dictionary<int, List<Input>>();
-        foreach (ulong key in _steps.Keys)
-        {
-            if (!known.TryGetValue((int)(key >> 32), out List<Input>? inputs))
-            {
-                known[(int)(key >> 32)] = inputs = [];
-            }
-
-            inputs.Add(Input.Of((uint)(key & uint.MaxValue)));
-        }
-
+        ILookup<int, Input> known =
+            _steps.Keys.ToLookup(static key => (int)(key >> 32), static key => Input.Of((uint)(key & uint.MaxValue)));
         int compared = 0;
         for (int i = 0; i < _reunions.Count; i += every)
         {
             (int parent, uint code, int next) = _reunions[i];
-            foreach (Input input in known.GetValueOrDefault(next) ?? [])
+            foreach (Input input in known[next])
             {
                 LocalReplica other = Rebuild(parent);
                 other.Run(Input.Of(code));

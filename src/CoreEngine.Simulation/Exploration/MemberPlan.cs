@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Simulation.Exploration;
@@ -50,17 +51,9 @@ internal sealed record MemberPlan(string Name, int Replicas, uint[] Voters, para
     internal bool IsInitialMember(uint replica) => Array.IndexOf(Voters, replica) >= 0;
 
     /// <summary>Two replicas of whom the plan says the same.</summary>
-    private bool IsAlike(uint one, uint other)
-    {
-        bool isAlike = IsInitialMember(one) == IsInitialMember(other);
-        foreach (MemberChange change in Changes)
-        {
-            isAlike &= (Array.IndexOf(change.Remove, one) >= 0) == (Array.IndexOf(change.Remove, other) >= 0);
-            isAlike &= Sets(change, one) == Sets(change, other);
-        }
-
-        return isAlike;
-    }
+    private bool IsAlike(uint one, uint other) =>
+        IsInitialMember(one) == IsInitialMember(other) && Changes.All(change =>
+            change.Remove.Contains(one) == change.Remove.Contains(other) && Sets(change, one) == Sets(change, other));
 
     private static bool Sets(MemberChange change, uint replica) =>
         Array.Exists(change.Set, member => member.Replica == replica);

@@ -14,12 +14,7 @@ internal static class ScheduleWriter
         IEnumerable<Origin> path, MemberPlan plan, LocalTable locals, MessageTable messages, LogTable logs)
     {
         var lines = new List<string>();
-        int[] at = new int[plan.Replicas];
-        for (int i = 0; i < at.Length; i++)
-        {
-            at[i] = locals.Start((uint)i + 1);
-        }
-
+        int[] at = [.. Enumerable.Range(1, plan.Replicas).Select(replica => locals.Start((uint)replica))];
         foreach (Origin origin in path)
         {
             Input input = origin.Input;

@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using CoreEngine.Model;
 
 namespace CoreEngine.Simulation.Faults;
@@ -73,13 +74,7 @@ internal sealed class FaultDrawing(World world, Swarm swarm, Prng random)
 
     private FaultKind DrawKind()
     {
-        int total = 0;
-        foreach (int weight in swarm.Weights)
-        {
-            total += weight;
-        }
-
-        long drawn = random.Between(0, total);
+        long drawn = random.Between(0, swarm.Weights.Sum());
         int kind = 0;
         while (drawn >= swarm.Weights[kind])
         {

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Simulation.Monitoring;
@@ -179,12 +180,8 @@ internal sealed class FaultEffects
 
     private bool MayFailDisk(SimulatedReplica replica)
     {
-        int failed = 0;
-        foreach (SimulatedReplica each in _world.Replicas)
-        {
-            failed += each.IsRunning && (!each.IsSound || each.Ring.FailAfter >= 0) ? 1 : 0;
-        }
-
+        int failed = _world.Replicas.Count(static each =>
+            each.IsRunning && (!each.IsSound || each.Ring.FailAfter >= 0));
         return replica.IsSound && failed < ((_world.Options.Founders ?? _world.Options.Replicas) - 1) / 2;
     }
 
@@ -263,39 +260,16 @@ internal sealed class FaultEffects
     private void Cut(in Fault fault)
     {
         List<(uint From, uint To)> links = LinksOf(fault);
-        foreach ((uint from, uint to) in links)
-        {
-            _world.Network.Cut(from, to);
-        }
-
-        End(
-            () =>
-            {
-                foreach ((uint from, uint to) in links)
-                {
-                    _world.Network.Mend(from, to);
-                }
-            },
-            fault.DurationNs);
+        links.ForEach(link => _world.Network.Cut(link.From, link.To));
+        End(() => links.ForEach(link => _world.Network.Mend(link.From, link.To)), fault.DurationNs);
     }
 
     /// <summary>The directions that a fault closes.</summary>
-    private List<(uint From, uint To)> LinksOf(in Fault fault)
-    {
-        var links = new List<(uint From, uint To)>();
-        foreach (SimulatedReplica from in _world.Replicas)
-        {
-            foreach (SimulatedReplica to in _world.Replicas)
-            {
-                if (from != to && IsClosed(fault, from.Id, to.Id))
-                {
-                    links.Add((from.Id, to.Id));
-                }
-            }
-        }
-
-        return links;
-    }
+    private List<(uint From, uint To)> LinksOf(Fault fault) =>
+    [
+        .. _world.Replicas.SelectMany(_ => _world.Replicas, static (sender, to) => (From: sender.Id, To: to.Id))
+            .Where(link => link.From != link.To && IsClosed(fault, link.From, link.To)),
+    ];
 
     private static bool IsClosed(in Fault fault, uint from, uint to) => fault.Kind switch
     {

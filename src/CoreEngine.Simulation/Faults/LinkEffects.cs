@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Simulation.Monitoring;
 
@@ -46,18 +47,7 @@ internal sealed class LinkEffects(World world, Action<Action, long> later)
         }
     }
 
-    private List<(uint From, uint To)> LinksOf(uint replica)
-    {
-        var links = new List<(uint From, uint To)>();
-        foreach (SimulatedReplica other in world.Replicas)
-        {
-            if (other.Id != replica)
-            {
-                links.Add((replica, other.Id));
-                links.Add((other.Id, replica));
-            }
-        }
-
-        return links;
-    }
+    private IEnumerable<(uint From, uint To)> LinksOf(uint replica) => world.Replicas
+        .Where(other => other.Id != replica)
+        .SelectMany(other => new[] { (replica, other.Id), (other.Id, replica) });
 }

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
@@ -180,42 +181,20 @@ internal sealed class MemberOperator(World world)
     /// <summary>A group of one or two is asked for now and then only: it stands still at any fault.</summary>
     private static bool MayShrink(Configuration seen, uint leaver, long bits)
     {
-        int left = 0;
-        int data = 0;
-        foreach (ConfigurationMember row in seen.Members)
-        {
-            left += row.IsVoter && row.Replica != leaver ? 1 : 0;
-            data += row.Kind == MemberKind.Voter && row.Replica != leaver ? 1 : 0;
-        }
-
-        return data > 0 && (left >= 3 || (bits & 3) == 0);
+        ConfigurationMember[] rest = [.. seen.Members.ToArray().Where(row => row.Replica != leaver)];
+        return rest.Any(static row => row.Kind == MemberKind.Voter)
+            && (rest.Count(static row => row.IsVoter) >= 3 || (bits & 3) == 0);
     }
 
-    private static int DataVotersOf(Configuration seen)
-    {
-        int voters = 0;
-        foreach (ConfigurationMember row in seen.Members)
-        {
-            voters += row.Kind == MemberKind.Voter ? 1 : 0;
-        }
-
-        return voters;
-    }
+    private static int DataVotersOf(Configuration seen) =>
+        seen.Members.ToArray().Count(static row => row.Kind == MemberKind.Voter);
 
     /// <summary>With one fewer and one more voter, lost disks are a minority still.</summary>
     private bool IsSound(Configuration seen, uint leaver, uint joiner)
     {
-        int voters = 0;
-        int lost = 0;
-        foreach (ConfigurationMember row in seen.Members)
-        {
-            if (row.Replica != leaver)
-            {
-                voters += row.IsVoter || row.Replica == joiner ? 1 : 0;
-                lost += HealedQuorum.IsLost(world[row.Replica], row) ? 1 : 0;
-            }
-        }
-
+        ConfigurationMember[] rest = [.. seen.Members.ToArray().Where(row => row.Replica != leaver)];
+        int voters = rest.Count(row => row.IsVoter || row.Replica == joiner);
+        int lost = rest.Count(row => HealedQuorum.IsLost(world[row.Replica], row));
         return voters <= VotersMax && lost <= (voters - 1) / 2;
     }
 

@@ -85,8 +85,10 @@ internal sealed class PlanTextReader
             Network = _network,
             Disk = _disk,
             Core = _core,
-            Faults = InOrder(_faults, static fault => fault.At),
-            Operations = InOrder(_operations, static operation => operation.At),
+
+            // The sort is stable: what stands at one instant keeps its order.
+            Faults = [.. _faults.OrderBy(static fault => fault.At)],
+            Operations = [.. _operations.OrderBy(static operation => operation.At)],
         };
         return true;
     }
@@ -95,29 +97,6 @@ internal sealed class PlanTextReader
         _core.All(replica => replica >= 1 && replica <= replicas)
         && _faults.All(fault => fault.Replica >= 1 && fault.Replica <= replicas && fault.Other <= replicas)
         && _operations.All(operation => operation.Replica >= 1 && operation.Replica <= replicas);
-
-    /// <summary>Stable: what stands at one instant keeps its order.</summary>
-    private static List<T> InOrder<T>(List<T> items, Func<T, Instant> at)
-    {
-        var order = new int[items.Count];
-        for (int i = 0; i < order.Length; i++)
-        {
-            order[i] = i;
-        }
-
-        Array.Sort(order, (left, right) =>
-        {
-            int time = at(items[left]).CompareTo(at(items[right]));
-            return time != 0 ? time : left.CompareTo(right);
-        });
-        var sorted = new List<T>(items.Count);
-        foreach (int i in order)
-        {
-            sorted.Add(items[i]);
-        }
-
-        return sorted;
-    }
 
     private bool TryLine(string[] words) => words[0] switch
     {
@@ -263,20 +242,8 @@ internal sealed class PlanTextReader
     private static bool TryNames(string[] words, int first, string names)
     {
         string[] wanted = names.Split(' ');
-        if (words.Length != first + (2 * wanted.Length))
-        {
-            return false;
-        }
-
-        for (int i = 0; i < wanted.Length; i++)
-        {
-            if (words[first + (2 * i)] != wanted[i])
-            {
-                return false;
-            }
-        }
-
-        return true;
+        return words.Length == first + (2 * wanted.Length)
+            && wanted.Index().All(name => words[first + (2 * name.Index)] == name.Item);
     }
 
     private bool TryReplica(string word, out uint replica)
@@ -290,14 +257,10 @@ internal sealed class PlanTextReader
     {
         string[] parts = word.Split('+');
         at = default;
-        if (parts.Length > 2 || !TryTime(parts[0], out long time))
-        {
-            return Fail($"'{word}' is not a time");
-        }
-
         int pass = 0;
-        if (parts.Length == 2
-            && !int.TryParse(parts[1], NumberStyles.None, CultureInfo.InvariantCulture, out pass))
+        if (parts.Length > 2 || !TryTime(parts[0], out long time)
+            || (parts.Length == 2
+                && !int.TryParse(parts[1], NumberStyles.None, CultureInfo.InvariantCulture, out pass)))
         {
             return Fail($"'{word}' is not a time");
         }

@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 
@@ -42,17 +43,10 @@ internal static class QuorumChanges
     }
 
     /// <summary>Heads do not tell who decides in it.</summary>
-    internal static bool IsWeighed(Configuration configuration)
-    {
-        bool isWeighed = (configuration.ElectionSize | configuration.CommitSize
-            | configuration.OutgoingElectionSize | configuration.OutgoingCommitSize) != 0;
-        foreach (ConfigurationMember row in configuration.Members)
-        {
-            isWeighed |= row.Weight > 1 || row.OutgoingWeight > 1;
-        }
-
-        return isWeighed;
-    }
+    internal static bool IsWeighed(Configuration configuration) =>
+        (configuration.ElectionSize | configuration.CommitSize
+            | configuration.OutgoingElectionSize | configuration.OutgoingCommitSize) != 0
+        || configuration.Members.ToArray().Any(static row => row.Weight > 1 || row.OutgoingWeight > 1);
 
     /// <summary>With whom is not lost the group could go on after the change, where that is not a matter of
     /// heads.</summary>
@@ -71,12 +65,7 @@ internal static class QuorumChanges
     /// more than half.</summary>
     private static MembershipChange Resize(Configuration seen, long bits)
     {
-        long total = 0;
-        foreach (ConfigurationMember row in seen.Members)
-        {
-            total += row.IsVoter ? row.Weight : 0;
-        }
-
+        long total = seen.Members.ToArray().Where(static row => row.IsVoter).Sum(static row => (long)row.Weight);
         long election = (total / 2) + 1 + (bits % (total - (total / 2)));
         long commit = total - election + 1 + ((bits >> 8) % election);
         bool isUsual = (bits >> 16) % 4 == 0;

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics;
+using System.Linq;
 
 namespace CoreEngine.Simulation.Faults;
 
@@ -96,17 +97,8 @@ internal sealed class Shrinker
             return;
         }
 
-        long last = 0;
-        foreach (Fault fault in Plan.Faults)
-        {
-            last = long.Max(last, fault.At.Ns);
-        }
-
-        foreach (Operation operation in Plan.Operations)
-        {
-            last = long.Max(last, operation.At.Ns);
-        }
-
+        long last = Plan.Faults.Select(static fault => fault.At.Ns)
+            .Concat(Plan.Operations.Select(static operation => operation.At.Ns)).Append(0).Max();
         if (last + MarginNs < Plan.FaultsNs)
         {
             _ = Fails(Until(last + MarginNs));
@@ -116,8 +108,8 @@ internal sealed class Shrinker
     private FaultPlan Until(long end) => Plan with
     {
         FaultsNs = end,
-        Faults = [.. Where(Plan.Faults, fault => fault.At.Ns <= end)],
-        Operations = [.. Where(Plan.Operations, operation => operation.At.Ns <= end)],
+        Faults = [.. Plan.Faults.Where(fault => fault.At.Ns <= end)],
+        Operations = [.. Plan.Operations.Where(operation => operation.At.Ns <= end)],
     };
 
     private void DropReplicas()
@@ -130,8 +122,8 @@ internal sealed class Shrinker
                 Replicas = kept,
                 Founders = int.Min(kept, Plan.Founders),
                 Core = [],
-                Faults = [.. Where(Plan.Faults, fault => fault.Replica <= kept && fault.Other <= kept)],
-                Operations = [.. Where(Plan.Operations, operation => operation.Replica <= kept)],
+                Faults = [.. Plan.Faults.Where(fault => fault.Replica <= kept && fault.Other <= kept)],
+                Operations = [.. Plan.Operations.Where(operation => operation.Replica <= kept)],
             }))
             {
                 return;
@@ -162,19 +154,10 @@ internal sealed class Shrinker
     /// <summary>Whole milliseconds read better, where they do as well.</summary>
     private void RoundTimes()
     {
-        var faults = new List<Fault>();
-        foreach (Fault fault in Plan.Faults)
-        {
-            faults.Add(fault with { At = Rounded(fault.At), DurationNs = Rounded(fault.DurationNs) });
-        }
-
+        List<Fault> faults =
+            [.. Plan.Faults.Select(one => one with { At = Rounded(one.At), DurationNs = Rounded(one.DurationNs) })];
         _ = Fails(Plan with { Faults = faults });
-        var operations = new List<Operation>();
-        foreach (Operation operation in Plan.Operations)
-        {
-            operations.Add(operation with { At = Rounded(operation.At) });
-        }
-
+        List<Operation> operations = [.. Plan.Operations.Select(static one => one with { At = Rounded(one.At) })];
         _ = Fails(Plan with { Operations = operations });
     }
 
@@ -207,16 +190,5 @@ internal sealed class Shrinker
         // reached in a shorter run stay away for good.
         _best = result;
         return true;
-    }
-
-    private static IEnumerable<T> Where<T>(IReadOnlyList<T> items, Predicate<T> isKept)
-    {
-        foreach (T item in items)
-        {
-            if (isKept(item))
-            {
-                yield return item;
-            }
-        }
     }
 }

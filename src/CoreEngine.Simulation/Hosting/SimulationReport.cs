@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 
 namespace CoreEngine.Simulation;
 
@@ -38,37 +39,17 @@ public sealed record SimulationReport(
 
     internal static SimulationReport Of(IReadOnlyList<SeedResult?> results)
     {
-        int seeds = 0;
-        long nanoseconds = 0;
-        long operations = 0;
-        long acknowledged = 0;
-        long faults = 0;
-        foreach (SeedResult? result in results)
-        {
-            // Seeds above a failed one may have run or not: they are no part of the report.
-            if (result is null)
-            {
-                break;
-            }
-
-            seeds++;
-            nanoseconds += result.VirtualNs;
-            operations += result.Operations;
-            acknowledged += result.Acknowledged;
-            foreach (long count in result.Faults)
-            {
-                faults += count;
-            }
-
-            if (result.Failure is not null)
-            {
-                return new SimulationReport(
-                    seeds, Time(nanoseconds), operations, acknowledged, faults, result.Seed, $"{result.Failure}");
-            }
-        }
-
-        return new SimulationReport(seeds, Time(nanoseconds), operations, acknowledged, faults, null, null);
+        // Seeds above a failed one may have run or not: they are no part of the report.
+        List<SeedResult> run = [.. results.TakeWhile(static result => result is not null).Cast<SeedResult>()];
+        SeedResult? failed = run.Find(static result => result.Failure is not null);
+        run = failed is null ? run : run[..(run.IndexOf(failed) + 1)];
+        return new SimulationReport(
+            run.Count,
+            TimeSpan.FromTicks(run.Sum(static result => result.VirtualNs) / 100),
+            run.Sum(static result => result.Operations),
+            run.Sum(static result => result.Acknowledged),
+            run.Sum(static result => result.Faults.Sum()),
+            failed?.Seed,
+            failed?.Failure?.ToString());
     }
-
-    private static TimeSpan Time(long nanoseconds) => TimeSpan.FromTicks(nanoseconds / 100);
 }

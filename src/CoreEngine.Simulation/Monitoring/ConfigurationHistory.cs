@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
@@ -147,14 +148,9 @@ internal sealed class ConfigurationHistory(World world)
     /// <summary>The founders, before they have met.</summary>
     private Configuration Plan()
     {
-        var rows = new ConfigurationMember[world.Options.Founders ?? world.Options.Replicas];
-        for (int i = 0; i < rows.Length; i++)
-        {
-            uint number = (uint)i + 1;
-            rows[i] = new ConfigurationMember { Replica = number, Incarnation = world[number].Incarnation };
-        }
-
-        return new Configuration(Configuration.FirstEpoch, rows);
+        IEnumerable<ConfigurationMember> rows = world.Replicas.Take(world.Options.Founders ?? world.Options.Replicas)
+            .Select(static one => new ConfigurationMember { Replica = one.Id, Incarnation = one.Incarnation });
+        return new Configuration(Configuration.FirstEpoch, [.. rows]);
     }
 
     private void Note(SimulatedReplica replica, Configuration configuration, ulong leads)
@@ -231,22 +227,11 @@ internal sealed class ConfigurationHistory(World world)
             $"configurations {before.Epoch} and {after.Epoch} have quorums without a common member");
     }
 
-    private static bool HasIncomingOf(Configuration joint, Configuration after)
-    {
-        foreach (ConfigurationMember member in joint.Members)
-        {
-            ConfigurationMember? row = after.Find(member.Replica);
-            bool isSame = member.Kind == MemberKind.None
-                ? row is null
-                : row is not null && row.Kind == member.Kind && row.Weight == member.Weight;
-            if (!isSame)
-            {
-                return false;
-            }
-        }
-
-        return after.Members.Length <= joint.Members.Length;
-    }
+    private static bool HasIncomingOf(Configuration joint, Configuration after) =>
+        after.Members.Length <= joint.Members.Length
+        && joint.Members.ToArray().All(member => after.Find(member.Replica) is { } row
+            ? member.Kind != MemberKind.None && row.Kind == member.Kind && row.Weight == member.Weight
+            : member.Kind == MemberKind.None);
 
     private readonly record struct Seen(
         int BootId, Configuration? Base, Configuration? Latest, ulong Leads, bool IsCommitted);

@@ -1,3 +1,4 @@
+using System.Linq;
 using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Simulation.Monitoring;
@@ -56,19 +57,9 @@ internal static class Majorities
 
     private static uint[] VotersOf(Configuration before, Configuration after)
     {
-        var voters = new System.Collections.Generic.SortedSet<uint>();
-        foreach (Configuration configuration in new[] { before, after })
-        {
-            foreach (ConfigurationMember member in configuration.Members)
-            {
-                if (member.IsVoter || member.IsOutgoingVoter)
-                {
-                    _ = voters.Add(member.Replica);
-                }
-            }
-        }
-
-        return [.. voters];
+        ConfigurationMember[] members = [.. before.Members, .. after.Members];
+        return [.. members.Where(static row => row.IsVoter || row.IsOutgoingVoter).Select(static row => row.Replica)
+            .Distinct().Order()];
     }
 
     private static ulong PlacesOf(Configuration configuration, uint[] voters, ulong set)

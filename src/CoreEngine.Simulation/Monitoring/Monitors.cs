@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -321,23 +322,10 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
     }
 
     /// <summary>In the turn at hand: the history of flushes is written after it.</summary>
-    private bool IsFlushed(ulong term, ulong index)
-    {
-        bool isFlushed = false;
-        foreach (SimulatedReplica replica in world.Replicas)
-        {
-            isFlushed |= replica.IsRunning
-                && replica.Core.Frontiers.Durable >= index
-                && replica.Core.Log.TermAt(index) == term;
-        }
-
-        foreach (SimulatedReplica replica in world.Replicas)
-        {
-            isFlushed = isFlushed || replica.HasFlushed(index, term);
-        }
-
-        return isFlushed;
-    }
+    private bool IsFlushed(ulong term, ulong index) =>
+        world.Replicas.Any(replica =>
+            replica.IsRunning && replica.Core.Frontiers.Durable >= index && replica.Core.Log.TermAt(index) == term)
+        || world.Replicas.Any(replica => replica.HasFlushed(index, term));
 
     /// <summary>Nothing is told before the replica that tells it knows it committed.</summary>
     private void CheckCommitted(SimulatedReplica replica, in Receipt receipt)
@@ -381,14 +369,5 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
     /// <summary>Somebody speaks or hears who belongs to a history that was given up.</summary>
     private bool IsOfThePast(in FrameHeader header) => world[header.From].IsGivenUp || world[header.To].IsGivenUp;
 
-    private int LeadersAlive()
-    {
-        int leaders = 0;
-        foreach (SimulatedReplica replica in world.Replicas)
-        {
-            leaders += replica.IsLeader ? 1 : 0;
-        }
-
-        return leaders;
-    }
+    private int LeadersAlive() => world.Replicas.Count(static replica => replica.IsLeader);
 }

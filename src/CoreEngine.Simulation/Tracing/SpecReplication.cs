@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 
 namespace CoreEngine.Simulation.Tracing;
 
@@ -145,12 +146,8 @@ internal static class SpecReplication
             return ("commit-own-term", Text($"entry {e.Commit} is of term {replica.Log[(int)e.Commit - 1]}"));
         }
 
-        int holders = replica.DurableIndex >= e.Commit ? 1 : 0;
-        foreach ((uint follower, ulong index) in replica.Acknowledged)
-        {
-            holders += follower != e.Replica && index >= e.Commit ? 1 : 0;
-        }
-
+        int holders = (replica.DurableIndex >= e.Commit ? 1 : 0)
+            + replica.Acknowledged.Count(follower => follower.Key != e.Replica && follower.Value >= e.Commit);
         return holders > e.Conf.Count / 2
             ? null
             : ("quorum-of-acknowledgements", Text($"{holders} of {e.Conf.Count} hold entry {e.Commit}"));

@@ -50,21 +50,10 @@ internal sealed class TracedCore : IRaftCore
     private RaftState State => _core.State;
 
     /// <summary>Who votes; while a group is being founded, who will.</summary>
-    private static uint[] VotersOf(RaftState state)
-    {
-        if (state.Quorum.Count > 0 || state.Options.InitialMembers is null)
-        {
-            return [.. Enumerable.Range(0, state.Quorum.Count).Select(state.Quorum.ReplicaAt)];
-        }
-
-        var initialMembers = new List<uint>();
-        foreach (ConfigurationMember member in state.Options.InitialMembers.Members)
-        {
-            initialMembers.Add(member.Replica);
-        }
-
-        return [.. initialMembers];
-    }
+    private static uint[] VotersOf(RaftState state) =>
+        state.Quorum.Count > 0 || state.Options.InitialMembers is null
+            ? [.. Enumerable.Range(0, state.Quorum.Count).Select(state.Quorum.ReplicaAt)]
+            : [.. state.Options.InitialMembers.Members.ToArray().Select(static member => member.Replica)];
 
     public void Tick(long monotonicNs, long wallNs, Outputs outputs)
     {
@@ -303,16 +292,8 @@ internal sealed class TracedCore : IRaftCore
         }
     }
 
-    private ulong[] Terms(ulong first, ulong last)
-    {
-        ulong[] terms = new ulong[last + 1 - first];
-        for (ulong i = first; i <= last; i++)
-        {
-            terms[i - first] = _core.Log.TermAt(i);
-        }
-
-        return terms;
-    }
+    private ulong[] Terms(ulong first, ulong last) =>
+        [.. Enumerable.Range(0, (int)(last + 1 - first)).Select(i => _core.Log.TermAt(first + (ulong)i))];
 
     private ProtocolEvent Event(string name) => new()
     {

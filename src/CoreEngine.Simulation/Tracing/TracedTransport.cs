@@ -15,9 +15,7 @@ internal sealed class TracedTransport(ITransport transport, ProtocolTracer trace
     public bool TrySend(
         uint peer, Lane lane, in FrameHeader header, ReadOnlySpan<byte> body, ReadOnlySpan<byte> records)
     {
-        byte[] whole = new byte[body.Length + records.Length];
-        body.CopyTo(whole);
-        records.CopyTo(whole.AsSpan(body.Length));
+        byte[] whole = [.. body, .. records];
         tracer.Sent(header, whole);
         return transport.TrySend(peer, lane, header, body, records);
     }

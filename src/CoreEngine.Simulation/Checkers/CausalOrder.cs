@@ -108,12 +108,7 @@ internal sealed class CausalOrder
 
     private void NoteWrite(string key, int write, int process)
     {
-        if (!_writes.TryGetValue(key, out List<List<int>>? byProcess))
-        {
-            byProcess = [];
-            _writes.Add(key, byProcess);
-        }
-
+        List<List<int>> byProcess = _writes.GetOrAddNew(key);
         if (byProcess.Count == 0 || _process[byProcess[^1][0]] != process)
         {
             byProcess.Add([]);

@@ -60,13 +60,7 @@ public static class StaleReadPlanter
         var keys = new Dictionary<string, KeyWalk>(StringComparer.Ordinal);
         foreach (HistoryOperation operation in operations)
         {
-            if (!keys.TryGetValue(operation.Key, out KeyWalk? walk))
-            {
-                walk = new KeyWalk();
-                keys.Add(operation.Key, walk);
-            }
-
-            walk.Note(operation);
+            keys.GetOrAddNew(operation.Key).Note(operation);
         }
 
         var candidates = new List<(HistoryOperation Read, string Stale)>();

@@ -102,12 +102,7 @@ internal sealed class VersionOrders
         var seen = new Dictionary<string, IReadOnlyList<long>>(StringComparer.Ordinal);
         foreach (TransactionStep step in transaction.Steps)
         {
-            if (!own.TryGetValue(step.Key, out List<long>? appended))
-            {
-                appended = [];
-                own.Add(step.Key, appended);
-            }
-
+            List<long> appended = own.GetOrAddNew(step.Key);
             if (step.Function == TransactionFunction.Append)
             {
                 appended.Add(step.Element);

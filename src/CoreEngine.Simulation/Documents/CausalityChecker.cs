@@ -41,12 +41,7 @@ internal sealed class CausalityChecker(World world)
 
     private void Note((int Actor, ulong BootId) writer, ulong last, VersionVector before)
     {
-        if (!_written.TryGetValue(writer, out List<Written>? written))
-        {
-            written = [];
-            _written.Add(writer, written);
-        }
-
+        List<Written> written = _written.GetOrAddNew(writer);
         if (written.Count > 0 && written[^1].Last >= last)
         {
             return;

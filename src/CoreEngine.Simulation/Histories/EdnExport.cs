@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Globalization;
 using System.IO;
+using System.Text;
 
 namespace CoreEngine.Simulation.Histories;
 
@@ -20,8 +21,7 @@ public static class EdnExport
         foreach (HistoryEvent e in events)
         {
             WriteHead(writer, e.Index, e.Time, e.Process, e.Type);
-            writer.Write(FunctionName(e.Function));
-            writer.Write(", :key ");
+            writer.Write($":{Encoding.UTF8.GetString(HistoryLine.FunctionName(e.Function))}, :key ");
             WriteString(writer, e.Key);
             writer.Write(", :value ");
             if (e.Function == HistoryFunction.Cas)
@@ -62,14 +62,7 @@ public static class EdnExport
 
     private static void WriteHead(TextWriter writer, long index, long time, int process, HistoryEventType type)
     {
-        string name = type switch
-        {
-            HistoryEventType.Invoke => "invoke",
-            HistoryEventType.Ok => "ok",
-            HistoryEventType.Fail => "fail",
-            HistoryEventType.Info => "info",
-            _ => throw new ArgumentOutOfRangeException(nameof(type)),
-        };
+        string name = Encoding.UTF8.GetString(HistoryLine.TypeName(type));
         writer.Write(string.Create(
             CultureInfo.InvariantCulture,
             $"{{:index {index}, :time {time}, :process {process}, :type :{name}, :f "));
@@ -79,34 +72,11 @@ public static class EdnExport
     {
         writer.Write(step.Function == TransactionFunction.Append ? "[:append " : "[:r ");
         WriteValue(writer, step.Key);
-        writer.Write(' ');
-        if (step.Function == TransactionFunction.Append)
-        {
-            writer.Write(step.Element.ToString(CultureInfo.InvariantCulture));
-        }
-        else if (step.List is null)
-        {
-            writer.Write("nil");
-        }
-        else
-        {
-            writer.Write('[');
-            writer.Write(string.Join(' ', step.List));
-            writer.Write(']');
-        }
-
-        writer.Write(']');
+        string value = step.Function == TransactionFunction.Append ? step.Element.ToString(CultureInfo.InvariantCulture)
+            : step.List is null ? "nil"
+            : $"[{string.Join(' ', step.List)}]";
+        writer.Write($" {value}]");
     }
-
-    private static string FunctionName(HistoryFunction function) => function switch
-    {
-        HistoryFunction.Read => ":read",
-        HistoryFunction.Write => ":write",
-        HistoryFunction.Cas => ":cas",
-        HistoryFunction.Append => ":append",
-        HistoryFunction.Delete => ":delete",
-        _ => throw new ArgumentOutOfRangeException(nameof(function)),
-    };
 
     private static void WriteValue(TextWriter writer, string? value)
     {

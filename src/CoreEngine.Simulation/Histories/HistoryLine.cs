@@ -137,54 +137,43 @@ internal static class HistoryLine
 
         private string? ReadField(ref Utf8JsonReader json)
         {
-            if (json.ValueTextEquals("type"u8))
+            Utf8JsonReader name = json;
+            json.Read();
+            if (name.ValueTextEquals("type"u8))
             {
-                json.Read();
                 _type = ParseType(in json);
                 return _type is null ? "type must be invoke, ok, fail or info" : null;
             }
 
-            if (json.ValueTextEquals("f"u8))
+            if (name.ValueTextEquals("f"u8))
             {
-                json.Read();
                 _function = ParseFunction(in json);
                 return _function is null ? "f must be read, write, cas, append or delete" : null;
             }
 
-            if (json.ValueTextEquals("value"u8))
+            if (name.ValueTextEquals("value"u8))
             {
-                json.Read();
                 return ReadValue(ref json);
             }
 
-            return ReadPlainField(ref json);
-        }
-
-        private string? ReadPlainField(ref Utf8JsonReader json)
-        {
-            if (json.ValueTextEquals("index"u8))
+            if (name.ValueTextEquals("index"u8))
             {
-                json.Read();
                 _index = json.GetInt64();
             }
-            else if (json.ValueTextEquals("time"u8))
+            else if (name.ValueTextEquals("time"u8))
             {
-                json.Read();
                 _time = json.GetInt64();
             }
-            else if (json.ValueTextEquals("process"u8))
+            else if (name.ValueTextEquals("process"u8))
             {
-                json.Read();
                 _process = json.GetInt32();
             }
-            else if (json.ValueTextEquals("key"u8))
+            else if (name.ValueTextEquals("key"u8))
             {
-                json.Read();
                 _key = json.GetString();
             }
             else
             {
-                json.Read();
                 json.Skip();
             }
 

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.Linq;
 
 namespace CoreEngine.Simulation.Histories;
 
@@ -27,36 +28,30 @@ public static class HistoryMerge
 
         var heads = new PriorityQueue<int, (long Time, bool IsCompletion, int File)>();
         int[] places = new int[histories.Count];
-        int total = 0;
         for (int file = 0; file < histories.Count; file++)
         {
-            total += histories[file].Count;
-            EnqueueHead(heads, histories, places, file);
+            EnqueueHead(file);
         }
 
-        var events = new List<HistoryEvent>(total);
+        var events = new List<HistoryEvent>(histories.Sum(static history => history.Count));
         while (heads.TryDequeue(out int file, out _))
         {
             HistoryEvent e = histories[file][places[file]];
             events.Add(e with { Index = events.Count });
             places[file]++;
-            EnqueueHead(heads, histories, places, file);
+            EnqueueHead(file);
         }
 
         merged = events;
         return true;
-    }
 
-    private static void EnqueueHead(
-        PriorityQueue<int, (long Time, bool IsCompletion, int File)> heads,
-        IReadOnlyList<IReadOnlyList<HistoryEvent>> histories,
-        int[] places,
-        int file)
-    {
-        if (places[file] < histories[file].Count)
+        void EnqueueHead(int file)
         {
-            HistoryEvent head = histories[file][places[file]];
-            heads.Enqueue(file, (head.Time, head.Type != HistoryEventType.Invoke, file));
+            if (places[file] < histories[file].Count)
+            {
+                HistoryEvent head = histories[file][places[file]];
+                heads.Enqueue(file, (head.Time, head.Type != HistoryEventType.Invoke, file));
+            }
         }
     }
 

@@ -34,34 +34,28 @@ public static class HistoryReader
         Stream stream, [NotNullWhen(true)] out RecordedHistory? history, [NotNullWhen(false)] out string? reason)
     {
         ArgumentNullException.ThrowIfNull(stream);
-        var lines = new Lines();
-        history = JsonLines.TryRead(stream, lines.TryTakeLine, out bool isTorn, out reason)
-            ? new RecordedHistory(lines.Events, isTorn)
+        var keys = new Dictionary<string, string>(StringComparer.Ordinal);
+        var events = new List<HistoryEvent>();
+        history = JsonLines.TryRead(stream, TryTakeLine, out bool isTorn, out reason)
+            ? new RecordedHistory(events, isTorn)
             : null;
         return history is not null;
-    }
 
-    private sealed class Lines
-    {
-        private readonly Dictionary<string, string> _keys = new(StringComparer.Ordinal);
-
-        internal List<HistoryEvent> Events { get; } = [];
-
-        internal bool TryTakeLine(ReadOnlySpan<byte> line, [NotNullWhen(false)] out string? reason)
+        bool TryTakeLine(ReadOnlySpan<byte> line, [NotNullWhen(false)] out string? why)
         {
-            if (!HistoryLine.TryRead(line, out HistoryEvent e, out reason))
+            if (!HistoryLine.TryRead(line, out HistoryEvent e, out why))
             {
                 return false;
             }
 
             // Keys repeat: one string per key keeps a long history in memory.
-            if (!_keys.TryGetValue(e.Key, out string? key))
+            if (!keys.TryGetValue(e.Key, out string? key))
             {
                 key = e.Key;
-                _keys.Add(key, key);
+                keys.Add(key, key);
             }
 
-            Events.Add(e with { Key = key });
+            events.Add(e with { Key = key });
             return true;
         }
     }

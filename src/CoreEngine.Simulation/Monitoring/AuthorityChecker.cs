@@ -54,13 +54,7 @@ internal sealed class AuthorityChecker(World world)
     /// <param name="term">The one that the candidate would enter.</param>
     internal void PreVoted(SimulatedReplica voter, ulong term, uint candidate)
     {
-        if (!_preVotes.TryGetValue((candidate, term), out HashSet<(uint, ulong)>? voters))
-        {
-            voters = [];
-            _preVotes.Add((candidate, term), voters);
-        }
-
-        _ = voters.Add((voter.Id, voter.Core.Incarnation));
+        _ = _preVotes.GetOrAddNew((candidate, term)).Add((voter.Id, voter.Core.Incarnation));
         Standing before = _standing[voter.Id];
 
         // A grant that waited for the disk was given earlier than now: only what is said at once is judged. A leader

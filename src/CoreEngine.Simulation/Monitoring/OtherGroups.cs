@@ -120,13 +120,7 @@ internal sealed class OtherGroups(World world)
     private CommittedHistory HistoryOf(SimulatedReplica replica, GroupRuntime group)
     {
         (uint Group, uint Replica) key = (group.Id, group.Options.IsLocal ? replica.Id : 0);
-        if (!_histories.TryGetValue(key, out CommittedHistory? history))
-        {
-            history = new CommittedHistory();
-            _histories.Add(key, history);
-        }
-
-        return history;
+        return _histories.GetOrAddNew(key);
     }
 
     private sealed class CommittedHistory

@@ -22,12 +22,7 @@ internal sealed class ReadRounds(World world)
             return;
         }
 
-        if (!_began.TryGetValue(core.Term, out List<long>? rounds))
-        {
-            rounds = [];
-            _began.Add(core.Term, rounds);
-        }
-
+        List<long> rounds = _began.GetOrAddNew(core.Term);
         while ((ulong)rounds.Count < core.Round)
         {
             rounds.Add(world.Now);

@@ -8,54 +8,41 @@ namespace CoreEngine.Simulation;
 /// <summary>
 /// Clients of a world: proposals on leader and followers, and reads of all levels, at a drawn rate or as a plan says.
 /// </summary>
-internal sealed class SimulatedLoad
+internal sealed class SimulatedLoad(World world, IReadOnlyList<Operation> planned, PlanRecorder? recorder)
 {
     private static readonly TimeSpan StaleBound = TimeSpan.FromMilliseconds(400);
 
-    private readonly World _world;
     private readonly Swarm? _swarm;
     private readonly Prng? _random;
-    private readonly IReadOnlyList<Operation> _planned;
-    private readonly PlanRecorder? _recorder;
     private long _nextDraw = long.MaxValue;
     private int _next;
 
     /// <summary>By chance.</summary>
     internal SimulatedLoad(World world, Swarm swarm, Prng random, PlanRecorder? recorder)
+        : this(world, [], recorder)
     {
-        _world = world;
         _swarm = swarm;
         _random = random;
-        _planned = [];
-        _recorder = recorder;
         _nextDraw = world.Now;
-    }
-
-    /// <summary>By a plan.</summary>
-    internal SimulatedLoad(World world, IReadOnlyList<Operation> planned, PlanRecorder? recorder)
-    {
-        _world = world;
-        _planned = planned;
-        _recorder = recorder;
     }
 
     /// <summary>When the next operation starts.</summary>
     internal long NextInstant =>
-        _next < _planned.Count ? long.Min(_nextDraw, World.TimeOf(_planned[_next].At)) : _nextDraw;
+        _next < planned.Count ? long.Min(_nextDraw, World.TimeOf(planned[_next].At)) : _nextDraw;
 
     /// <summary>Operations started so far.</summary>
     internal long Operations { get; private set; }
 
     internal void Turn()
     {
-        while (_next < _planned.Count && _planned[_next].At <= _world.Instant)
+        while (_next < planned.Count && planned[_next].At <= world.Instant)
         {
-            Operation planned = _planned[_next++];
-            _world.NoteValue(planned.Kind == OperationKind.Read ? 0 : planned.Value);
-            Do(planned);
+            Operation due = planned[_next++];
+            world.NoteValue(due.Kind == OperationKind.Read ? 0 : due.Value);
+            Do(due);
         }
 
-        if (_world.Now >= _nextDraw)
+        if (world.Now >= _nextDraw)
         {
             Draw(_swarm!, _random!);
         }
@@ -63,9 +50,9 @@ internal sealed class SimulatedLoad
 
     private void Draw(Swarm swarm, Prng random)
     {
-        _nextDraw = _world.Now + random.Between(1, 2 * swarm.BurstPeriodNs);
-        SimulatedReplica replica = _world[(uint)random.Between(1, _world.Options.Replicas + 1)];
-        replica = random.Chance(swarm.LeaderPercent, 100) ? _world.Leader ?? replica : replica;
+        _nextDraw = world.Now + random.Between(1, 2 * swarm.BurstPeriodNs);
+        SimulatedReplica replica = world[(uint)random.Between(1, world.Options.Replicas + 1)];
+        replica = random.Chance(swarm.LeaderPercent, 100) ? world.Leader ?? replica : replica;
         for (long left = random.Between(1, swarm.BurstMax + 1); left > 0; left--)
         {
             bool reads = random.Chance(swarm.ReadPercent, 100);
@@ -74,8 +61,8 @@ internal sealed class SimulatedLoad
                 OperationKind kind = reads ? OperationKind.Read
                     : random.Chance(swarm.SessionPercent, 100) ? OperationKind.Session
                     : OperationKind.Propose;
-                ulong value = reads ? DrawLevel(random) : _world.NextValue();
-                Do(new Operation(_world.Instant, kind, replica.Id, value));
+                ulong value = reads ? DrawLevel(random) : world.NextValue();
+                Do(new Operation(world.Instant, kind, replica.Id, value));
             }
         }
     }
@@ -90,7 +77,7 @@ internal sealed class SimulatedLoad
         ReadLevel.Lease => Read.Lease,
         ReadLevel.Stale => Read.Stale(StaleBound),
         ReadLevel.StaleEntries => Read.StaleEntries(3),
-        ReadLevel.AtLeast when _world.Monitors.Levels.Token.IsValid => Read.AtLeast(_world.Monitors.Levels.Token),
+        ReadLevel.AtLeast when world.Monitors.Levels.Token.IsValid => Read.AtLeast(world.Monitors.Levels.Token),
         _ => Read.Linearizable,
     };
 
@@ -104,7 +91,7 @@ internal sealed class SimulatedLoad
 
     private void Do(in Operation operation)
     {
-        SimulatedReplica replica = _world[operation.Replica];
+        SimulatedReplica replica = world[operation.Replica];
         if (!replica.IsRunning)
         {
             return;
@@ -112,14 +99,14 @@ internal sealed class SimulatedLoad
 
         // Answers reach the checkers by themselves; a replica that dies never answers.
         Operations++;
-        _recorder?.Operations.Add(operation);
+        recorder?.Operations.Add(operation);
         switch (operation.Kind)
         {
             case OperationKind.Read:
                 _ = replica.CountAsync(LevelOf(operation.Value));
                 break;
             case OperationKind.Session:
-                _world.Sessions.Act(replica, operation.Value);
+                world.Sessions.Act(replica, operation.Value);
                 break;
             default:
                 _ = replica.ProposeAsync(operation.Value, DurabilityOf(operation.Value));

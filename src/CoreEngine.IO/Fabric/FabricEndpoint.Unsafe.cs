@@ -250,18 +250,12 @@ internal sealed unsafe class FabricEndpoint : IDisposable
 }
 
 /// <summary>Native memory that a provider accesses. Not zeroed, because slots and cells validate themselves.</summary>
-internal sealed unsafe class FabricMemory : IDisposable
+internal sealed unsafe class FabricMemory(int length) : IDisposable
 {
     private const int PageBytes = 4096;
-    private byte* _memory;
+    private byte* _memory = (byte*)NativeMemory.AlignedAlloc((nuint)length, PageBytes);
 
-    internal FabricMemory(int length)
-    {
-        Length = length;
-        _memory = (byte*)NativeMemory.AlignedAlloc((nuint)length, PageBytes);
-    }
-
-    internal int Length { get; }
+    internal int Length { get; } = length;
 
     internal nint Address
     {

@@ -13,30 +13,18 @@ namespace CoreEngine.Simulation.Documents;
 
 /// <summary>A replica's part in the document of a world, for one life of its process: the control group, the document's
 /// own log and its replication, all of them the real ones.</summary>
-internal sealed class DocumentPart
+internal sealed class DocumentPart(
+    EngineLoop loop, GroupRuntime control, GroupRuntime log, WorldOptions options, ulong incarnation)
 {
     /// <summary>Its number.</summary>
     internal const uint Number = 2_000;
 
-    private readonly EngineLoop _loop;
-    private readonly GroupRuntime _control;
-    private readonly GroupRuntime _log;
-    private readonly DocumentOptions _options;
-    private readonly ulong _incarnation;
-    private readonly ClockBound _clock;
+    private readonly GroupRuntime _control = control;
+    private readonly GroupRuntime _log = log;
+    private readonly DocumentOptions _options = options.Document!;
+    private readonly ClockBound _clock = options.Lease?.Clock ?? ClockBound.Default;
     private Task<ReadResult>? _recovered;
     private Func<bool> _isWanted = static () => true;
-
-    private DocumentPart(
-        EngineLoop loop, GroupRuntime control, GroupRuntime log, WorldOptions options, ulong incarnation)
-    {
-        _loop = loop;
-        _control = control;
-        _log = log;
-        _options = options.Document!;
-        _clock = options.Lease?.Clock ?? ClockBound.Default;
-        _incarnation = incarnation;
-    }
 
     /// <summary>Null while the log is being recovered: nobody is told of such a state.</summary>
     internal DocumentReplication? Replication { get; private set; }
@@ -115,7 +103,7 @@ internal sealed class DocumentPart
             return;
         }
 
-        Replication = DocumentOpening.Join(_loop, _log, _control, _options, _incarnation, _clock);
+        Replication = DocumentOpening.Join(loop, _log, _control, _options, incarnation, _clock);
         Document = new Document(new Group(_log), Replication, new Group(_control));
     }
 

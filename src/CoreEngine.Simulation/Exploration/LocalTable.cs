@@ -78,9 +78,6 @@ internal sealed record LocalStep(
 /// </remarks>
 internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, LogTable logs)
 {
-    private readonly ExplorerBounds _bounds = bounds;
-    private readonly MessageTable _messages = messages;
-    private readonly LogTable _logs = logs;
     private readonly List<LocalState> _states = [];
     private readonly Dictionary<string, int> _numbers = [];
     private readonly Dictionary<ulong, LocalStep> _steps = [];
@@ -97,7 +94,7 @@ internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, L
 
     /// <summary>A replica with an empty medium.</summary>
     internal int Start(uint replica) =>
-        Find(new LocalReplica(_bounds, _messages, replica, new DiskState()), -1, default, isStarted: true);
+        Find(new LocalReplica(bounds, messages, replica, new DiskState()), -1, default, isStarted: true);
 
     internal LocalStep Step(int state, Input input)
     {
@@ -157,7 +154,7 @@ internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, L
             at = _states[at.Parent];
         }
 
-        var replica = new LocalReplica(_bounds, _messages, at.Replica, at.Root.AfterCrash());
+        var replica = new LocalReplica(bounds, messages, at.Replica, at.Root.AfterCrash());
         while (_path.TryPop(out Input input))
         {
             replica.Run(input);
@@ -183,7 +180,7 @@ internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, L
         if (replica.Proof.IsValid)
         {
             LogItem[] memory = LocalEncoding.Memory(replica);
-            committed = isStarted ? 0 : _logs.Find(memory.AsSpan(0, (int)replica.Proof.Index));
+            committed = isStarted ? 0 : logs.Find(memory.AsSpan(0, (int)replica.Proof.Index));
         }
 
         bool leads = replica.State.Role == Role.Leader;
@@ -209,15 +206,15 @@ internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, L
     /// </summary>
     private string? WrongConfiguration(LocalReplica replica)
     {
-        int log = _logs.Find(LocalEncoding.Memory(replica));
-        int expected = _logs.ConfigurationIn(log).Code;
-        bool knowsFirst = _bounds.Members.IsInitialMember(replica.Id) || replica.Core.Log.BaseIndex > 0;
-        expected = expected == 0 && knowsFirst ? _bounds.Members.Start : expected;
+        int log = logs.Find(LocalEncoding.Memory(replica));
+        int expected = logs.ConfigurationIn(log).Code;
+        bool knowsFirst = bounds.Members.IsInitialMember(replica.Id) || replica.Core.Log.BaseIndex > 0;
+        expected = expected == 0 && knowsFirst ? bounds.Members.Start : expected;
         int found = ConfigurationCode.Of(replica.State.Configuration);
         return found == expected
             ? null
             : $"configuration: replica {replica.Id} goes by {ConfigurationCode.Describe(found)} with "
-                + _logs.Describe(log);
+                + logs.Describe(log);
     }
 
     private static Decision DecisionOf(LocalReplica replica, ulong epoch, ulong places)
@@ -231,18 +228,18 @@ internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, L
     private int Find(LocalReplica replica, int parent, Input input, bool isStarted)
     {
         _writer.Start(0);
-        LocalEncoding.Write(_writer, replica, _bounds.PreVotes);
+        LocalEncoding.Write(_writer, replica, bounds.PreVotes);
         string key = _writer.ToKey();
         if (_numbers.TryGetValue(key, out int number))
         {
             return number;
         }
 
-        ulong[] hashes = new ulong[_messages.Permutations.Count];
+        ulong[] hashes = new ulong[messages.Permutations.Count];
         for (int i = 0; i < hashes.Length; i++)
         {
             _writer.Start(i);
-            LocalEncoding.Write(_writer, replica, _bounds.PreVotes);
+            LocalEncoding.Write(_writer, replica, bounds.PreVotes);
             hashes[i] = _writer.ToHash();
         }
 
@@ -254,8 +251,8 @@ internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, L
             Parent = parent,
             Input = input,
             Root = isStarted ? replica.Disk.AfterCrash() : null,
-            Memory = _logs.Find(LocalEncoding.Memory(replica)),
-            Durable = _logs.Find(LocalEncoding.Durable(replica.Disk)),
+            Memory = logs.Find(LocalEncoding.Memory(replica)),
+            Durable = logs.Find(LocalEncoding.Durable(replica.Disk)),
             Term = replica.State.Term,
             DurableTerm = replica.Disk.Term,
             Role = replica.State.Role,

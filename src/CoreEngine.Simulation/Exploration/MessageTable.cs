@@ -9,21 +9,11 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Simulation.Exploration;
 
 /// <summary>A message as it travels, with its entries.</summary>
-internal sealed class Letter
+/// <param name="Hashes">Of the canonical form, by renaming.</param>
+/// <param name="IsGranted">A vote, or a pre-vote, is granted.</param>
+/// <param name="Text">For people.</param>
+internal sealed record Letter(MessageHeader Header, byte[] Body, ulong[] Hashes, bool IsGranted, string Text)
 {
-    internal required MessageHeader Header { get; init; }
-
-    internal required byte[] Body { get; init; }
-
-    /// <summary>Of the canonical form, by renaming.</summary>
-    internal required ulong[] Hashes { get; init; }
-
-    /// <summary>A vote, or a pre-vote, is granted.</summary>
-    internal required bool IsGranted { get; init; }
-
-    /// <summary>For people.</summary>
-    internal required string Text { get; init; }
-
     public override string ToString() => Text;
 }
 
@@ -112,14 +102,7 @@ internal sealed class MessageTable(Permutations permutations)
         }
 
         bool isVote = header.Type is MessageType.VoteReply or MessageType.PreVoteReply;
-        return new Letter
-        {
-            Header = header,
-            Body = body,
-            Hashes = hashes,
-            IsGranted = isVote && IsGranted(body),
-            Text = Describe(header, body),
-        };
+        return new Letter(header, body, hashes, isVote && IsGranted(body), Describe(header, body));
     }
 
     private static bool IsGranted(ReadOnlySpan<byte> body) =>

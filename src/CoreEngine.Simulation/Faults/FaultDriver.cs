@@ -7,39 +7,24 @@ namespace CoreEngine.Simulation.Faults;
 /// Hurts a world: by chance and at the rare places that <see cref="Buggify"/> names, or exactly as a plan says; and
 /// notes what it did.
 /// </summary>
-internal sealed class FaultDriver
+internal sealed class FaultDriver(World world, IReadOnlyList<Fault> planned, PlanRecorder? recorder)
 {
     internal static readonly int Kinds = Enum.GetValues<FaultKind>().Length;
 
-    private readonly World _world;
-    private readonly FaultEffects _effects;
+    private readonly FaultEffects _effects = new(world);
     private readonly FaultDrawing? _drawing;
     private readonly MemberDrawing? _changes;
     private readonly Buggify? _buggify;
-    private readonly IReadOnlyList<Fault> _planned;
-    private readonly PlanRecorder? _recorder;
     private int _next;
 
     /// <summary>By chance.</summary>
     internal FaultDriver(
         World world, FaultDrawing drawing, MemberDrawing changes, Buggify buggify, PlanRecorder? recorder)
+        : this(world, [], recorder)
     {
-        _world = world;
-        _effects = new FaultEffects(world);
         _drawing = drawing;
         _changes = changes;
         _buggify = buggify;
-        _planned = [];
-        _recorder = recorder;
-    }
-
-    /// <summary>By a plan.</summary>
-    internal FaultDriver(World world, IReadOnlyList<Fault> planned, PlanRecorder? recorder)
-    {
-        _world = world;
-        _effects = new FaultEffects(world);
-        _planned = planned;
-        _recorder = recorder;
     }
 
     /// <summary>Faults done so far, by kind.</summary>
@@ -52,8 +37,8 @@ internal sealed class FaultDriver
         {
             long next = long.Min(_effects.NextEnd, _drawing?.Next ?? long.MaxValue);
             next = long.Min(next, _changes?.Next ?? long.MaxValue);
-            next = _next < _planned.Count ? long.Min(next, World.TimeOf(_planned[_next].At)) : next;
-            return _buggify is { Fired.Count: > 0 } ? _world.Now : next;
+            next = _next < planned.Count ? long.Min(next, World.TimeOf(planned[_next].At)) : next;
+            return _buggify is { Fired.Count: > 0 } ? world.Now : next;
         }
     }
 
@@ -62,22 +47,22 @@ internal sealed class FaultDriver
         _effects.EndDue();
         while (_buggify is not null && _buggify.Fired.TryDequeue(out (BuggifySite Site, uint Replica) fired))
         {
-            Do(_drawing!.Strike(_world.Instant, fired.Site, fired.Replica));
+            Do(_drawing!.Strike(world.Instant, fired.Site, fired.Replica));
         }
 
-        while (_next < _planned.Count && _planned[_next].At <= _world.Instant)
+        while (_next < planned.Count && planned[_next].At <= world.Instant)
         {
-            Do(_planned[_next++]);
+            Do(planned[_next++]);
         }
 
-        if (_drawing is not null && _world.Now >= _drawing.Next)
+        if (_drawing is not null && world.Now >= _drawing.Next)
         {
-            Do(_drawing.Draw(_world.Instant));
+            Do(_drawing.Draw(world.Instant));
         }
 
-        if (_changes is not null && _world.Now >= _changes.Next)
+        if (_changes is not null && world.Now >= _changes.Next)
         {
-            Do(_changes.Draw(_world.Instant));
+            Do(_changes.Draw(world.Instant));
         }
     }
 
@@ -85,16 +70,16 @@ internal sealed class FaultDriver
     internal void Rest()
     {
         _effects.Forget();
-        _next = _planned.Count;
+        _next = planned.Count;
         if (_buggify is not null)
         {
             _buggify.Fired.Clear();
             _buggify.IsOff = true;
         }
 
-        _world.Network.Heal();
-        _world.Network.Faults = new NetworkFaults();
-        foreach (SimulatedReplica replica in _world.Replicas)
+        world.Network.Heal();
+        world.Network.Faults = new NetworkFaults();
+        foreach (SimulatedReplica replica in world.Replicas)
         {
             replica.PausedUntil = 0;
             replica.Disk.BytesFree = long.MaxValue;
@@ -112,7 +97,7 @@ internal sealed class FaultDriver
     {
         if (_effects.TryDo(fault))
         {
-            _recorder?.Faults.Add(fault);
+            recorder?.Faults.Add(fault);
         }
     }
 }

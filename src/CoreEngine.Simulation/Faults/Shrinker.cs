@@ -27,29 +27,19 @@ internal sealed record ShrinkResult(SeedResult Result, FaultPlan Original, int R
 /// Makes a failing run small: shorter, fewer replicas, fewer faults and operations, quieter disks and network, as long
 /// as the same monitor fires (delta debugging, Zeller and Hildebrandt 2002).
 /// </summary>
-internal sealed class Shrinker
+internal sealed class Shrinker(SimulatorOptions options, SeedResult failed, ShrinkBudget budget)
 {
     private const int RoundsMax = 4;
     private const long MarginNs = 1_000_000;
 
-    private readonly SimulatorOptions _options;
-    private readonly ShrinkBudget _budget;
-    private readonly string _monitor;
+    private readonly string _monitor = failed.Failure!.Monitor.Name;
     private readonly long _start = Stopwatch.GetTimestamp();
-    private SeedResult _best;
+    private SeedResult _best = failed;
     private int _runs;
-
-    private Shrinker(SimulatorOptions options, SeedResult failed, ShrinkBudget budget)
-    {
-        _options = options;
-        _budget = budget;
-        _best = failed;
-        _monitor = failed.Failure!.Monitor.Name;
-    }
 
     private FaultPlan Plan => _best.Plan!;
 
-    private bool IsExhausted => _runs >= _budget.RunsMax || Stopwatch.GetElapsedTime(_start) >= _budget.WallMax;
+    private bool IsExhausted => _runs >= budget.RunsMax || Stopwatch.GetElapsedTime(_start) >= budget.WallMax;
 
     /// <summary>Shrinks what these options run into.</summary>
     /// <returns>Null when the seed does not fail.</returns>
@@ -174,7 +164,7 @@ internal sealed class Shrinker
         }
 
         _runs++;
-        SeedResult result = Simulator.Run(_options with
+        SeedResult result = Simulator.Run(options with
         {
             Plan = candidate,
             FaultsNs = candidate.FaultsNs,

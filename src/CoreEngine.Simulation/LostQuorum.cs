@@ -36,10 +36,7 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
 
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            if (replica.IsRunning)
-            {
-                replica.Kill();
-            }
+            replica.KillIfRunning();
         }
 
         Monitors before = world.Monitors;
@@ -122,11 +119,7 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
                 continue;
             }
 
-            if (other.IsRunning)
-            {
-                other.Kill();
-            }
-
+            other.KillIfRunning();
             other.FormatToJoin();
             other.IsGivenUp = false;
             other.Start();

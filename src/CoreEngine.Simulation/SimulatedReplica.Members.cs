@@ -34,6 +34,15 @@ internal sealed partial class SimulatedReplica
         Joins = true;
     }
 
+    /// <summary>The process dies, unless it is down already.</summary>
+    internal void KillIfRunning()
+    {
+        if (IsRunning)
+        {
+            Kill();
+        }
+    }
+
     /// <summary>The configuration by which it counts, for people; behind &lt; a part in the outgoing half.</summary>
     internal string MembersAsSeen
     {

@@ -50,9 +50,7 @@ internal sealed class SimulatedTransport(
     public string Description => "simulated network";
 
     /// <summary>When the next frame arrives; <see cref="long.MaxValue"/> when none is under way.</summary>
-    internal long NextArrival => Links.Count > 0 ? network.Now
-        : _inbox.TryPeek(out _, out (long Time, long Sequence) at) ? at.Time
-        : long.MaxValue;
+    internal long NextArrival => Links.Count > 0 ? network.Now : NextFrame();
 
     public bool TrySend(
         uint peer, Lane lane, in FrameHeader header, ReadOnlySpan<byte> body, ReadOnlySpan<byte> records)

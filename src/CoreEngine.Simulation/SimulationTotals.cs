@@ -36,18 +36,10 @@ internal sealed class SimulationTotals
     /// <summary>Adds what another range has done.</summary>
     internal void Add(SimulationTotals other)
     {
-        Seeds += other.Seeds;
-        Events += other.Events;
-        VirtualNs += other.VirtualNs;
-        Operations += other.Operations;
-        Acknowledged += other.Acknowledged;
-        Reads += other.Reads;
-        Rare.Add(other.Rare);
-        for (int i = 0; i < _faults.Length; i++)
-        {
-            _faults[i] += other._faults[i];
-        }
-
+        var sum = new SeedResult(
+            Seed: 0, Failure: null, Hash: 0, other.Events, other.VirtualNs, other.Operations, other.Acknowledged,
+            other.Reads, other._faults, other.Rare);
+        Add(sum, other.Seeds);
         Failed ??= other.Failed;
     }
 

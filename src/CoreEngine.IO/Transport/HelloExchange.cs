@@ -100,7 +100,7 @@ internal static class HelloExchange
         return HelloRefusal.None;
     }
 
-    private static HelloRefusal Fill(SocketPort port, Memory<byte> target, long start, TimeSpan timeout)
+    internal static HelloRefusal Fill(SocketPort port, Memory<byte> target, long start, TimeSpan timeout)
     {
         while (!target.IsEmpty)
         {

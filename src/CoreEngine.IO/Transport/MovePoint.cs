@@ -29,17 +29,6 @@ internal static class MovePoint
     {
         long start = Stopwatch.GetTimestamp();
         byte[] word = new byte[Bytes];
-        for (int at = 0; at < Bytes;)
-        {
-            int count = port.Receive(word.AsMemory(at), timeout - Stopwatch.GetElapsedTime(start));
-            if (count <= 0)
-            {
-                return false;
-            }
-
-            at += count;
-        }
-
-        return Decode(word) == expected;
+        return HelloExchange.Fill(port, word, start, timeout) == HelloRefusal.None && Decode(word) == expected;
     }
 }

@@ -7,6 +7,8 @@ namespace CoreEngine.Model.Guarantees;
 /// described separately by <see cref="Contract"/>.</remarks>
 public readonly record struct Guarantee
 {
+    private const Order WriteOrder = Order.MonotonicWrites | Order.WritesFollowReads;
+
     // Flattened, widest field first, to keep receipts small. The properties rebuild the components.
     private readonly ulong _ageNs;
     private readonly ulong _epoch;
@@ -65,13 +67,7 @@ public readonly record struct Guarantee
 
     /// <summary>The guarantee of a committed proposal: strict serializability within one group.</summary>
     /// <remarks>It does not depend on clocks. Retries are not deduplicated, and the result is not signed.</remarks>
-    public static Guarantee CommittedLine { get; } = new(
-        Scope.Range,
-        Order.StrictSerializable,
-        Visibility.Serializable,
-        Recency.Fresh(FreshAssumptions.None),
-        default,
-        default);
+    public static Guarantee CommittedLine { get; } = CommittedOnce(default);
 
     /// <summary>Returns <see cref="CommittedLine"/> with deduplication of retries.</summary>
     /// <param name="idempotence">How duplicates are detected, and for how long.</param>
@@ -99,24 +95,13 @@ public readonly record struct Guarantee
     /// <summary>The guarantee of a local read: a committed prefix of the log, of any age.</summary>
     /// <remarks>It may lack the caller's writes, and may move backwards after a restart or on another
     /// replica.</remarks>
-    public static Guarantee LocalRead { get; } = new(
-        Scope.Range,
-        Order.MonotonicWrites | Order.WritesFollowReads,
-        Visibility.Serializable,
-        Recency.Eventual,
-        default,
-        default);
+    public static Guarantee LocalRead { get; } = OfRange(WriteOrder, Visibility.Serializable, Recency.Eventual);
 
     /// <summary>The guarantee of a read under the leader's lease.</summary>
     /// <remarks>It equals <see cref="LinearizableRead"/> as long as clock rates stay within the group's
     /// bound.</remarks>
-    public static Guarantee LeaseRead { get; } = new(
-        Scope.Range,
-        Order.StrictSerializable,
-        Visibility.Serializable,
-        Recency.Fresh(FreshAssumptions.ClockRate),
-        default,
-        default);
+    public static Guarantee LeaseRead { get; } =
+        OfRange(Order.StrictSerializable, Visibility.Serializable, Recency.Fresh(FreshAssumptions.ClockRate));
 
     /// <summary>The guarantee of a linearizable read of a single key.</summary>
     /// <remarks>A new leader can serve such a read if no undecided entry touches the key.</remarks>
@@ -130,53 +115,29 @@ public readonly record struct Guarantee
 
     /// <summary>The guarantee of a read with a session token: causal consistency.</summary>
     /// <remarks>The state includes what the client wrote and read, but may lack other clients' later writes.</remarks>
-    public static Guarantee SessionRead { get; } = new(
-        Scope.Range, Order.Causal, Visibility.Serializable, Recency.Eventual, default, default);
+    public static Guarantee SessionRead { get; } = OfRange(Order.Causal, Visibility.Serializable, Recency.Eventual);
 
     /// <summary>The guarantee of a read at a fixed index: the same result on every replica, at any time.</summary>
-    public static Guarantee HistoryRead { get; } = new(
-        Scope.Range,
-        Order.MonotonicWrites | Order.WritesFollowReads,
-        Visibility.Serializable,
-        default,
-        default,
-        default);
+    public static Guarantee HistoryRead { get; } = OfRange(WriteOrder, Visibility.Serializable, default);
 
     /// <summary>Returns the guarantee of a read with bounded staleness.</summary>
     /// <param name="versions">The maximum lag in entries, or <see cref="Recency.AnyVersions"/>.</param>
     /// <param name="ageNs">The maximum lag in nanoseconds, or <see cref="Recency.AnyAge"/>.</param>
-    public static Guarantee StaleRead(uint versions, ulong ageNs) => new(
-        Scope.Range,
-        Order.MonotonicWrites | Order.WritesFollowReads,
-        Visibility.Serializable,
-        Recency.Bounded(versions, ageNs),
-        default,
-        default);
+    public static Guarantee StaleRead(uint versions, ulong ageNs) =>
+        OfRange(WriteOrder, Visibility.Serializable, Recency.Bounded(versions, ageNs));
 
     /// <summary>The guarantee of an acknowledged document change.</summary>
     /// <remarks>Every replica eventually applies it atomically, after the changes that its writer had seen.</remarks>
-    public static Guarantee DocumentWrite { get; } = new(
-        Scope.Range,
-        Order.MonotonicWrites | Order.WritesFollowReads,
-        Visibility.ReadAtomic,
-        Recency.Eventual,
-        default,
-        default);
+    public static Guarantee DocumentWrite { get; } = OfRange(WriteOrder, Visibility.ReadAtomic, Recency.Eventual);
 
     /// <summary>The guarantee of a document read with a token: causal consistency and atomic changes.</summary>
-    public static Guarantee DocumentSession { get; } = new(
-        Scope.Range, Order.Causal, Visibility.ReadAtomic, Recency.Eventual, default, default);
+    public static Guarantee DocumentSession { get; } = OfRange(Order.Causal, Visibility.ReadAtomic, Recency.Eventual);
 
     /// <summary>The guarantee of a document change ordered by consensus.</summary>
     /// <remarks>Ordered changes are strictly serializable among themselves. They may miss concurrent unordered changes,
     /// so their visibility is only read atomic.</remarks>
-    public static Guarantee DocumentOrdered { get; } = new(
-        Scope.Range,
-        Order.StrictSerializable,
-        Visibility.ReadAtomic,
-        Recency.Fresh(FreshAssumptions.None),
-        default,
-        default);
+    public static Guarantee DocumentOrdered { get; } =
+        OfRange(Order.StrictSerializable, Visibility.ReadAtomic, Recency.Fresh(FreshAssumptions.None));
 
     /// <summary>The part of the state that the guarantee covers.</summary>
     public Scope Scope => _scope;
@@ -222,6 +183,9 @@ public readonly record struct Guarantee
         recency,
         Idempotence.Meet(other.Idempotence),
         Auth.Meet(other.Auth));
+
+    private static Guarantee OfRange(Order order, Visibility visibility, Recency recency) =>
+        new(Scope.Range, order, visibility, recency, default, default);
 
     private string VisibilityWord() => _visibility switch
     {

@@ -106,19 +106,12 @@ internal sealed class DependencyGraph
             }
             else
             {
-                AddToAll(read.Reader, unseen, key.Key);
+                // Nobody orders the unseen among themselves: each of them overwrites the last version that was seen.
+                foreach (int writer in unseen)
+                {
+                    Add(read.Reader, writer, Dependencies.ReadWrite, key.Key);
+                }
             }
-        }
-    }
-
-    /// <summary>
-    /// Nobody orders the unseen among themselves: each of them overwrites the last version that was seen.
-    /// </summary>
-    private void AddToAll(int reader, List<int> unseen, string key)
-    {
-        foreach (int writer in unseen)
-        {
-            Add(reader, writer, Dependencies.ReadWrite, key);
         }
     }
 

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Text;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
@@ -48,17 +49,10 @@ internal static class DocumentObjects
         DocumentMap.PathOf(map, kind, key);
 
     /// <summary>An element that the set shows; empty when it shows none.</summary>
-    internal static byte[] Any(DotStore store, ReadOnlySpan<byte> path, long draw)
+    internal static byte[] Any(DotStore store, byte[] path, long draw)
     {
-        int row = store.Objects.Find(path);
-        var elements = new List<ulong>();
-        for (int slot = row < 0 ? -1 : store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
-        {
-            elements.Add(store[slot].Dot);
-        }
-
         // By their dots: the order within the store is another one after a restart, and that is no matter of chance.
-        elements.Sort();
+        List<ulong> elements = [.. SequenceChecker.SlotsOf(store, path).Select(slot => store[slot].Dot).Order()];
         return elements.Count == 0
             ? []
             : store.ElementOf(store.Find(elements[(int)(draw % elements.Count)])).ToArray();

@@ -96,7 +96,7 @@ internal sealed class SequenceChecker(World world)
 
     private static string Numbers(string text) => string.Join(' ', text.Select(character => (int)character));
 
-    private static IEnumerable<int> SlotsOf(DotStore store, byte[] path)
+    internal static IEnumerable<int> SlotsOf(DotStore store, byte[] path)
     {
         int row = store.Objects.Find(path);
         for (int slot = row < 0 ? -1 : store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)

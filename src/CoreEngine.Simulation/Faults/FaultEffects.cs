@@ -347,11 +347,7 @@ internal sealed class FaultEffects
                 replica.Disk.Faults.Arm(fate, (int)(fault.Amount % 8), fault.Amount);
                 break;
             default:
-                if (replica.IsRunning)
-                {
-                    replica.Kill();
-                }
-
+                replica.KillIfRunning();
                 Renew(fault.Kind, replica);
                 End(() => Start(replica), fault.DurationNs);
                 break;

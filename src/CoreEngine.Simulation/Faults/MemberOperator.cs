@@ -214,11 +214,7 @@ internal sealed class MemberOperator(World world)
             return false;
         }
 
-        if (newcomer.IsRunning)
-        {
-            newcomer.Kill();
-        }
-
+        newcomer.KillIfRunning();
         newcomer.FormatToJoin();
         newcomer.Start();
         return true;

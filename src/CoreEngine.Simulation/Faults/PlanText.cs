@@ -64,24 +64,11 @@ internal static class PlanText
 
     private static void WriteFault(StringBuilder text, in Fault fault)
     {
-        _ = text.Append(CultureInfo.InvariantCulture, $"fault {Time(fault.At)} {fault.Kind} {fault.Replica}");
-        _ = text.Append(CultureInfo.InvariantCulture, $" for {Time(fault.DurationNs)}");
-        if (fault.Other != 0)
-        {
-            _ = text.Append(CultureInfo.InvariantCulture, $" other {fault.Other}");
-        }
-
-        if (fault.Amount != 0)
-        {
-            _ = text.Append(CultureInfo.InvariantCulture, $" amount {fault.Amount}");
-        }
-
-        if (fault.Site is { } site)
-        {
-            _ = text.Append(CultureInfo.InvariantCulture, $" site {site}");
-        }
-
-        _ = text.Append('\n');
+        string other = fault.Other == 0 ? "" : $" other {fault.Other}";
+        string amount = fault.Amount == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $" amount {fault.Amount}");
+        string site = fault.Site is null ? "" : $" site {fault.Site}";
+        string head = $"fault {Time(fault.At)} {fault.Kind} {fault.Replica} for {Time(fault.DurationNs)}";
+        Line(text, $"{head}{other}{amount}{site}");
     }
 
     private static void Line(StringBuilder text, FormattableString line) =>

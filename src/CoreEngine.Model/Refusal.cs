@@ -45,7 +45,8 @@ public enum RefusalCode : byte
     /// <summary>The send buffer to the leader is full. Argument: the leader.</summary>
     LinkFull,
 
-    /// <summary>The leader's disk has no space for another log segment.</summary>
+    /// <summary>A disk has no space for another log segment: the Raft leader's, or with HotStuff that of the replica
+    /// in <see cref="Refusal.First"/>.</summary>
     LogFull,
 
     /// <summary>The leader stepped down because its disk stalled. Argument: the duration in milliseconds.</summary>

@@ -3,10 +3,15 @@ namespace CoreEngine.Model;
 /// <summary>The four explanatory texts of each refusal code.</summary>
 internal readonly record struct RefusalText(string Missing, string CannotKnow, string AtRisk, string Statement)
 {
-    internal static string StatementOf(in Refusal refusal) => refusal is { Code: RefusalCode.NoLeader, Second: not 0 }
-        ? "the group has no leader because bootstrap needs every initial member and is waiting for replica {1}; "
-            + "start it and open the group there"
-        : Of(refusal.Code).Statement;
+    internal static string StatementOf(in Refusal refusal) => refusal switch
+    {
+        { Code: RefusalCode.NoLeader, Second: not 0 } =>
+            "the group has no leader because bootstrap needs every initial member and is waiting for replica {1}; "
+            + "start it and open the group there",
+        { Code: RefusalCode.LogFull, First: not 0 } =>
+            "the disk of replica {0} has no space for another log segment; free space on it, then retry",
+        _ => Of(refusal.Code).Statement,
+    };
 
     internal static RefusalText Of(RefusalCode code) => code switch
     {

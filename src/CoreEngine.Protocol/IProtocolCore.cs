@@ -120,6 +120,7 @@ internal readonly record struct CoreStatus(
 /// <param name="ClosedStamp">The timestamp of the last entry known to be committed, or 0.</param>
 /// <param name="IsLeased">Whether this replica holds a lease.</param>
 /// <param name="IsQuiescent">Whether silence is expected; see <see cref="Raft.Quiescence"/>.</param>
+/// <param name="FullReplica">HotStuff: the replica whose full disk stops this one's writes, or 0.</param>
 /// <param name="MissingInitialMembers">The initial members that bootstrap waits for, one bit each in ID order.</param>
 internal readonly record struct CoreProgress(
     long QuorumContactNs,
@@ -130,6 +131,7 @@ internal readonly record struct CoreProgress(
     ulong ClosedStamp = 0,
     bool IsLeased = false,
     bool IsQuiescent = false,
+    uint FullReplica = 0,
     ulong MissingInitialMembers = 0);
 
 /// <summary>A replica's role in its group.</summary>

@@ -226,8 +226,7 @@ public sealed partial class Engine : IAsyncDisposable
     /// does not hold a valid backup.</param>
     /// <param name="names">The groups, documents and stores to save. Null saves all. It fails if one is not open here
     /// although it is stored here, or a peer reports it.</param>
-    /// <param name="allowStale">Saves what this replica has applied, without a quorum. HotStuff groups and stores
-    /// ignore it.</param>
+    /// <param name="allowStale">Saves what this replica has applied, without a quorum. Stores ignore it.</param>
     /// <param name="cancellationToken">Stops the backup.</param>
     /// <exception cref="BackupException">An item is not open, is selected in part, or refused a read.</exception>
     public ValueTask<BackupSummary> BackupAsync(

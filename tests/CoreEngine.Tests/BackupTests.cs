@@ -134,6 +134,45 @@ public sealed class BackupTests
         await cluster.AssertAppliedAsync([1, 3], 1, 2, 3, 4);
     }
 
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task HotStuff_StaleBackupOfASurvivor_RestoresItsWholeLog(bool hasSnapshot, bool isRestarted)
+    {
+        await using var old = new SignedCluster { Options = QuickClose };
+        await old.StartAsync(1, 2, 3);
+        await old.CommitAsync(old[1], 1);
+        if (hasSnapshot)
+        {
+            await old.RetryAsync(() => old[1].SnapshotAsync(), static snapshot => snapshot.IsTaken);
+        }
+
+        Receipt last = await old.CommitAsync(old[1], 2);
+        await old[1].WaitAsync(Frontier.Durable, last.Coordinate.Index + 1).WaitAsync(old.Timeout);
+        await old.StopAsync(isRestarted ? [1, 2, 3] : [2, 3]);
+        await old.StartAsync(isRestarted ? [1] : []);
+
+        // A backup that fails must release the state for the next one.
+        using var tooSmall = new MemoryStream(new byte[1]);
+        await Assert.ThrowsAsync<NotSupportedException>(
+            async () => await old.Engine(1).BackupAsync(tooSmall, allowStale: true));
+        using var backup = new MemoryStream();
+        await old.Engine(1).BackupAsync(backup, allowStale: true);
+
+        await using var next = new SignedCluster { Options = QuickClose };
+        foreach (uint replica in next.Replicas)
+        {
+            backup.Position = 0;
+            await Engine.RestoreAsync(backup, next.OptionsOf(replica) with { Cluster = new(5, 5) }, Cluster.Id);
+        }
+
+        await next.StartAsync(1, 2, 3, 4);
+        Assert.True((await next.CommitAsync(next[2], 2)).IsRepeat);
+        await next.CommitAsync(next[2], 3);
+        await next.AssertAppliedAsync([1, 2, 3], 1, 2, 3, 4);
+    }
+
     [Fact]
     public async Task InvalidOrForeignBackups_AreRefusedBeforeAnythingIsWritten()
     {

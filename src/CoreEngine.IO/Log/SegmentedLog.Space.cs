@@ -33,6 +33,10 @@ internal sealed partial class SegmentedLog
     internal bool IsOnReserve =>
         IsFull && (BytesLeftInSegment < SegmentBytes / 4 ? BytesLeft : BytesLeftInSegment) < SegmentBytes / 2;
 
+    /// <summary>The disk is full, and only the last spare and half a segment are left: HotStuff's reserve.</summary>
+    /// <remarks>Its snapshots need log entries, so the reserve lasts even if the spare is released for one.</remarks>
+    internal bool IsNearlySpent => IsWriteBlocked || (IsFull && BytesLeft < SegmentBytes + (SegmentBytes / 2));
+
     /// <summary>Not even a vote is sure to fit: the disk is full, there is no spare, and this segment ends soon.
     /// </summary>
     internal bool IsExhausted => IsOutOfSpace && BytesLeft < ReserveBytes && !_spares.IsRunning;

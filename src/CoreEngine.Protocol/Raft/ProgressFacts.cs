@@ -28,7 +28,7 @@ internal static class ProgressFacts
             state.CommitProof.Stamp,
             Lease.Holds(state, state.NowNs),
             state.IsQuiescent || (contactNs == state.NowNs && SlowHeartbeats.AreOn(state)),
-            Bootstrap.IsPending(state) ? MissingInitialMembers(state) : 0);
+            MissingInitialMembers: Bootstrap.IsPending(state) ? MissingInitialMembers(state) : 0);
     }
 
     internal static PeerProgress OfPeer(RaftState state, uint replica)

@@ -37,6 +37,7 @@ internal static class EngineBackup
         List<string> omitted = [];
         (List<GroupBackup> groups, List<DocumentReplication> documents, IGroupOwner[] owners) =
             await SelectAsync(host, names, omitted, cancellationToken).ConfigureAwait(false);
+        using var captures = new Captures(groups);
 
         // Refusals come before the first byte, while an HTTP handler can still report them.
         var pace = new ParallelOptions
@@ -192,5 +193,11 @@ internal static class EngineBackup
         documents.AddRange(open);
         unopened.ExceptWith([ControlGroup.Id, .. open.Select(static document => document.Id)]);
         return [.. unopened.Select(id => (id, catalog.NameOf(id) ?? "?"))];
+    }
+
+    /// <summary>Releases what the groups have captured, however the backup ends.</summary>
+    private sealed class Captures(List<GroupBackup> groups) : IDisposable
+    {
+        public void Dispose() => groups.ForEach(static group => group.Dispose());
     }
 }

@@ -10,11 +10,12 @@ using CoreEngine.Model;
 namespace CoreEngine.Backup;
 
 /// <summary>Copies a fresh snapshot of one group into a backup.</summary>
-internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group)
+internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDisposable
 {
     private const int OpenAttemptsMax = 16;
 
     private SnapshotResult _taken;
+    private StaleBackup? _stale;
 
     internal string Name => group.Name;
 
@@ -24,12 +25,21 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group)
         : group.Options.Keys is not null ? ItemKind.SignedRaft
         : ItemKind.Raft;
 
+    public void Dispose() => _stale?.Dispose();
+
     internal async ValueTask PrepareAsync(bool allowStale, CancellationToken cancellationToken)
     {
         var handle = new Group(group);
         bool isWitness = group.Configuration.Find(shard.Loop.Shard.Replica) is { Kind: MemberKind.Witness };
         EngineBackup.ThrowIfRefused(group, isWitness ? new Refusal(RefusalCode.WitnessServesNothing) : default);
-        if (!allowStale || Kind == ItemKind.HotStuff)
+        if (allowStale && Kind == ItemKind.HotStuff)
+        {
+            _stale = new StaleBackup(shard.Loop, group);
+            await _stale.CaptureAsync(cancellationToken).ConfigureAwait(false);
+            return;
+        }
+
+        if (!allowStale)
         {
             ReadResult read = await handle.ReadAsync(Read.Linearizable, cancellationToken).ConfigureAwait(false);
             EngineBackup.ThrowIfRefused(group, read.Refusal);
@@ -41,6 +51,13 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group)
 
     internal async Task WriteAsync(BackupWriter writer, CancellationToken cancellationToken)
     {
+        if (_stale is not null)
+        {
+            var item = new ItemHeader(Kind, Id, shard.Number, Name, Contract.HotStuff.Fingerprint());
+            await _stale.WriteAsync(writer, item).ConfigureAwait(false);
+            return;
+        }
+
         using var buffer = new AlignedSlab(SnapshotFormat.SlabBytes);
         using IIoRing ring = shard.OpenReader();
         var io = new BlockingIo(ring);

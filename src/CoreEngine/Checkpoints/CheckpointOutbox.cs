@@ -23,7 +23,7 @@ internal enum OutboxSlot
 /// <summary>Sends a group's checkpoint entries and messages, and tracks when it needs its next turn.</summary>
 /// <remarks>Entries take no proposal slot, so a saturating application cannot starve them. Callers offer an entry in
 /// every turn until the ledger shows its effect, and it is proposed again with backoff.</remarks>
-internal sealed class CheckpointOutbox(GroupContext group, ProposalQueue queue)
+internal sealed class CheckpointOutbox(GroupContext group, ProposalQueue queue, IByzantineDriver? byzantine)
 {
     /// <summary>A correlation that matches no proposal slot.</summary>
     private const ulong NoCaller = int.MaxValue;
@@ -56,7 +56,8 @@ internal sealed class CheckpointOutbox(GroupContext group, ProposalQueue queue)
     internal void Propose(OutboxSlot slot, byte[] payload)
     {
         ref (ulong? Key, long RetryAtNs, long DelayNs) sent = ref _sent[(int)slot];
-        bool isQueued = queue.TryEnqueue(NoCaller, EntryIdentity.OfControl(SessionControl.Checkpoint, 0, 0), payload);
+        bool isQueued = (byzantine?.ReserveQueue ?? queue)
+            .TryEnqueue(NoCaller, EntryIdentity.OfControl(SessionControl.Checkpoint, 0, 0), payload);
         sent.RetryAtNs = _shard.Now + (isQueued ? sent.DelayNs : HeartbeatNs);
         sent.DelayNs = long.Min(2 * sent.DelayNs, 2 * _shard.LeaderlessTimeoutNs);
         _ = HasReached(sent.RetryAtNs);

@@ -39,8 +39,10 @@ internal sealed class GroupCheckpoints
         {
             RingAt = byzantine is null ? null : byzantine.RingAt,
         };
-        _outbox = new CheckpointOutbox(group, queue);
-        SnapshotAgreement? agreement = byzantine is null ? null : new SnapshotAgreement(group.Shard, group, _ledger);
+        _outbox = new CheckpointOutbox(group, queue, byzantine);
+        SnapshotAgreement? agreement = byzantine is null
+            ? null
+            : new SnapshotAgreement(group.Shard, group, _ledger, byzantine.IsSnapshotAwaited);
         snapshots.Signed = new SignedSnapshots(_ledger, agreement);
         applier.History = _voter = new CheckpointVoter(group, applier.Sessions, _ledger, _outbox, agreement);
         _threshold = new ThresholdCheckpoints(group, _outbox);

@@ -98,7 +98,11 @@ internal sealed class ShardContext
     /// <summary>This turn started work whose end raises no event, so the loop must turn again before parking.</summary>
     internal bool TurnAgain { get; set; }
 
-    internal bool IsLogFull => Log.IsFull;
+    /// <summary>The shard runs HotStuff groups, and so no Raft group.</summary>
+    internal bool IsByzantine { get; set; }
+
+    /// <summary>Writes are refused. HotStuff first gets half a segment's time to agree on a snapshot.</summary>
+    internal bool IsLogFull => IsByzantine ? Log.IsNearlySpent : Log.IsFull;
 
     /// <summary>When a link last came up or went down, or else when the shard started. Monotonic nanoseconds.</summary>
     internal long LinksChangedNs { get; set; }

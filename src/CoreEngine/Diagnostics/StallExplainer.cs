@@ -107,7 +107,7 @@ internal static class StallExplainer
         }
 
         bool isHeld = IsOver(sample.QueueHeldSinceNs, timeouts.ContactNs, nowNs);
-        return isHeld || sample.IsLogFull
+        return isHeld || sample.IsLogFull || core.FullReplica != 0
             ? (ProgressCondition.Room, isHeld ? sample.QueueHeldSinceNs : sample.TurnNs)
             : (ProgressCondition.None, 0);
     }
@@ -127,14 +127,17 @@ internal static class StallExplainer
                 $"no replica leads (term {status.Term}) though a quorum is reachable; check timeouts and disks",
             ProgressCondition.Quorum =>
                 "no quorum of voters is reachable; start replicas or repair the network",
+            ProgressCondition.Medium or ProgressCondition.Room when sample.IsLogFull =>
+                "the disk is too full for another log segment; free space on it",
+            ProgressCondition.Room when sample.Core.FullReplica != 0 =>
+                $"no quorum has disk space: the disk of replica {sample.Core.FullReplica} is full; free space on it",
             ProgressCondition.Medium =>
                 $"this replica's disk is stalled ({at.Durable} of {at.Appended} entries durable); check the disk",
             ProgressCondition.Apply =>
                 $"the state machine is stalled ({at.Applied} of {at.Committed} committed entries applied); "
                 + "check whether Apply is blocked",
-            ProgressCondition.Room => sample.IsLogFull
-                ? "the disk is too full for another log segment; free space on it"
-                : $"the group is at capacity ({at.Appended - at.Committed} entries uncommitted); check for slow peers",
+            ProgressCondition.Room =>
+                $"the group is at capacity ({at.Appended - at.Committed} entries uncommitted); check for slow peers",
             _ => string.Empty,
         };
     }

@@ -34,8 +34,9 @@ internal sealed class CoreAdapter(EngineLoop loop, RecoveredLedger recovered, Le
         }
     }
 
-    public CoreProgress Progress =>
-        new(_driver.Links.QuorumContactNs, _driver.Writes.WaitingSinceNs, 0, 0, 0, _driver.Ledger.State.Stamp);
+    public CoreProgress Progress => new(
+        _driver.Links.QuorumContactNs, _driver.Writes.WaitingSinceNs, 0, 0, 0, _driver.Ledger.State.Stamp,
+        FullReplica: _driver.Reserve.FullReplica);
 
     public void Tick(long monotonicNs, long wallNs, Outputs outputs)
     {

@@ -22,6 +22,7 @@ internal sealed class GroupLinks(
     private const int ControlBytesMax = 16 * 1024;
     private const int FlagBits = 8;
     private const ulong NotVotingFlag = 1;
+    private const ulong FullFlag = 2;
     private const long NsPerMs = 1_000_000;
 
     internal List<PeerReport> Peers { get; } = [];
@@ -111,6 +112,7 @@ internal sealed class GroupLinks(
         (peer.LastIndex, peer.Trimmed) = (header.Sequence, BinaryPrimitives.ReadUInt64LittleEndian(body));
         peer.ValidUntilNs = shard.Now + (shard.Options.ElectionMax.Ticks * 100);
         peer.IsVoting = (header.Term & NotVotingFlag) == 0;
+        peer.IsFull = (header.Term & FullFlag) != 0;
         long wallMs = long.Min((long)(header.Term >> FlagBits), long.MaxValue / NsPerMs);
         peer.ClockOffsetNs = wallMs == 0 ? null : (wallMs * NsPerMs) - long.Max(shard.WallNs, 0);
         if (!HasQuorum)
@@ -137,7 +139,7 @@ internal sealed class GroupLinks(
             Span<byte> body = stackalloc byte[sizeof(ulong)];
             BinaryPrimitives.WriteUInt64LittleEndian(body, group.Suffix.BaseIndex);
             ulong wallMs = (ulong)long.Max(shard.WallNs / NsPerMs, 1);
-            ulong flags = isVoting() ? 0 : NotVotingFlag;
+            ulong flags = (isVoting() ? 0 : NotVotingFlag) | (shard.IsLogFull ? FullFlag : 0);
             Send(replica, MessageType.HotStuffStatus, LastIndexFor(replica), body, (wallMs << FlagBits) | flags);
         }
     }
@@ -185,6 +187,9 @@ internal sealed class PeerReport(uint replica)
 
     /// <summary>It says that it votes in the epoch that it has reached. A replica of 0.2.0 always does.</summary>
     internal bool IsVoting { get; set; }
+
+    /// <summary>It says that its log has only the reserve left. A replica of 0.2.0 never does.</summary>
+    internal bool IsFull { get; set; }
 
     /// <summary>How far its clock is ahead of this one, less the message's delay. Null if it does not say.</summary>
     internal long? ClockOffsetNs { get; set; }

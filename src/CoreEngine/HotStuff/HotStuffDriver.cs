@@ -6,6 +6,7 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
+using CoreEngine.Proposals;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
 using CoreEngine.Protocol.Membership;
@@ -39,6 +40,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         Consensus = new Consensus(loop.Shard, group, recovered.Votes, this, _dropped);
         CatchUp = new CatchUp(loop.Shard, group.Context, Links, Consensus);
         SyncServer = new SyncServer(loop.Shard, group, Links);
+        Reserve = new LogReserve(loop.Shard, group.Context, this, loop.Proposals.RingMemory);
         _sessions = new IdleSessions(loop.Shard, group);
         _rejected = new RejectedCommands(loop.Shard, group, Links, Batches, Consensus);
         group.Sessions.HasSignedEntries = true;
@@ -60,7 +62,11 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
 
     public KeyRing Ring => Ledger.State.Ring;
 
-    public bool NeedsSnapshot => CatchUp.NeedsSnapshot;
+    public bool NeedsSnapshot => CatchUp.NeedsSnapshot || Reserve.NeedsSnapshot;
+
+    public ProposalQueue? ReserveQueue => Reserve.Queue;
+
+    internal LogReserve Reserve { get; }
 
     internal LogWrites Writes { get; }
 
@@ -86,11 +92,13 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     internal HotStuffStatus Status { get; private set; }
 
     /// <summary>Why a new batch could not commit now, or default.</summary>
-    private Refusal Obstacle => new(
-        !Consensus.Core.IsVoting ? RefusalCode.NotSigningMember
-        : _loop.Shard.IsLogFull ? RefusalCode.LogFull
-        : !Links.HasQuorum ? RefusalCode.TooFewReachable
-        : RefusalCode.None);
+    private Refusal Obstacle =>
+        !Consensus.Core.IsVoting ? new(RefusalCode.NotSigningMember)
+        : Reserve.FullReplica != 0 ? new(RefusalCode.LogFull, Reserve.FullReplica)
+        : !Links.HasQuorum ? new(RefusalCode.TooFewReachable)
+        : default;
+
+    public bool IsSnapshotAwaited(ulong after) => Reserve.IsSnapshotAwaited(after);
 
     public bool MayFetch(uint replica) => Links.IsMemberOrInvited(replica);
 
@@ -114,6 +122,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
 
     public bool Step()
     {
+        Reserve.Step();
         if (_loop.Shard.Now >= _heartbeatAt)
         {
             _heartbeatAt = _loop.Shard.Now + ShardContext.Nanoseconds(_loop.Shard.Options.Heartbeat);
@@ -158,6 +167,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             Batches.Add(default, default);
         }
 
+        Reserve.Flush();
         Tick();
         Reads.Grant();
         if (Consensus.Core.Fault is { } fault)

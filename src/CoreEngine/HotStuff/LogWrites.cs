@@ -23,8 +23,11 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
     /// <summary>When pending writes last made progress, or 0 if none is pending.</summary>
     internal long WaitingSinceNs { get; private set; }
 
+    /// <summary>See <see cref="LogReserve"/>.</summary>
+    internal bool IsSuspended { get; set; }
+
     /// <summary>The disk is stalled or full. The core gets no input meanwhile, which bounds the queue.</summary>
-    internal bool IsBacklogged => _queued.Count >= QueuedRecordsMax;
+    internal bool IsBacklogged => IsSuspended || _queued.Count >= QueuedRecordsMax;
 
     /// <summary>Queues a record that is not an entry.</summary>
     internal ulong Record(RecordType type, ulong index, ulong term, ReadOnlySpan<byte> body)

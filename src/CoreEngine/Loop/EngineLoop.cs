@@ -292,6 +292,7 @@ internal sealed class EngineLoop
     /// <summary>Switches off everything in the shard that acts on a peer's unproven claims.</summary>
     internal void EnterByzantineMode()
     {
+        Shard.IsByzantine = true;
         Services.StopTrustingPeers();
         Peers.AcceptAll();
     }

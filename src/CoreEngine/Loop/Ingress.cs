@@ -54,8 +54,8 @@ internal static class Ingress
                 break;
             }
 
-            // A follower with a full log can still forward.
-            if (loop.Shard.IsLogFull && group.Core.Status.Role == Role.Leader)
+            // A follower with a full log can still forward, and HotStuff's proposals wait for its snapshot.
+            if (loop.Shard is { IsLogFull: true, IsByzantine: false } && group.Core.Status.Role == Role.Leader)
             {
                 RefuseAll(group, new Refusal(RefusalCode.LogFull));
                 return true;

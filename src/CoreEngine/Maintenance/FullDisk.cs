@@ -36,9 +36,9 @@ internal sealed class FullDisk(ShardContext shard)
             RetrySpares(log);
         }
 
-        if (log.IsFull != _wasFull)
+        if (shard.IsLogFull != _wasFull)
         {
-            _wasFull = log.IsFull;
+            _wasFull = shard.IsLogFull;
             shard.TurnAgain = true;
             shard.Options.Report(_wasFull ? LogEvent.DiskFull : LogEvent.DiskSpaceRecovered, _wasFull
                 ? $"disk: the volume of {shard.Options.Directory} is full, so this replica refuses writes (LogFull). "

@@ -52,14 +52,15 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     internal ulong ReclaimIndex { get; private set; }
 
     /// <summary>Blocks commands and queries while the state machine is being captured or restored.</summary>
-    public bool HoldsApply => _restoring is not null || _taking is { HoldsApply: true };
+    public bool HoldsApply => _restoring is not null || _taking is { HoldsApply: true }
+        || Signed?.Export is { HoldsApply: true };
 
     /// <summary>A snapshot is due. Until it is captured, the applied index must not pass the durable index.</summary>
     public bool IsDue { get; private set; }
 
     /// <summary>Work is pending or in flight, so the group takes part in every turn.</summary>
     public bool IsBusy => _taking is not null || _restoring is not null || _arrived is not null
-        || _requests.HasNew || IsDue || Transfer.IsBusy || Signed?.Agreement?.IsPending == true
+        || _requests.HasNew || IsDue || Transfer.IsBusy || Signed?.IsBusy == true
         || (ReclaimIndex > 0 && !_isRequested);
 
     /// <summary>The number of snapshots taken here that became durable.</summary>
@@ -150,26 +151,28 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return StepTaking() | any;
         }
 
-        if (_arrived is not null)
+        if (Signed is { } signed && signed.StepExport())
         {
-            return Install() | any;
+            return any;
         }
 
+        return (_arrived is not null ? Install() : StepIdle()) | any;
+    }
+
+    /// <summary>Trims what has been released, and begins a snapshot if one is due.</summary>
+    private bool StepIdle()
+    {
         ReplaceLost();
         TrimRule.TrimReleased(shard, group, Transfer, Retention, ref _isTrimHeld);
         IsDue = group.Pause is null && IsWanted();
-        any |= Signed?.Agreement is { } agreement && BeginIfAgreed(agreement);
-        TrimReclaimed();
-        return (IsDue && CanCapture && TryBegin()) || any;
-    }
-
-    private void TrimReclaimed()
-    {
+        bool any = Signed?.Agreement is { } agreement && BeginIfAgreed(agreement);
         if (ReclaimIndex > 0)
         {
             TrimRule.TrimThrough(shard, group, ReclaimIndex);
             ReclaimIndex = _isRequested ? ReclaimIndex : 0;
         }
+
+        return (IsDue && CanCapture && TryBegin()) || any;
     }
 
     /// <summary>Cancels all work and refuses waiting callers, because the group is stopping.</summary>
@@ -178,6 +181,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         Transfer.Stop();
         _taking?.Cancel();
         _restoring?.Cancel();
+        Signed?.Export?.Cancel();
         _requests.Close();
         Refuse(new Refusal(RefusalCode.GroupFaulted));
     }
@@ -280,6 +284,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     private bool StepTaking()
     {
+        Signed?.Agreement?.Supersede(_arrived?.Manifest.Index ?? 0);
         bool any = _taking!.Step();
         if (!_taking.IsOver)
         {

@@ -1,3 +1,4 @@
+using System;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Model;
@@ -10,7 +11,9 @@ namespace CoreEngine.Snapshots;
 /// <summary>Makes the replicas of a Byzantine group take one snapshot, and publish it only if a quorum signs it.
 /// </summary>
 /// <remarks>The log is trimmed only up to a published snapshot, so a lagging replica can always verify one.</remarks>
-internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, CheckpointLedger ledger)
+/// <param name="isAwaited">Whether a member with a full disk waits for a snapshot after an index.</param>
+internal sealed class SnapshotAgreement(
+    ShardContext shard, GroupContext group, CheckpointLedger ledger, Func<ulong, bool> isAwaited)
 {
     private const long PauseNsMin = 100_000_000;
 
@@ -40,6 +43,7 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
     internal long ReadyAtNs => _round is not null || Point != 0 ? long.MaxValue
         : _deadlineNs != long.MaxValue ? 0
         : ledger.SnapshotRequests != 0 ? _pausedUntilNs
+        : group.Options.Snapshots.LogBytes > 0 && isAwaited(ledger.SnapshotIndex) ? _pausedUntilNs
         : long.MaxValue;
 
     /// <summary>The entry that could make a typed group's differing snapshots equal, or null.</summary>
@@ -109,6 +113,10 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
 
         return null;
     }
+
+    /// <summary>Abandons the round in progress if a peer's snapshot covers it. A replica that takes no blocks would
+    /// wait for its votes in vain.</summary>
+    internal void Supersede(ulong index) => _isRetried |= index > _round?.Own.Index;
 
     internal void End()
     {

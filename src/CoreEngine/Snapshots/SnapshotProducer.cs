@@ -35,6 +35,9 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
     /// <summary>The state digest at the capture.</summary>
     internal ulong Digest { get; private set; }
 
+    /// <summary>What the capture or the writing threw, if anything.</summary>
+    internal Exception? Error { get; private set; }
+
     /// <summary>Captures the state machine, and starts writing on a worker.</summary>
     /// <returns>What the state machine threw, if anything.</returns>
     internal Exception? Capture()
@@ -49,7 +52,7 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
         catch (Exception thrown)
         {
             // The application's state machine may throw anything; the snapshot fails with that error.
-            error = thrown;
+            Error = error = thrown;
             _cancellation.Request();
         }
 
@@ -70,9 +73,9 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
     {
         if (_view is not null)
         {
-            Exception? error = await WriteAsync(_view).ConfigureAwait(false);
+            Error = await WriteAsync(_view).ConfigureAwait(false);
             await DisposeViewAsync().ConfigureAwait(false);
-            await _pipe.CompleteAsync(error).ConfigureAwait(false);
+            await _pipe.CompleteAsync(Error).ConfigureAwait(false);
             _flushed();
         }
 

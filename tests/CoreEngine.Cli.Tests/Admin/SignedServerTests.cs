@@ -66,6 +66,35 @@ public sealed class SignedServerTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    public async Task The_tool_restores_a_stale_backup_of_a_lone_HotStuff_survivor()
+    {
+        using ServerCluster cluster = DemoCluster.Format(_directory.Path, withTls: true, hotStuff: true);
+        ServerProcess survivor = cluster.Replicas[0];
+        await cluster.StartAsync();
+        await UntilAsync(async () => await CallAsync(survivor, "SET", "greeting", "hello") == "OK");
+        await survivor.StopAsync();
+        await cluster.KillAsync();
+        await survivor.StartAsync();
+        string file = _directory.Sub("stale.backup");
+        (int code, string text) = await ToolAsync("backup", file, "--connect", $"{survivor.Client}", "--allow-stale");
+        Assert.True(code == ExitCode.Ok, text);
+
+        string home = Directory.CreateDirectory(_directory.Sub("next")).FullName;
+        using ServerCluster next = DemoCluster.Format(home, withTls: true, hotStuff: true);
+        foreach (ServerProcess replica in next.Replicas)
+        {
+            Directory.Delete(replica.DataDirectory, recursive: true);
+            (code, text) = await ToolAsync(
+                "restore", file, "--config", replica.ConfigFile, "--from-cluster", $"{cluster.Id}");
+            Assert.True(code == ExitCode.Ok, text);
+        }
+
+        await next.StartAsync();
+        await UntilAsync(async () => await CallAsync(next.Replicas[1], "GET", "greeting") == "hello");
+    }
+
+    [Fact]
     public async Task HotStuff_refuses_a_transaction_and_applies_none_of_it()
     {
         using ServerProcess replica = FormatSingle(hotStuff: true);

@@ -180,6 +180,29 @@ public sealed class AdminEndpointTests : IDisposable
     }
 
     [Fact]
+    public async Task A_HotStuff_survivor_that_restarts_alone_serves_a_stale_backup()
+    {
+        await using HostCluster cluster =
+            WithToken(4, static engine => engine.AddGroup<Tally>("a").AddGroup<SqlRunner>("b"));
+        await cluster.PrepareHotStuffAsync("a");
+        cluster.UseHotStuff("b");
+        await cluster.StartAllAsync();
+        await HostCluster.CommitAsync(cluster.Group<Tally>(), new Add("a", 5));
+        await HostCluster.CommitAsync(cluster.Group<SqlRunner>(), "INSERT INTO t VALUES (6) RETURNING n");
+        ulong[] applied =
+            [cluster.Group<Tally>().Group.Frontiers.Applied, cluster.Group<SqlRunner>().Group.Frontiers.Applied];
+        await Task.WhenAll(Enumerable.Range(1, 4).Select(replica => cluster.StopAsync(replica)));
+        await cluster.StartAsync(1);
+
+        using HttpRequestMessage request = Request(cluster, "backup", """["stale"]""");
+        using HttpResponseMessage response = await _http.SendAsync(request);
+        Assert.True(response.IsSuccessStatusCode, await response.Content.ReadAsStringAsync());
+        BackupSummary backup = await Engine.VerifyBackupAsync(await response.Content.ReadAsStreamAsync());
+        Assert.Equal(
+            [true, true], backup.Items.OrderBy(static item => item.Name).Select((item, i) => item.Index >= applied[i]));
+    }
+
+    [Fact]
     public async Task A_backup_that_fails_after_its_first_byte_does_not_end_like_a_complete_one()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("tally"))

@@ -11,7 +11,7 @@ using CoreEngine.Cli.Workload;
 namespace CoreEngine.Nemesis.Cluster;
 
 /// <summary>Overwrites 8 MiB of incompressible values, so the log grows and the state does not. It also changes the
-/// server's document, which shares that log.</summary>
+/// server's document, which shares that log with Raft.</summary>
 internal sealed class OverwriteLoad(NemesisCluster cluster)
 {
     private const int Keys = 64;
@@ -66,10 +66,13 @@ internal sealed class OverwriteLoad(NemesisCluster cluster)
                 }
             }
 
-            await cluster.CallAsync(
-                replica,
-                ["C.GET", "visits"],
-                reply => reply.Integer >= _incrementsAcknowledged && reply.Integer <= _incrementsSent);
+            if (!cluster.Shape.IsHotStuff)
+            {
+                await cluster.CallAsync(
+                    replica,
+                    ["C.GET", "visits"],
+                    reply => reply.Integer >= _incrementsAcknowledged && reply.Integer <= _incrementsSent);
+            }
         }
     }
 
@@ -81,7 +84,7 @@ internal sealed class OverwriteLoad(NemesisCluster cluster)
             {
                 using RespConnection connection =
                     await cluster.ConnectAsync(cluster.Replicas[turn % cluster.Replicas.Count], Timeout);
-                await ChangeDocumentAsync(connection);
+                await (cluster.Shape.IsHotStuff ? Task.CompletedTask : ChangeDocumentAsync(connection));
                 for (int i = 0; i < 32 && !stop.IsCancellationRequested; i++)
                 {
                     await (Bytes < bytesDue() ? WriteAsync(connection) : Task.Delay(Pause, CancellationToken.None));

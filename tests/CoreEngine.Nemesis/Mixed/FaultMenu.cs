@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Globalization;
 using System.IO;
 using System.Linq;
+using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
@@ -49,11 +50,17 @@ internal sealed class FaultMenu(
             new("leader's interface down", Need.Network, PullCableAsync),
             new("power cut of one", Need.PowerCut, () => CutPowerAsync(all: false), Restarts: true),
             new("power cut of all", Need.PowerCut, () => CutPowerAsync(all: true), Restarts: true),
-            new(DiskFull, Need.PowerCut, FillAsync),
+            new(DiskFull, Need.PowerCut, Cluster.Shape.IsHotStuff ? () => FillHotStuffAsync(all: false) : FillAsync),
             new("EIO for one", Need.Trace, FailAsync, Restarts: true),
             new("rolling restart", Need.None, RollAsync, Restarts: true),
         ];
-        return all.Where(static fault => Needs.Missing(fault.Need) is null);
+        Fault[] hotStuff =
+        [
+            new("all disks full", Need.PowerCut, () => FillHotStuffAsync(all: true)),
+            new("key rotation", Need.None, RotateKeyAsync),
+        ];
+        return all.Concat(Cluster.Shape.IsHotStuff ? hotStuff : [])
+            .Where(static fault => Needs.Missing(fault.Need) is null);
     }
 
     /// <summary>The fault is over: who is dead is started, everybody catches up, writes go on.</summary>
@@ -195,6 +202,38 @@ internal sealed class FaultMenu(
                 $"{Name(victim)} leads with a full disk and has refused no write");
         }
 
+        return Name(victim);
+    }
+
+    /// <summary>The disks stay full until each replica has run out of log space, or has trimmed its log.</summary>
+    private async Task<string> FillHotStuffAsync(bool all)
+    {
+        ServerProcess[] victims = all ? [.. Cluster.Replicas] : [await LeaderAsync()];
+        ulong start = (await Cluster.ViewAsync(victims[0])).Committed;
+        List<Ballast> ballast = [];
+        try
+        {
+            ballast.AddRange(victims.Select(static one => new Ballast(Path.GetDirectoryName(one.DataDirectory)!)));
+            await Task.WhenAll(victims.Select(victim => Cluster.CallAsync(victim, ["CE.ADMIN", "STATUS"], reply =>
+            {
+                JsonNode status = JsonNode.Parse(reply.Text.Span)!;
+                return (string?)status["failing"] == "room" || (ulong)status["trimmed"]! > start;
+            })));
+        }
+        finally
+        {
+            ballast.ForEach(static one => one.Dispose());
+        }
+
+        return string.Join(", ", victims.Select(Name));
+    }
+
+    /// <summary>The equivocator keeps its key, so that the initial keys verify the evidence against it.</summary>
+    private async Task<string> RotateKeyAsync()
+    {
+        ServerProcess[] honest = [.. Cluster.Replicas.Where(one => one.Replica != Cluster.Shape.Equivocator)];
+        ServerProcess victim = honest[(int)prng.Between(0, honest.Length)];
+        await KeyRotation.RunAsync(stage, victim);
         return Name(victim);
     }
 

@@ -14,7 +14,7 @@ namespace CoreEngine.Nemesis.Upgrade;
 internal sealed class UpgradeRun
 {
     /// <summary>More than the log that a leader keeps for a lagging member.</summary>
-    private const long LagBytes = 80 << 20;
+    internal const long LagBytes = 80 << 20;
     private const int TransactionAttemptsMax = 10;
 
     private readonly Stage _stage;
@@ -22,7 +22,7 @@ internal sealed class UpgradeRun
     private long _bytesDue;
     private long _session;
     private long _sequence = 1;
-    private bool _releaseLacksDeadlines;
+    private bool _isFirstRelease;
 
     private UpgradeRun(Stage stage)
     {
@@ -35,6 +35,12 @@ internal sealed class UpgradeRun
     /// <summary>Returns a summary, or throws <see cref="ClusterException"/>.</summary>
     internal static async Task<string> RunAsync(string releasedTool, Action<string> say)
     {
+        (string raft, bool hasHotStuff) = await RunRaftAsync(releasedTool, say);
+        return hasHotStuff ? $"Raft: {raft}. HotStuff: {await HotStuffUpgradeRun.RunAsync(releasedTool, say)}" : raft;
+    }
+
+    private static async Task<(string Verdict, bool HasHotStuff)> RunRaftAsync(string releasedTool, Action<string> say)
+    {
         using var stage = new Stage();
         await stage.StartAsync(ClusterShape.WithDefaultOptions() with { Tool = releasedTool }, pipeline: 1);
         say("three released replicas are serving");
@@ -43,14 +49,14 @@ internal sealed class UpgradeRun
         string verdict = await stage.JudgeAsync();
         await run._overwrites.VerifyAsync();
         await run.ContinueSessionAsync(stage.Cluster.Replica(1));
-        return verdict;
+        return (verdict, !run._isFirstRelease);
     }
 
     private async Task UpgradeAsync(Action<string> say)
     {
         await OpenSessionAsync();
         RespReply info = await Cluster.CallAsync(Cluster.Replica(1), ["INFO"]);
-        _releaseLacksDeadlines = info.Text.Span.IndexOf("coreengine_version:0.1."u8) >= 0;
+        _isFirstRelease = info.Text.Span.IndexOf("coreengine_version:0.1."u8) >= 0;
         foreach (ServerProcess replica in Cluster.Replicas)
         {
             await replica.StopCleanlyAsync();
@@ -92,7 +98,7 @@ internal sealed class UpgradeRun
     private async Task CheckNewCommandsAsync(ServerProcess upgraded)
     {
         string[] command = ["SET", "expiring", "1", "EX", "3600"];
-        if (!_releaseLacksDeadlines || upgraded == Cluster.Replicas[^1])
+        if (!_isFirstRelease || upgraded == Cluster.Replicas[^1])
         {
             await Cluster.CallAsync(upgraded, command);
             return;
@@ -129,7 +135,7 @@ internal sealed class UpgradeRun
         }
     }
 
-    private static ulong Trimmed(RespReply status) => (ulong)JsonNode.Parse(status.Text.Span)!["trimmed"]!;
+    internal static ulong Trimmed(RespReply status) => (ulong)JsonNode.Parse(status.Text.Span)!["trimmed"]!;
 
     private async Task OpenSessionAsync()
     {

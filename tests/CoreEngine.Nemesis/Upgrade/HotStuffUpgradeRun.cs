@@ -1,0 +1,93 @@
+using System;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
+using CoreEngine.Nemesis.Cluster;
+
+namespace CoreEngine.Nemesis.Upgrade;
+
+/// <summary>Upgrades four running HotStuff replicas from a release to this build, one at a time, under load.</summary>
+/// <remarks>After each step every replica proves a write, and both builds must sign the same snapshot. Each build also
+/// downloads a snapshot from the other.</remarks>
+internal sealed class HotStuffUpgradeRun
+{
+    private const long StepBytes = 4 << 20;
+
+    private readonly Stage _stage;
+    private readonly OverwriteLoad _overwrites;
+    private long _bytesDue;
+
+    private HotStuffUpgradeRun(Stage stage)
+    {
+        _stage = stage;
+        _overwrites = new OverwriteLoad(stage.Cluster);
+    }
+
+    private NemesisCluster Cluster => _stage.Cluster;
+
+    /// <summary>Returns a summary, or throws <see cref="ClusterException"/>.</summary>
+    internal static async Task<string> RunAsync(string releasedTool, Action<string> say)
+    {
+        using var stage = new Stage();
+        ClusterShape shape = ClusterShape.WithDefaultOptions();
+        await stage.StartAsync(shape with { Tool = releasedTool, Replicas = 4, IsHotStuff = true }, pipeline: 1);
+        say("four released HotStuff replicas are serving");
+        var run = new HotStuffUpgradeRun(stage);
+        await run._overwrites.DuringAsync(() => Volatile.Read(ref run._bytesDue), () => run.UpgradeAsync(say));
+        string verdict = await stage.JudgeAsync();
+        await run._overwrites.VerifyAsync();
+        return $"{verdict}; {await SignatureAudit.RunAsync(stage.Cluster, stage.Scratch)}";
+    }
+
+    private async Task UpgradeAsync(Action<string> say)
+    {
+        foreach (ServerProcess replica in Cluster.Replicas)
+        {
+            await replica.StopCleanlyAsync();
+            await _stage.Load.GoesOnAsync();
+            replica.Tool = null;
+            await replica.StartAsync();
+            await Cluster.CaughtUpAsync(replica);
+            say($"replica {replica.Replica} runs this build");
+
+            // A replica asks its peer with the lowest ID first.
+            foreach (uint follower in replica.Replica switch { 1 => [1, 4], 4 => [2], _ => (uint[])[] })
+            {
+                await DownloadSnapshotAsync(Cluster.Replica(follower));
+                say($"  replica {follower} caught up from a snapshot");
+            }
+
+            foreach (ServerProcess each in Cluster.Replicas)
+            {
+                await Cluster.CallAsync(each, ["CE.ADMIN", "SNAPSHOT"]);
+            }
+
+            say($"  all stored a snapshot; {await SignatureAudit.RunAsync(Cluster, _stage.Scratch)}");
+        }
+
+        await KeyRotation.RunAsync(_stage, Cluster.Replica(1));
+        await _stage.Load.GoesOnAsync();
+    }
+
+    private async Task DownloadSnapshotAsync(ServerProcess follower)
+    {
+        await follower.KillAsync();
+        ServerProcess[] others = Cluster.Others(follower);
+        ulong followerEnd = (await Task.WhenAll(others.Select(Cluster.ViewAsync))).Max(static view => view.Appended);
+        for (long written = 0; written < UpgradeRun.LagBytes; written += StepBytes)
+        {
+            long goal = Interlocked.Add(ref _bytesDue, StepBytes);
+            await Cluster.WaitAsync(_ => _overwrites.Bytes >= goal, "the large values were not written");
+        }
+
+        await Cluster.CallAsync(others[0], ["CE.ADMIN", "SNAPSHOT"]);
+        foreach (ServerProcess other in others)
+        {
+            await Cluster.CallAsync(other, ["CE.ADMIN", "STATUS"], reply => UpgradeRun.Trimmed(reply) > followerEnd);
+        }
+
+        await follower.StartAsync();
+        await Cluster.CaughtUpAsync(follower);
+    }
+}

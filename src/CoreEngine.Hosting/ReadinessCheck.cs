@@ -13,7 +13,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>Passes if every group and store serves a linearizable read and every document is open. While some do,
+/// <summary>Passes if every group and store serves an up-to-date read and every document is open. While some do,
 /// those that a rolling upgrade adds or drops may wait.</summary>
 /// <remarks>The read proves at once that there is a leader with a quorum and that this replica has caught up.</remarks>
 internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
@@ -91,7 +91,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         string? refusal;
         try
         {
-            ReadResult read = await group.ReadAsync(Read.Linearizable, timeout).ConfigureAwait(false);
+            ReadResult read = await group.ReadAsync(group.ReadinessRead, timeout).ConfigureAwait(false);
             refusal = read.IsGranted ? null : read.Refusal.Statement;
         }
         catch (OperationCanceledException)

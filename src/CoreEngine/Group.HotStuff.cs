@@ -4,6 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Diagnostics;
 using CoreEngine.HotStuff;
 using CoreEngine.Model;
 
@@ -23,6 +24,14 @@ public sealed partial class Group
     public IReadOnlyList<MembershipApproval> PendingApprovals => _runtime.Driver is HotStuffDriver driver
         ? MembershipApproval.Of(driver.Ledger.State)
         : [];
+
+    /// <summary>The read with which a readiness probe shows that this replica has a quorum and has caught up.</summary>
+    /// <remarks>A linearizable read commits two HotStuff blocks, so it is left for a group that is in doubt.</remarks>
+    internal Read ReadinessRead =>
+        _runtime.Driver is HotStuffDriver { Readiness.QuorumIndex: { } index }
+        && StallExplainer.Explain(_runtime.Context, _runtime.Context.Shard.FreshNow()).Failing is ProgressCondition.None
+            ? Read.AtLeastIndex(index)
+            : Read.Linearizable;
 
     /// <summary>Approves new members, keys or addresses for a HotStuff group. The change takes effect once more members
     /// than <see cref="HotStuffStatus.ToleratedFaults"/> have approved the same list. It is refused unless a quorum of

@@ -107,6 +107,8 @@ public readonly record struct Read
         return new(ReadLevel.AtLeast, token.Index) { Group = token.Group, Term = token.LeaderEpoch };
     }
 
+    internal static Read AtLeastIndex(ulong index) => new(ReadLevel.AtLeast, index);
+
     /// <summary>The state exactly at an index: every entry up to it, none after it.</summary>
     /// <remarks>It waits until the index is applied. A past index is refused unless an <see cref="IVersionedMachine"/>
     /// still has that version.</remarks>

@@ -173,6 +173,11 @@ internal sealed class ReplicaHost
                 _background.WaitFor(command.Outstanding * 4L, TimeSpan.FromSeconds(10));
                 Write(_output, new ReplicaReply { At = Monotonic.Now(), Status = Status() });
                 break;
+            case ReplicaVerb.Ready:
+                ReadResult read = await _group.ReadAsync(_group.ReadinessRead);
+                ProcessStatus status = read.IsGranted ? Status() : throw new IOException(read.Refusal.Statement);
+                Write(_output, new ReplicaReply { Status = status });
+                break;
             case ReplicaVerb.Probe:
                 long accepted = await Prober.RunAsync(_group, command.Run, command.Term);
                 Write(_output, new ReplicaReply { At = accepted, Status = Status() });
@@ -457,7 +462,11 @@ internal sealed class ReplicaHost
             (_group.Fault ?? _engine.Fault)?.Reason,
             _engine.Host.Loop.Shard.Log.SegmentsZeroed,
             _engine.Host.Loop.Shard.Log.SegmentsRecycled,
-            JitInfo.GetCompilationTime().TotalMilliseconds);
+            JitInfo.GetCompilationTime().TotalMilliseconds)
+        {
+            LogBytes = _engine.Host.Loop.Shard.Log.DurableEnd / LogFormat.StreamBytes * LogFormat.PageBytes,
+            Blocks = _group.HotStuffStatus?.Height ?? 0,
+        };
     }
 
     private WorkloadShape ShapeOf(ReplicaCommand command) =>

@@ -60,6 +60,9 @@ internal enum ReplicaVerb
     /// <summary>Durable writes of all logs since they were opened.</summary>
     Writes,
 
+    /// <summary>Makes the read of one readiness probe, then tells the status.</summary>
+    Ready,
+
     /// <summary>Closes the engine and ends.</summary>
     Exit,
 }
@@ -147,7 +150,14 @@ internal sealed record ProcessStatus(
     string? Fault,
     ulong SegmentsZeroed,
     ulong SegmentsRecycled,
-    double CompiledMs);
+    double CompiledMs)
+{
+    /// <summary>Bytes of the pages that the first shard has written to its log.</summary>
+    public ulong LogBytes { get; init; }
+
+    /// <summary>HotStuff blocks committed in the epoch.</summary>
+    public ulong Blocks { get; init; }
+}
 
 internal sealed record ReplicaRun(double Rate, long Committed, double P50Us, double P99Us, double MeanUs, Usage Costs)
 {

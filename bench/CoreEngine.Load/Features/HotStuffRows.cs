@@ -18,6 +18,8 @@ internal static class HotStuffRows
     private const int Payload = 16;
     private const int InFlight = 16_384;
     private const int Replicas = 4;
+    private const int LargePayload = 100_000;
+    private const int Probes = 100;
 
     /// <summary>The least work for a view: one proposal and four votes are signed. Each replica checks the three votes
     /// of the certificate, except its own.</summary>
@@ -52,9 +54,15 @@ internal static class HotStuffRows
             return row;
         });
         await runner.RunAsync(run.Stop);
+        double blocksPerProbe = await MeasureProbesAsync(hotStuff);
+        double raftBytes = await MeasureBytesAsync(run, raft);
+        double hotStuffBytes = await MeasureBytesAsync(run, hotStuff);
         List<double> failovers = await Failover.MeasureAsync(run, hotStuff, (int)run.Size);
         Series views = runner.Of("views", static row => row.BlockRate);
         run.Print($"HotStuff / Raft: {runner.Ratio("HotStuff", "Raft", static row => row.Rate)}");
+        run.Print($"p50, HotStuff / Raft: {runner.Ratio("views", "Raft, one caller", static row => row.P50Us)}");
+        run.Print($"log bytes per byte of a 100 kB command: HotStuff {hotStuffBytes:F2}, Raft {raftBytes:F2}");
+        run.Print($"blocks per readiness probe: {blocksPerProbe:F2}");
         run.Print($"signed Raft / Raft: {runner.Ratio("signed Raft", "Raft", static row => row.Rate)}");
         run.Print($"bytes per command: {runner.Of("HotStuff", static row => row.WorstBytesPerOp)}");
         run.Print($"views per second: {views}");
@@ -87,6 +95,36 @@ internal static class HotStuffRows
         double warmSeconds = inFlight == 1 ? 0.5 : 2;
         var key = new RowKey($"{cluster.Shape.Protocol}", Payload, inFlight);
         return run.Rows.Add(await cluster.MeasureAsync(key, warmSeconds, run.Seconds));
+    }
+
+    private static async Task<double> MeasureProbesAsync(LoadCluster cluster)
+    {
+        (ReplicaProcess leader, ProcessStatus before) = await cluster.LeaderAsync();
+        for (int i = 0; i < Probes; i++)
+        {
+            _ = await cluster.Members[i % Replicas].AskAsync(ReplicaVerb.Ready);
+        }
+
+        return (double)((await leader.AskAsync(ReplicaVerb.Status)).Status!.Blocks - before.Blocks) / Probes;
+    }
+
+    /// <summary>The growth of the leader's log, in whole pages, for each byte that one caller commits.</summary>
+    private static async Task<double> MeasureBytesAsync(FeatureRun run, LoadCluster cluster)
+    {
+        (ReplicaProcess leader, ProcessStatus before) = await cluster.LeaderAsync();
+        ulong commandsBefore = await CountCommandsAsync(leader);
+        _ = run.Rows.Add(
+            await cluster.MeasureAsync(new RowKey($"{cluster.Shape.Protocol}", LargePayload, 1), 0.5, run.Seconds));
+        ulong commands = await CountCommandsAsync(leader) - commandsBefore;
+        ulong bytes = (await leader.AskAsync(ReplicaVerb.Status)).Status!.LogBytes - before.LogBytes;
+        return (double)bytes / (commands * LargePayload);
+    }
+
+    private static async Task<ulong> CountCommandsAsync(ReplicaProcess replica)
+    {
+        ulong[] committed = (await replica.AskAsync(ReplicaVerb.Boundaries)).Indexes!;
+        return (ulong)(await replica.AskAsync(new ReplicaCommand(ReplicaVerb.Ledger) { Indexes = committed }))
+            .Ledger!.Count;
     }
 
     private static ViewCosts MeasureViewCosts(RawDisk disk, CancellationToken cancellationToken)

@@ -165,6 +165,16 @@ internal sealed class BatchBuffer : IDisposable
         EndLsn = Lsn + (ulong)_position;
     }
 
+    /// <summary>Stores a reference. The index and the run list describe the entry for which it stands.</summary>
+    internal void AppendReference(in RecordHeader entry, ReadOnlySpan<byte> reference, LogIndex index)
+    {
+        Invariant.Holds(!IsFinished);
+        SkipToHead();
+        AddToIndex(in entry, reference, _position, index);
+        _position = Copy(reference, _position);
+        EndLsn = Lsn + (ulong)_position;
+    }
+
     /// <summary>Writes the run list and header, zeroes the rest of the last page and seals every page.</summary>
     internal void Finish(ulong durableLsn, BatchFlags flags, long time, in SegmentGeneration generation)
     {

@@ -58,6 +58,8 @@ internal sealed class CarriedRecords
         }
     }
 
+    internal Carried? FindBlock(uint group, uint slot) => _records.GetValueOrDefault((group, RecordType.Block, slot));
+
     private void RemoveGroup(uint group)
     {
         // Only HotStuff has several records of one type, so other groups need no search.

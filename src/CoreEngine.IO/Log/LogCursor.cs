@@ -53,8 +53,12 @@ internal sealed class LogCursor : IDisposable
     private readonly AlignedSlab _window;
     private byte[]? _scratch;
     private readonly BatchAssembler _batch = new();
+    private readonly BlockReferences _references = new();
     private uint _group;
     private ulong _wanted;
+
+    /// <summary>The entry for whose block the cursor last went back; 0 after a seek.</summary>
+    private ulong _rewoundFor;
 
     /// <summary>The extent being read; the cursor seeks again at its end.</summary>
     private LogExtent _extent;
@@ -115,6 +119,7 @@ internal sealed class LogCursor : IDisposable
     {
         Invariant.Holds(!_isClosed);
         Fault = null;
+        _rewoundFor = 0;
         _isBatchBegun = false;
         _isBatchReady = false;
         _repairs = _log.Index.RepairsOf(group);
@@ -259,7 +264,13 @@ internal sealed class LogCursor : IDisposable
     {
         while (_batch.TryNext(ref _offset, out int position, out header, out record))
         {
-            if (header.Group != _group || !RunList.IsLogEntry(header.Type) || header.Index < _wanted
+            if (header.Group != _group)
+            {
+                continue;
+            }
+
+            _references.Observe(in header, record, _batchLsn);
+            if (!RunList.IsLogEntry(header.Type) || header.Index < _wanted
                 || !IsInExtent(header.Index, _batchLsn + (ulong)position))
             {
                 continue;
@@ -268,6 +279,12 @@ internal sealed class LogCursor : IDisposable
             if (header.Index != _wanted)
             {
                 Fail(PageFinding.Inconsistent, _batchLsn, 0);
+                return false;
+            }
+
+            if (BlockReferences.IsReference(in header) && !_references.TryRestore(ref header, ref record))
+            {
+                Rewind(BlockReferences.BlockLsnOf(record));
                 return false;
             }
 
@@ -292,6 +309,19 @@ internal sealed class LogCursor : IDisposable
         _isBatchBegun = false;
         _isBatchReady = false;
         return false;
+    }
+
+    /// <summary>Reads on from the block that the next entry refers to. Fails if that has not helped before.</summary>
+    private void Rewind(ulong blockLsn)
+    {
+        bool isInSegment = blockLsn >= _segment.Base && blockLsn <= _batchLsn && blockLsn % LogFormat.StreamBytes == 0;
+        if (!isInSegment || _rewoundFor == _wanted)
+        {
+            Fail(PageFinding.Damaged, isInSegment ? blockLsn : _batchLsn, 0);
+            return;
+        }
+
+        (_rewoundFor, _batchLsn, _isBatchBegun, _isBatchReady) = (_wanted, blockLsn, false, false);
     }
 
     /// <summary>A batch may hold both copies and originals; only those of the current extent count.</summary>

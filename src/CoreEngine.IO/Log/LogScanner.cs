@@ -55,6 +55,7 @@ internal sealed class LogScanner(BlockingIo io, ILogScanObserver observer, LogOp
     private readonly BatchAssembler _batch = new();
     private readonly RunList _previousRuns = new();
     private readonly LostRecordTracker _tracker = new();
+    private readonly BlockReferences _references = new();
     private LiveSegment _segment;
     private ulong _oldest;
 
@@ -427,6 +428,9 @@ internal sealed class LogScanner(BlockingIo io, ILogScanObserver observer, LogOp
         int records = 0;
         while (_batch.TryNext(ref walked, out int position, out RecordHeader one, out ReadOnlySpan<byte> record))
         {
+            // A reference whose block is corrupt is passed on as it is.
+            _references.Observe(in one, record, lsn);
+            _ = BlockReferences.IsReference(in one) && _references.TryRestore(ref one, ref record);
             _observer.OnRecord(in one, record, lsn, lsn + (ulong)position);
             _tracker.OnRecord(in one);
             records++;

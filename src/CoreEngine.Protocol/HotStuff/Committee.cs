@@ -20,6 +20,8 @@ internal sealed class Committee(KeyRing ring, uint replica = 0, ISigner? signer 
 
     internal bool CanSign => signer is not null && Self >= 0;
 
+    internal long Signatures { get; private set; }
+
     /// <summary>The number of signatures checked so far.</summary>
     internal long Verifications { get; private set; }
 
@@ -29,6 +31,7 @@ internal sealed class Committee(KeyRing ring, uint replica = 0, ISigner? signer 
         Span<byte> payload = stackalloc byte[Statement.Bytes];
         Span<byte> signature = stackalloc byte[Signature.Bytes];
         statement.Write(payload);
+        Signatures++;
         Ring.Sign(signer, domain, payload, signature);
         return new SignedStatement(statement, signature);
     }

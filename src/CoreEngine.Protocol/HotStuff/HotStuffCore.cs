@@ -61,6 +61,9 @@ internal sealed class HotStuffCore
 
     internal bool IsVoting => _state.Safety.IsVoting;
 
+    /// <summary>A term has timed out, and no later leader has had a block certified yet.</summary>
+    internal bool IsChangingLeader => _state.Safety.HighTC.View.Term >= ulong.Max(_state.HighQC.View.Term, 1);
+
     /// <summary>Why the core has stopped: conflicting valid certificates or an invalid stored state.</summary>
     internal string? Fault => _state.Fault;
 

@@ -49,14 +49,21 @@ internal sealed class Voter(ReplicaState state, BatchPool pool, Proposer propose
 
     internal void SendDurableVote()
     {
-        if (!_hasUnsentVote || !state.Safety.EnsureDurable(_ticket))
+        if (!_hasUnsentVote)
+        {
+            return;
+        }
+
+        // Sign while the write is in flight. The witness keeps the signature for the next call.
+        SignedStatement signed = state.Witness.Sign(SignatureDomain.Vote, Rules.LastVote);
+        if (!state.Safety.EnsureDurable(_ticket))
         {
             return;
         }
 
         _hasUnsentVote = false;
         ByteList vote = state.Outbox.Begin();
-        state.Witness.Sign(SignatureDomain.Vote, Rules.LastVote).WriteTo(vote);
+        signed.WriteTo(vote);
         int leader = state.LeaderOf(Rules.LastVote.View.Term);
         if (leader == state.Committee.Self)
         {
@@ -95,6 +102,7 @@ internal sealed class Voter(ReplicaState state, BatchPool pool, Proposer propose
             Save(proposal.BlockId, proposal.View);
             _ticket = state.Safety.Save();
             _hasUnsentVote = true;
+            state.WakeAt(0);
         }
 
         return reason;

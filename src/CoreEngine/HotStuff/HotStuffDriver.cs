@@ -2,6 +2,7 @@ using System;
 using System.Threading.Tasks;
 using CoreEngine.Checkpoints;
 using CoreEngine.Context;
+using CoreEngine.IO.Log;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -48,11 +49,11 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         EndTurn();
     }
 
-    public long Deadline => long.Min(_heartbeatAt, SyncServer.Deadline);
+    public long Deadline => long.Min(long.Min(_heartbeatAt, Writes.HeldUntilNs), SyncServer.Deadline);
 
     public bool HasWork => _group.QueueHeldSince != 0 && Obstacle.Code == RefusalCode.None && Batches.HasCapacity;
 
-    public bool DelaysClose => Batches.HasWaiters && Links.HasQuorum;
+    public bool DelaysClose => Writes.IsHolding || (Batches.HasWaiters && Links.HasQuorum);
 
     public bool IsRewriting => _copiesTicket > Writes.DurableTicket;
 
@@ -85,6 +86,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     internal EvidenceStore Evidence { get; }
 
     internal CatchUp CatchUp { get; }
+
+    internal Readiness Readiness { get; } = new();
 
     internal SyncServer SyncServer { get; }
 
@@ -134,6 +137,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             _rejected.WithdrawIfBlocked();
             Reads.Expire(Obstacle);
             _sessions.Expire(Obstacle);
+            bool canCommit = Obstacle.Code == RefusalCode.None && !Consensus.Core.IsChangingLeader;
+            Readiness.Update(canCommit, Links, Ring, _group.Suffix.LastIndex);
         }
 
         SyncServer.Step();
@@ -170,6 +175,11 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         Reserve.Flush();
         Tick();
         Reads.Grant();
+        if (_loop.Shard.Now >= Writes.HeldUntilNs || _group.Snapshots.IsDue)
+        {
+            Writes.ReleaseEntries();
+        }
+
         if (Consensus.Core.Fault is { } fault)
         {
             _group.Fail(new EngineFault(fault, null));
@@ -179,6 +189,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     }
 
     public bool TryStage(in PersistItem item) => Writes.TryStage();
+
+    public BlockPart? NextBlockPart(ulong index) => Writes.NextPart(index);
 
     public void EndTurn() => Status = new HotStuffStatus
     {

@@ -43,7 +43,7 @@ internal sealed class Ledger(GroupContext group, LogWrites writes, LedgerState s
             bool isValid = CommandBatch.TryOpen(body, out CommandBatch batch);
             Invariant.Holds(isValid);
             own.Committed(range, body, log.LastIndex + 1, term);
-            stamp = AppendCommands(batch, range.Origin, term, stamp);
+            stamp = AppendCommands(block.Encoded, batch, range.Origin, term, stamp);
             next ??= State.Approve(range.Origin, batch.Approval);
         }
 
@@ -115,6 +115,7 @@ internal sealed class Ledger(GroupContext group, LogWrites writes, LedgerState s
         }
 
         State = installed;
+        writes.ReleaseEntries();
         group.Outputs.VoidLog();
         group.Suffix.Reset(index, proof.SnapshotTerm);
         group.Suffix.Configurations.SetBase(installed.Roster.ToConfiguration(installed.EpochIndex));
@@ -125,7 +126,7 @@ internal sealed class Ledger(GroupContext group, LogWrites writes, LedgerState s
     }
 
     /// <returns>The next unused timestamp.</returns>
-    private ulong AppendCommands(CommandBatch batch, uint signer, ulong term, ulong stamp)
+    private ulong AppendCommands(ReadOnlySpan<byte> block, CommandBatch batch, uint signer, ulong term, ulong stamp)
     {
         LogSuffix log = group.Suffix;
         var origin = new EntryOrigin(signer, 0, 0);
@@ -134,6 +135,7 @@ internal sealed class Ledger(GroupContext group, LogWrites writes, LedgerState s
             EntryFlags flags = kind == EntryFlags.None ? kind : kind | EntryFlags.Origin;
             bool isAppended = log.Append(term, stamp++, flags, origin, payload);
             Invariant.Holds(isAppended);
+            writes.Share(block, payload);
         }
 
         return stamp;

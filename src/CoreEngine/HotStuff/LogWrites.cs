@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Context;
+using CoreEngine.IO.Log;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Log;
@@ -13,10 +14,21 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
 {
     private const int QueuedRecordsMax = 32;
 
+    /// <summary>How long committed entries wait for a vote whose write they can share, and how many of them.</summary>
+    private const long HoldNs = 3_000_000;
+    private const int HeldBytesMax = 512 * 1024;
+
+    private readonly Queue<BlockPart> _parts = new();
     private readonly Queue<ByteBuffer> _queued = new();
     private readonly Stack<ByteBuffer> _free = new();
     private readonly AppendTickets _appends = new();
     private ulong _issued;
+    private (ulong First, ulong Last) _held;
+
+    /// <summary>When the held entries must be written; <see cref="long.MaxValue"/> if there are none.</summary>
+    internal long HeldUntilNs { get; private set; } = long.MaxValue;
+
+    internal bool IsHolding => HeldUntilNs != long.MaxValue;
 
     internal ulong DurableTicket { get; private set; }
 
@@ -48,7 +60,45 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
         return Issue(PersistKind.Record, 0, 0, 0);
     }
 
-    internal void Entries(ulong first, ulong last) => _appends.Add(Issue(PersistKind.Entries, 0, first, last), last);
+    /// <summary>Holds committed entries for the next write. No reply waits for them: a quorum has the block.</summary>
+    internal void Entries(ulong first, ulong last)
+    {
+        _held = (IsHolding ? _held.First : first, last);
+        HeldUntilNs = long.Min(HeldUntilNs, shard.Now + HoldNs);
+        if (group.Suffix.BytesAfter(_held.First - 1) >= HeldBytesMax)
+        {
+            ReleaseEntries();
+        }
+    }
+
+    internal void ReleaseEntries()
+    {
+        if (IsHolding)
+        {
+            HeldUntilNs = long.MaxValue;
+            _appends.Add(Issue(PersistKind.Entries, 0, _held.First, _held.Last), _held.Last);
+        }
+    }
+
+    /// <summary>Notes where the newest entry's payload is in its block, so that it need not be written again.</summary>
+    internal void Share(ReadOnlySpan<byte> block, ReadOnlySpan<byte> payload)
+    {
+        if (payload.Length >= BlockReferences.SharedBytesMin && block.Overlaps(payload, out int offset))
+        {
+            _parts.Enqueue(new BlockPart(group.Suffix.LastIndex, block.Length - offset, payload.Length));
+        }
+    }
+
+    /// <summary>Forgets the parts of earlier entries, which have been staged or replaced by a snapshot.</summary>
+    internal BlockPart? NextPart(ulong index)
+    {
+        while (_parts.Count > 0 && _parts.Peek().Index < index)
+        {
+            _ = _parts.Dequeue();
+        }
+
+        return _parts.Count > 0 ? _parts.Peek() : null;
+    }
 
     internal void Mark(PersistKind kind, ulong index, ulong term) => Issue(kind, term, 0, index);
 
@@ -81,6 +131,7 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
 
     private ulong Issue(PersistKind kind, ulong term, ulong first, ulong last)
     {
+        ReleaseEntries();
         WaitingSinceNs = WaitingSinceNs == 0 ? shard.Now : WaitingSinceNs;
         group.Outputs.Write(new PersistItem(kind, ++_issued, term, 0, 0, first, last));
         return _issued;

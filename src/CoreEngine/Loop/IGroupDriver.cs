@@ -1,6 +1,7 @@
 using System;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
+using CoreEngine.IO.Log;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -75,6 +76,9 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     /// <summary>Appends a protocol-specific record to the shard's log.</summary>
     /// <returns>False if the log has no space now. The item is then offered again.</returns>
     bool TryStage(in PersistItem item);
+
+    /// <summary>The first entry from an index on whose command may be in the log already, inside a block.</summary>
+    BlockPart? NextBlockPart(ulong index) => null;
 
     /// <summary>Runs before the outputs are cleared and entries are applied.</summary>
     void EndTurn()

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using CoreEngine.IO.Log;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Log;
@@ -107,12 +108,19 @@ internal static class Persister
         {
             // At most half a batch, all of one term: that always fits an empty batch and its run list.
             ulong last = group.Suffix.LastAtMost(item.Last, group.Suffix.TermAt(item.First));
+
+            // An entry that may refer to a block is appended alone.
+            BlockPart? part = group.Driver.NextBlockPart(item.First);
+            last = part is { } next ? ulong.Clamp(next.Index - 1, item.First, last) : last;
             if (!group.Suffix.TryRange(item.First, last, int.MaxValue, loop.StageBytesMax, out SuffixRange range))
             {
                 throw new InvariantException($"entry {item.First} left memory before it was staged");
             }
 
-            if (!loop.Shard.Log.TryAppend(group.Suffix.Bytes(range), isRun: true))
+            bool isStaged = part?.Index == item.First
+                ? loop.Shard.Log.TryAppend(group.Suffix.Bytes(range), part.Value)
+                : loop.Shard.Log.TryAppend(group.Suffix.Bytes(range), isRun: true);
+            if (!isStaged)
             {
                 return false;
             }

@@ -192,6 +192,7 @@ internal sealed class Scrubber(EngineLoop loop) : IShardService
     {
         _loop.Shard.Options.Report(LogEvent.CorruptionFound, $"repairing corruption: {corruption}");
         _loop.Shard.Log.RecordCorruption(corruption);
+        corruption = _loop.Shard.Log.WithReferences(corruption);
         int before = _tasks.Count;
         if (corruption.Lost is null)
         {

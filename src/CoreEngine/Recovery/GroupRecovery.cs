@@ -155,6 +155,10 @@ internal sealed class GroupRecovery(
         RecoveredGroup group = Of(header.Group);
         switch (header.Type)
         {
+            case RecordType.Entry when BlockReferences.IsReference(header):
+                // The block that holds its command is corrupt.
+                OnLost(new Run(header.Group, RecordType.Entry, 1, header.Index, header.Term));
+                break;
             case RecordType.Entry when header.Flags == (ushort)EntryFlags.NoOp:
                 PassToProtocols(group, header, record);
                 AddEntry(group, header, record);
@@ -225,12 +229,17 @@ internal sealed class GroupRecovery(
             }
             else
             {
-                LostRecords.OnLost(Of(run.Group), run);
-                foreach (IProtocolRecovery protocol in protocols)
-                {
-                    protocol.OnLost(Of(run.Group), run);
-                }
+                OnLost(run);
             }
+        }
+    }
+
+    private void OnLost(in Run run)
+    {
+        LostRecords.OnLost(Of(run.Group), run);
+        foreach (IProtocolRecovery protocol in protocols)
+        {
+            protocol.OnLost(Of(run.Group), run);
         }
     }
 

@@ -1,0 +1,49 @@
+using System.Linq;
+using Xunit;
+
+namespace CoreEngine.HotStuff.Tests;
+
+/// <summary>The signature work for one batch, summed over four replicas, and when it is done.</summary>
+public sealed class CostTests
+{
+    /// <summary>Each of two views has one proposal and four votes. Three followers check the proposal, the leader two
+    /// votes, and the followers the QC's three votes except their own: 3 + 2 + 7.</summary>
+    [Theory]
+    [InlineData(0, 11, 24)]
+    [InlineData(1, 11, 27)]
+    public void A_batch_costs_no_repeated_or_surplus_check(int origin, int signatures, int verifications)
+    {
+        Cluster cluster = Settled();
+        (long signed, long verified) = Totals(cluster);
+
+        cluster.Commit(cluster[origin].Submit());
+        cluster.Run(10 * Cluster.Hop);
+
+        Assert.Equal((signed + signatures, verified + verifications), Totals(cluster));
+    }
+
+    [Fact]
+    public void A_vote_is_signed_while_its_write_is_in_flight()
+    {
+        Cluster cluster = Settled();
+        Node follower = cluster[1];
+        (long signed, byte[] durable) = (follower.Committee.Signatures, follower.Disk.Safety);
+
+        _ = cluster[0].Submit();
+        cluster.RunUntil(() => follower.Committee.Signatures > signed);
+
+        Assert.Same(durable, follower.Disk.Safety);
+    }
+
+    private static Cluster Settled()
+    {
+        var cluster = new Cluster();
+        cluster.Commit(cluster[0].Submit());
+        cluster.Run(10 * Cluster.Hop);
+        return cluster;
+    }
+
+    private static (long Signed, long Verified) Totals(Cluster cluster) => (
+        cluster.Nodes.Sum(static node => node.Committee.Signatures),
+        cluster.Nodes.Sum(static node => node.Committee.Verifications));
+}

@@ -14,7 +14,7 @@ internal static class CheckpointRefusalText
             "a committed command at the coordinate",
             "whether one will be committed there",
             "verifiable proofs",
-            "this replica has applied no command at index {0} in the given term; use the coordinate of a committed "
+            "this replica has run no command at index {0} in the given term; use the coordinate of a committed "
             + "receipt, or retry when the replica has caught up"),
         RefusalCode.ProofUnavailable => new(
             "the log entries that were hashed with the command",
@@ -26,7 +26,20 @@ internal static class CheckpointRefusalText
             "the signatures of a quorum",
             "whether the other members have the same history",
             "verifiable proofs and snapshots",
-            "too few members signed for index {0} in time; check that a quorum is running with its keys, then retry"),
+            "too few members signed for index {0} in time; check that a quorum is running with its keys, then retry. "
+            + "Members on 0.2.0 sign no outcomes"),
+        RefusalCode.OutcomeUnavailable => new(
+            "a quorum that remembers the outcome",
+            "what the command replied",
+            "verifiable replies",
+            "too few replicas still know the outcome at index {0}, because newer replies, a restart or a snapshot "
+            + "replaced it; request the proof right after the receipt"),
+        RefusalCode.OutcomesDiffer => new(
+            "a quorum with the same outcome",
+            "which reply is correct",
+            "verifiable replies",
+            "replica {1} has another outcome at index {0}; either it is faulty, or the reply differs between releases "
+            + "or is not deterministic. Change a reply's format only with the application version"),
         _ => new(
             "a quorum that wrote the same snapshot",
             "which snapshot is correct",

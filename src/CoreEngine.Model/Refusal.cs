@@ -267,6 +267,12 @@ public enum RefusalCode : byte
     /// <summary>No quorum wrote the same snapshot bytes as this replica. Argument: the index.</summary>
     SnapshotsDiffer = 154,
 
+    /// <summary>Too few replicas still know the command's outcome. Argument: the index.</summary>
+    OutcomeUnavailable = 158,
+
+    /// <summary>No quorum has this replica's outcome. Arguments: the index and a replica with another.</summary>
+    OutcomesDiffer = 159,
+
     /// <summary>A feed position belongs to another group, cluster or history. Argument: its index.</summary>
     ForeignFeedPosition = 160,
 

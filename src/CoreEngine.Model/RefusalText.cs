@@ -210,6 +210,7 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "the state machine threw or the disk is full; the log and Group.Problems name the cause"),
         >= RefusalCode.NotSupportedByProtocol and <= RefusalCode.HandoverPending => HotStuffRefusalText.Of(code),
         >= RefusalCode.NoKeys and <= RefusalCode.SnapshotsDiffer => CheckpointRefusalText.Of(code),
+        RefusalCode.OutcomeUnavailable or RefusalCode.OutcomesDiffer => CheckpointRefusalText.Of(code),
         >= RefusalCode.ForeignFeedPosition and <= RefusalCode.TooManyFeedConsumers => FeedRefusalText.Of(code),
         >= RefusalCode.NotDeployed and <= RefusalCode.NotSerializable => ReleaseRefusalText.Of(code),
         _ => MemberRefusalText.Of(code),

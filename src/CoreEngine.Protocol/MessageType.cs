@@ -113,4 +113,8 @@ internal enum MessageType : byte
 
     /// <summary>A step towards a checkpoint's threshold signature.</summary>
     ThresholdSigning = 92,
+
+    /// <summary>Asks for a signature of the outcome at an index.</summary>
+    OutcomeQuery = 93,
+    OutcomeAnswer = 94,
 }

@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
@@ -16,30 +17,122 @@ namespace CoreEngine;
 /// <param name="Refusal">Why there is no proof.</param>
 public readonly record struct ProofResult(CommitProof? Proof, Refusal Refusal);
 
-/// <summary>Proves offline that a command was committed. Immutable.</summary>
+/// <summary>Proves offline that a command was committed, and optionally its outcome. Immutable.</summary>
 /// <remarks>A proof also reveals the commands that were hashed together with this one: up to 8 KiB, plus one.</remarks>
 public sealed class CommitProof
 {
     internal CommitProof(InclusionProof content) => Content = content;
+
+    /// <summary>Whether the proof came from <see cref="Group.GetOutcomeProofAsync"/>. Not verified.</summary>
+    public bool CoversOutcome => Content.Outcome is not null;
 
     internal InclusionProof Content { get; }
 
     /// <summary>Reads the output of <see cref="ToBytes"/> without verifying it.</summary>
     /// <exception cref="InvalidDataException">The bytes are not a whole proof.</exception>
     public static CommitProof Parse(ReadOnlySpan<byte> bytes) =>
-        new(InclusionProof.Read(bytes) ?? throw new InvalidDataException(bytes.StartsWith(InclusionProof.Magic)
-            ? "The commit proof is truncated or corrupt. Copy it again, as binary data."
-            : "The data is not a commit proof of a known version. Export one with CommitProof.ToBytes."));
+        new(InclusionProof.Read(bytes) ?? throw new InvalidDataException(
+            bytes.StartsWith(InclusionProof.Magic) || bytes.StartsWith(InclusionProof.OutcomeMagic)
+                ? "The commit proof is truncated or corrupt. Copy it again, as binary data."
+                : "The data is not a commit proof of a known version. Export one with CommitProof.ToBytes."));
 
     /// <summary>Returns the proof in the format that <c>coreengine verify-certificate</c> reads.</summary>
     public byte[] ToBytes() => Content.ToBytes();
 
-    /// <summary>Verifies the proof. It needs no engine, network or clock.</summary>
+    /// <summary>Verifies that the command was committed. It needs no engine, network or clock.</summary>
+    /// <remarks>It fails if the proof shows a refusal, a rejection or a repeat. But a lying replica can leave the
+    /// outcome out, so use <see cref="TryVerifyReply"/> to check an answer.</remarks>
     /// <param name="keys">The keys of the initial members, or of a later membership that the proof descends from.
     /// </param>
     /// <param name="commit">What was proven. Check that it names the expected cluster, group and command.</param>
     /// <param name="error">Why the proof is invalid.</param>
     public bool TryVerify(
+        TrustedKeys keys, [NotNullWhen(true)] out VerifiedCommit? commit, [NotNullWhen(false)] out string? error)
+    {
+        if (TryVerifySignatures(keys, out commit, out error) && commit.Outcome is { TookEffect: false } outcome)
+        {
+            error = $"The command at index {commit.Index} did not take effect there. Its outcome is {outcome}.";
+            commit = null;
+        }
+
+        return commit is not null;
+    }
+
+    /// <summary>Verifies a replica's answer: that this command was applied and gave this reply.</summary>
+    /// <param name="keys">As for <see cref="TryVerify"/>.</param>
+    /// <param name="command">What the client sent. Make it unique, or an older proof can stand for it.</param>
+    /// <param name="reply">What the replica answered.</param>
+    /// <param name="commit">What was proven. Check its cluster and group if the keys serve several.</param>
+    /// <param name="error">Why the answer cannot be trusted.</param>
+    public bool TryVerifyReply(
+        TrustedKeys keys,
+        ReadOnlySpan<byte> command,
+        ReadOnlySpan<byte> reply,
+        [NotNullWhen(true)] out VerifiedCommit? commit,
+        [NotNullWhen(false)] out string? error)
+    {
+        if (TryVerifyOutcome(keys, command, out commit, out error))
+        {
+            VerifiedOutcome outcome = commit.Outcome!;
+            error = outcome.Status != CommandStatus.Applied ? $"The command has no reply. Its outcome is {outcome}."
+                : !outcome.Reply.Span.SequenceEqual(reply) ? "A quorum signed another reply."
+                : null;
+            commit = error is null ? commit : null;
+        }
+
+        return commit is not null;
+    }
+
+    /// <summary>Does what <see cref="TryVerifyReply"/> does, for a typed state machine.</summary>
+    /// <param name="keys">As for <see cref="TryVerify"/>.</param>
+    /// <param name="command">What the client sent.</param>
+    /// <param name="commands">The machine's command serializer, such as <see cref="Serializers.Json"/>.</param>
+    /// <param name="reply">What the replica answered.</param>
+    /// <param name="replies">The machine's reply serializer.</param>
+    /// <param name="commit">What was proven.</param>
+    /// <param name="error">Why the answer cannot be trusted.</param>
+    public bool TryVerifyTypedReply<TCommand, TReply>(
+        TrustedKeys keys,
+        TCommand command,
+        ISerializer<TCommand> commands,
+        TReply reply,
+        ISerializer<TReply> replies,
+        [NotNullWhen(true)] out VerifiedCommit? commit,
+        [NotNullWhen(false)] out string? error) =>
+        TryVerifyReply(keys, Serialize(command, commands), Serialize(reply, replies), out commit, out error);
+
+    /// <summary>Verifies that the proof covers this command and its outcome, <b>which may be a refusal or a
+    /// rejection</b>. Read it from <see cref="VerifiedCommit.Outcome"/>.</summary>
+    /// <param name="keys">As for <see cref="TryVerify"/>.</param>
+    /// <param name="command">What the client sent.</param>
+    /// <param name="commit">What was proven.</param>
+    /// <param name="error">Why the proof is invalid.</param>
+    public bool TryVerifyOutcome(
+        TrustedKeys keys,
+        ReadOnlySpan<byte> command,
+        [NotNullWhen(true)] out VerifiedCommit? commit,
+        [NotNullWhen(false)] out string? error)
+    {
+        if (TryVerifySignatures(keys, out commit, out error))
+        {
+            error = commit.Outcome is null ? "The proof does not cover the outcome. Use Group.GetOutcomeProofAsync."
+                : !commit.Command.Span.SequenceEqual(command) ? "The proof is for another command."
+                : null;
+            commit = error is null ? commit : null;
+        }
+
+        return commit is not null;
+    }
+
+    private static ReadOnlySpan<byte> Serialize<T>(T value, ISerializer<T> serializer)
+    {
+        ArgumentNullException.ThrowIfNull(serializer);
+        var bytes = new ArrayBufferWriter<byte>();
+        serializer.Serialize(value, bytes);
+        return bytes.WrittenSpan;
+    }
+
+    private bool TryVerifySignatures(
         TrustedKeys keys, [NotNullWhen(true)] out VerifiedCommit? commit, [NotNullWhen(false)] out string? error)
     {
         ArgumentNullException.ThrowIfNull(keys);
@@ -65,6 +158,13 @@ public sealed class CommitProof
             return false;
         }
 
+        VerifiedOutcome? outcome = ReadOutcome(ring);
+        if (CoversOutcome && outcome is null)
+        {
+            error = "The outcome lacks valid signatures from a quorum.";
+            return false;
+        }
+
         error = null;
         commit = new VerifiedCommit(certificate, ring)
         {
@@ -72,9 +172,21 @@ public sealed class CommitProof
             Term = term,
             Command = command,
             Threshold = threshold,
+            Outcome = outcome,
         };
         return true;
     }
+
+    private VerifiedOutcome? ReadOutcome(KeyRing ring) =>
+        Content.Outcome is var (outcome, votes)
+        && ring.VerifyAll(
+            votes.Signers,
+            Content.Certificate.Checkpoint.QuorumOf(ring),
+            SignatureDomain.Outcome,
+            SignedOutcome.Statement(Content.Index, outcome),
+            votes.Signatures)
+            ? VerifiedOutcome.Read(outcome)
+            : null;
 
     private ThresholdSignature? ReadThreshold(TrustedKeys keys)
     {
@@ -139,6 +251,9 @@ public sealed class VerifiedCommit
 
     /// <summary>The command, as it was proposed.</summary>
     public ReadOnlyMemory<byte> Command { get; internal init; }
+
+    /// <summary>Null if the proof does not cover the outcome. The command may then have been refused.</summary>
+    public VerifiedOutcome? Outcome { get; internal init; }
 
     /// <summary>The last index that the checkpoint covers.</summary>
     public ulong CheckpointIndex => _certificate.Checkpoint.Index;

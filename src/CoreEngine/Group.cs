@@ -382,7 +382,8 @@ public sealed partial class Group
         return await done.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Returns a proof, which anyone can verify offline, that a command was committed.</summary>
+    /// <summary>Returns a proof, which anyone can verify offline, that a command was committed. It does not cover the
+    /// command's outcome: see <see cref="GetOutcomeProofAsync"/>.</summary>
     /// <param name="coordinate">From the command's receipt. A leader epoch of 0 matches any.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>The proof, or a refusal.</returns>
@@ -391,18 +392,21 @@ public sealed partial class Group
     /// <exception cref="ArgumentException">The coordinate is empty or belongs to another group.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<ProofResult> GetProofAsync(
-        LineCoordinate coordinate, CancellationToken cancellationToken = default)
-    {
-        if (coordinate.Group != Number || coordinate.Index == 0)
-        {
-            throw new ArgumentException(
-                $"{coordinate} is not a position in group {Number}. Use the coordinate of a committed receipt.",
-                nameof(coordinate));
-        }
+        LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
+        Prove(coordinate, coversOutcome: false, cancellationToken);
 
-        cancellationToken.ThrowIfCancellationRequested();
-        return new ValueTask<ProofResult>(_runtime.Inbox.GetProofAsync(coordinate).WaitAsync(cancellationToken));
-    }
+    /// <summary>Returns a proof of a command, its verdict and its reply, for
+    /// <see cref="CommitProof.TryVerifyReply"/>.</summary>
+    /// <param name="coordinate">The receipt's <see cref="Receipt.Coordinate"/> or <see cref="Receipt.RefusedAt"/>.
+    /// </param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <returns>The proof, or a refusal that says why no quorum signed the outcome.</returns>
+    /// <remarks>Call it right after the receipt: replicas keep only recent outcomes, in memory.</remarks>
+    /// <exception cref="ArgumentException">The coordinate is empty or belongs to another group.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public ValueTask<ProofResult> GetOutcomeProofAsync(
+        LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
+        Prove(coordinate, coversOutcome: true, cancellationToken);
 
     /// <summary>Reads the commands that the state machine has applied, in order and once each.</summary>
     /// <param name="after">The last item that the consumer has, from any replica. The default is the start.</param>
@@ -442,5 +446,18 @@ public sealed partial class Group
             read.Run(_runtime.Machine, ReadResult.Refused(refusal));
             read.Resume();
         }
+    }
+
+    private ValueTask<ProofResult> Prove(LineCoordinate coordinate, bool coversOutcome, CancellationToken token)
+    {
+        if (coordinate.Group != Number || coordinate.Index == 0)
+        {
+            throw new ArgumentException(
+                $"{coordinate} is not a position in group {Number}. Use the coordinate of a committed receipt.",
+                nameof(coordinate));
+        }
+
+        token.ThrowIfCancellationRequested();
+        return new ValueTask<ProofResult>(_runtime.Inbox.GetProofAsync(coordinate, coversOutcome).WaitAsync(token));
     }
 }

@@ -70,6 +70,15 @@ public readonly record struct Receipt
         }
     }
 
+    /// <summary>The log entry of a command that its session or idempotency key refused, for
+    /// <see cref="Group.GetOutcomeProofAsync"/>. The index is 0 for all other receipts.</summary>
+    public LineCoordinate RefusedAt
+    {
+        // A refused receipt has no certificate, so its fields are free.
+        get => _refusal == RefusalCode.None ? default : new(_provenGroup, 0, _provenEpoch, _voters);
+        internal init => (_provenGroup, _provenEpoch, _voters) = (value.Group, value.LeaderEpoch, value.Index);
+    }
+
     /// <summary>The entry's hybrid logical clock timestamp. It is 0 if the entry is not committed, or for a duplicate
     /// whose original is no longer in memory.</summary>
     public ulong Stamp { get; init; }

@@ -18,7 +18,7 @@ internal static class CheckpointTargets
 
     internal static IEnumerable<Target> List =>
     [
-        new("commit-proof", VerifyProof, [ProofSeed()]),
+        new("commit-proof", VerifyProof, [ProofSeed().ToBytes(), OutcomeSeed().ToBytes()]),
         new("checkpoint-ledger", Restore, [Certified(out _).Capture().ToArray()]),
         new("checkpoint-entry", Execute, [Vote(Open(true)), Endorse(true), CheckpointEntries.Announce(Ring[0])]),
     ];
@@ -34,6 +34,7 @@ internal static class CheckpointTargets
         _ = HistoryLeaf.TryFindCommand(proof.Leaf, proof.Index, out _, out _, out _);
         bool isValid = new CommitProof(proof).TryVerify(Keys, out VerifiedCommit? commit, out _);
         Invariant.Holds(commit is null || commit.Command.Span.SequenceEqual("command"u8));
+        Invariant.Holds(commit?.Outcome is null || commit.Outcome.Reply.Span.SequenceEqual("ok"u8));
         return isValid;
     }
 
@@ -77,10 +78,20 @@ internal static class CheckpointTargets
         return ledger;
     }
 
-    private static byte[] ProofSeed()
+    private static InclusionProof ProofSeed()
     {
         CheckpointCertificate certificate = Certified(out byte[] leaf).Round!.Certificate!;
-        return new InclusionProof(1, leaf, [], certificate, []).ToBytes();
+        return new InclusionProof(1, leaf, [], certificate, []);
+    }
+
+    private static InclusionProof OutcomeSeed()
+    {
+        InclusionProof proof = ProofSeed();
+        byte[] outcome = [(byte)CommandStatus.Applied, 0, 0, 2, .. "ok"u8];
+        byte[] signature = new byte[Signature.Bytes];
+        Ring.WithScope(proof.Certificate.Chain.Scope).Sign(
+            SimulatedSignatures.Signer(1), SignatureDomain.Outcome, SignedOutcome.Statement(1, outcome), signature);
+        return proof with { Outcome = new SignedOutcome(outcome, new SignatureSet(1, signature)) };
     }
 
     private static byte[] Vote(CheckpointLedger ledger) =>

@@ -64,10 +64,17 @@ internal static class AdminTool
     {
         var index = Syntax.Option<ulong?>("--index", "The write's log index. Default: the latest write.");
         var file = Syntax.Required<string>("--out", "The file to create.");
-        var proof = new Command("proof", "Exports proof of a write, for 'verify-certificate'.") { index, file };
+        var outcome = new Option<bool>("--outcome") { Description = "Also proves a recent write's verdict and reply." };
+        var proof = new Command("proof", "Exports proof of a write, for 'verify-certificate'.")
+        {
+            index, file, outcome,
+        };
         proof.SetAction((parsed, stop) => AskAsync(
             parsed,
-            parsed.GetValue(index) is { } wanted ? ["PROOF", $"{wanted}"] : ["PROOF"],
+            [
+                parsed.GetValue(outcome) ? "OUTCOME" : "PROOF",
+                .. parsed.GetValue(index) is { } wanted ? [$"{wanted}"] : (string[])[],
+            ],
             reply => Exports.SaveProof(reply, parsed.GetRequiredValue(file)),
             stop));
         return proof;

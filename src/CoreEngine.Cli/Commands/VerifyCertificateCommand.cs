@@ -26,7 +26,7 @@ internal static class VerifyCertificateCommand
             AllowMultipleArgumentsPerToken = true,
         };
         var export = Syntax.Option<string?>(
-            "--export", "A directory for a valid proof's command.bin, checkpoint.bin and checkpoint.sig.");
+            "--export", "A directory for a valid proof's command.bin, reply.bin, checkpoint.bin and checkpoint.sig.");
         var command = new Command("verify-certificate", "Verifies a commit proof or exported evidence offline.")
         {
             file, keys, export,
@@ -120,8 +120,9 @@ internal static class VerifyCertificateCommand
     private static void Print(VerifiedCommit commit)
     {
         ReadOnlySpan<byte> command = commit.Command.Span;
-        string preview = string.Concat(command[..int.Min(command.Length, PreviewBytesMax)].ToArray().Select(
-            static value => value is >= 0x20 and < 0x7F and not (byte)'\\' ? $"{(char)value}" : $"\\x{value:x2}"));
+        string outcome = commit.Outcome is { } signed
+            ? $"{signed}, with a reply of {Preview(signed.Reply.Span)}"
+            : "not covered: the command may have been refused or rejected";
         string threshold = commit.Threshold switch
         {
             null => "none",
@@ -133,7 +134,8 @@ internal static class VerifyCertificateCommand
             cluster      {commit.Cluster}
             group        {commit.Group}
             protocol     {(commit.IsByzantine ? "HotStuff" : "Raft (assumes that no leader lied)")}
-            command      {command.Length} bytes: {preview}{(command.Length > PreviewBytesMax ? "..." : "")}
+            command      {Preview(command)}
+            outcome      {outcome}
             sha256       {Digest.Of(command)}
             checkpoint   index {commit.CheckpointIndex}, root {commit.CheckpointRoot}
             signers      {string.Join(", ", commit.Signers)} of {commit.Members.Count} members
@@ -141,10 +143,24 @@ internal static class VerifyCertificateCommand
             """);
     }
 
+    private static string Preview(ReadOnlySpan<byte> bytes)
+    {
+        string start = string.Concat(bytes[..int.Min(bytes.Length, PreviewBytesMax)].ToArray().Select(
+            static value => value is >= 0x20 and < 0x7F and not (byte)'\\' ? $"{(char)value}" : $"\\x{value:x2}"));
+        return $"{bytes.Length} bytes: {start}{(bytes.Length > PreviewBytesMax ? "..." : "")}";
+    }
+
     private static void Export(VerifiedCommit commit, string directory)
     {
         Directory.CreateDirectory(directory);
         File.WriteAllBytes(Path.Combine(directory, "command.bin"), commit.Command.Span);
+        string reply = Path.Combine(directory, "reply.bin");
+        File.Delete(reply);
+        if (commit.Outcome is { Status: CommandStatus.Applied } outcome)
+        {
+            File.WriteAllBytes(reply, outcome.Reply.Span);
+        }
+
         string message = Path.Combine(directory, "checkpoint.bin");
         string signature = Path.Combine(directory, "checkpoint.sig");
         if (commit.Threshold is { } threshold)

@@ -68,8 +68,8 @@ internal static class AdminCommand
                 return AdminReply.Error(
                     "ERR unknown subcommand or wrong arguments for 'ce.admin'; use STATUS, MEMBERS, DOCUMENTS, "
                     + "TRANSFER [replica] [ms], ADD replica address [key], REMOVE replica, SNAPSHOT, FORCE-RECOVER "
-                    + "accept-data-loss, PROOF [index], EVIDENCE, RELOAD-KEYS, ROTATE-KEY key, WITHDRAW, "
-                    + "RESTART-SIGNERS, BACKUP, FEED");
+                    + "accept-data-loss, PROOF [index], OUTCOME [index], EVIDENCE, RELOAD-KEYS, ROTATE-KEY key, "
+                    + "WITHDRAW, RESTART-SIGNERS, BACKUP, FEED");
         }
     }
 

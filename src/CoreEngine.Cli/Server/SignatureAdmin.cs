@@ -15,14 +15,15 @@ internal static class SignatureAdmin
     internal static Task<AdminReply>? TryAnswer(ServerState server, string[] words, ulong lastWrite) =>
         (words[0].ToUpperInvariant(), words.Length) switch
         {
-            ("EVIDENCE" or "RELOAD-KEYS" or "PROOF", _) when server.Keys is null => Task.FromResult(
+            ("EVIDENCE" or "RELOAD-KEYS" or "PROOF" or "OUTCOME", _) when server.Keys is null => Task.FromResult(
                 AdminReply.Error("ERR this replica has no keys; set \"keys\" in its configuration")),
             ("EVIDENCE", 1) => Task.FromResult(AdminCommand.Json(writer => Write(writer, server.Group.Evidence))),
             ("RELOAD-KEYS", 1) => Task.Run(() => Reload(server.Keys!)),
-            ("PROOF", 1) => ProveAsync(server.Group, lastWrite),
-            ("PROOF", 2) => ulong.TryParse(words[1], CultureInfo.InvariantCulture, out ulong index) && index > 0
-                ? ProveAsync(server.Group, index)
-                : Task.FromResult(AdminReply.Error("ERR the log index must be a positive integer")),
+            (("PROOF" or "OUTCOME") and var kind, 1) => ProveAsync(server.Group, kind, lastWrite),
+            (("PROOF" or "OUTCOME") and var kind, 2) =>
+                ulong.TryParse(words[1], CultureInfo.InvariantCulture, out ulong index) && index > 0
+                    ? ProveAsync(server.Group, kind, index)
+                    : Task.FromResult(AdminReply.Error("ERR the log index must be a positive integer")),
             _ => null,
         };
 
@@ -72,7 +73,7 @@ internal static class SignatureAdmin
     }
 
     /// <param name="index">0 selects the cluster's latest write.</param>
-    private static async Task<AdminReply> ProveAsync(Group group, ulong index)
+    private static async Task<AdminReply> ProveAsync(Group group, string kind, ulong index)
     {
         if (index == 0)
         {
@@ -80,10 +81,11 @@ internal static class SignatureAdmin
                 static (KeyValueMachine machine, bool _) => machine.LastWrite, false, Read.Linearizable);
             return !latest.Point.IsGranted ? AdminCommand.Refused(latest.Point.Refusal)
                 : latest.Value == 0 ? AdminReply.Error("ERR there is no write to prove yet")
-                : await ProveAsync(group, latest.Value);
+                : await ProveAsync(group, kind, latest.Value);
         }
 
-        ProofResult result = await group.GetProofAsync(new LineCoordinate(group.Number, 0, 0, index));
+        var at = new LineCoordinate(group.Number, 0, 0, index);
+        ProofResult result = await (kind == "OUTCOME" ? group.GetOutcomeProofAsync(at) : group.GetProofAsync(at));
         return result.Proof is not { } proof ? AdminCommand.Refused(result.Refusal) : AdminCommand.Json(writer =>
         {
             writer.WriteNumber("index", index);

@@ -17,6 +17,7 @@ internal enum SignatureDomain : byte
     Session = 9,
     Handover = 10,
     KeyGeneration = 11,
+    Outcome = 12,
 }
 
 /// <summary>Where a signature is valid. Every signed message starts with its domain and scope.</summary>

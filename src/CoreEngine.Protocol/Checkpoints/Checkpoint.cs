@@ -53,7 +53,9 @@ internal readonly record struct Checkpoint(
         return target.Written.ToArray();
     }
 
-    internal int QuorumOf(KeyRing ring) => IsByzantine ? ring.Quorum : (ring.Count / 2) + 1;
+    internal int QuorumOf(KeyRing ring) => QuorumOf(ring, IsByzantine);
+
+    internal static int QuorumOf(KeyRing ring, bool isByzantine) => isByzantine ? ring.Quorum : (ring.Count / 2) + 1;
 }
 
 /// <summary>A bitmap of member indexes and their signatures in bit order.</summary>

@@ -17,12 +17,18 @@ internal sealed record InclusionProof(
 
     internal static ReadOnlySpan<byte> Magic => "CoreEngine proof1\n"u8;
 
+    internal static ReadOnlySpan<byte> OutcomeMagic => "CoreEngine proof2\n"u8;
+
+    internal SignedOutcome? Outcome { get; init; }
+
     internal bool LeadsToRoot => HistoryTree.Fold(Digest.Of(Leaf), Path) == Certificate.Checkpoint.History;
 
     internal static InclusionProof? Read(ReadOnlySpan<byte> source)
     {
         var reader = new FieldReader(source);
-        bool hasMagic = reader.Fixed(Magic.Length).SequenceEqual(Magic);
+        ReadOnlySpan<byte> magic = reader.Fixed(Magic.Length);
+        bool hasOutcome = magic.SequenceEqual(OutcomeMagic);
+        bool hasMagic = hasOutcome || magic.SequenceEqual(Magic);
         ulong index = reader.Number(long.MaxValue);
         byte[] leaf = reader.Bytes(HistoryLeaf.BytesMax).ToArray();
         List<PathStep> path = [];
@@ -32,14 +38,17 @@ internal sealed record InclusionProof(
         }
 
         var proof = new InclusionProof(
-            index, leaf, path, CheckpointCertificate.Read(ref reader), reader.Bytes(ThresholdBytes).ToArray());
+            index, leaf, path, CheckpointCertificate.Read(ref reader), reader.Bytes(ThresholdBytes).ToArray())
+        {
+            Outcome = hasOutcome ? SignedOutcome.Read(ref reader) : null,
+        };
         return hasMagic && reader.IsComplete && proof.Threshold.Length is 0 or ThresholdBytes ? proof : null;
     }
 
     internal byte[] ToBytes()
     {
         var target = new ByteBuffer();
-        target.Raw(Magic);
+        target.Raw(Outcome is null ? Magic : OutcomeMagic);
         target.Varint(Index);
         target.Bytes(Leaf);
         target.Varint((ulong)Path.Count);
@@ -51,6 +60,7 @@ internal sealed record InclusionProof(
 
         target.Raw(Certificate.ToBytes());
         target.Bytes(Threshold);
+        Outcome?.Write(target);
         return target.Written.ToArray();
     }
 }

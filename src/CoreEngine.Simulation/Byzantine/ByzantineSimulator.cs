@@ -71,6 +71,7 @@ internal static class ByzantineSimulator
         // These need a quorum of the current signers, so they also show that every handover has completed.
         ByzantineReplica caller = random.Pick(world.Honest);
         RequireProof(world, caller);
+        CheckOutcomeProof(world, caller);
         Require(world, caller, "a snapshot", () => SnapshotAsync(caller), static result => result.IsTaken);
         int length = world.History.Entries.Count;
         world.RunUntil(
@@ -98,6 +99,25 @@ internal static class ByzantineSimulator
                 && commit.Index == index && CommandEnvelope.ValueOf(commit.Command.Span) == value;
             world.Check(isValid, $"false proof: command {value} at index {index}: {error}");
             world.Count("proofs");
+            return true;
+        });
+    }
+
+    /// <summary>Restarts may have erased the latest command's outcome, but a proof of it must be true.</summary>
+    private static void CheckOutcomeProof(ByzantineWorld world, ByzantineReplica replica)
+    {
+        var at = new LineCoordinate(1, 0, 0, world.History.Entries is [.., var latest] ? latest.Index : 1);
+        long position = world.History.Entries.Count - 1;
+        Require(world, replica, "an outcome", () => replica.Group.GetOutcomeProofAsync(at).AsTask(), result =>
+        {
+            if (result.Proof is { } proof)
+            {
+                bool isValid = proof.TryVerify(replica.Keys.Trusted, out VerifiedCommit? commit, out string? error)
+                    && commit.Outcome!.Reply.Span.SequenceEqual(BitConverter.GetBytes(position));
+                world.Check(isValid, $"false proof: the reply at index {at.Index} is not {position}: {error}");
+                world.Count("outcome proofs");
+            }
+
             return true;
         });
     }

@@ -124,6 +124,8 @@ internal sealed class Applier(
 
     private bool IsHalted => group.Fault is not null || group.Pause is not null;
 
+    private bool NeedsReplies => History is not null || proposals.Pending.Count + proposals.Forwarded > 0;
+
     private ulong Next => group.Frontiers.Applied + 1;
 
     /// <summary>
@@ -302,7 +304,7 @@ internal sealed class Applier(
             }
 
             any = true;
-            _repliesWanted = proposals.Pending.Count + proposals.Forwarded > 0;
+            _repliesWanted = NeedsReplies;
             try
             {
                 Apply(records);
@@ -357,7 +359,7 @@ internal sealed class Applier(
         _memory = memory.Rent();
         _memory.Take(records);
         _copyLength = records.Length;
-        _repliesWanted = proposals.Pending.Count + proposals.Forwarded > 0;
+        _repliesWanted = NeedsReplies;
         _state = Running;
         _offloading?.WorkerStarting();
         shard.Calls.Begin(this, "Apply or a query", group);
@@ -472,6 +474,7 @@ internal sealed class Applier(
         group.Core.Applied(last, group.Outputs);
         shard.Counters.Applied += _count;
         Sessions.RecordSuppressed(group.Frontiers.Trimmed);
+        History?.Outcomes.Add(ulong.Max(_first, ResumeIndex + 1), last, _memory!.Replies);
         Snapshots.Applied(records);
         Completer.Complete(records, last, _memory!.Replies);
         Observer.Applied(records, last);

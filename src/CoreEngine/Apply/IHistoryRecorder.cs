@@ -5,6 +5,9 @@ namespace CoreEngine.Apply;
 /// <summary>Sees every batch before it is applied, and may end it early. Only groups with keys have one.</summary>
 internal interface IHistoryRecorder
 {
+    /// <summary>Takes the outcomes of each batch whose replies are all known.</summary>
+    OutcomeLog Outcomes { get; }
+
     /// <summary>The highest index that may be applied now.</summary>
     ulong Limit { get; }
 

@@ -23,6 +23,8 @@ internal sealed class SuppressedEntries
     /// <param name="index">An index in that range.</param>
     internal static bool Contains(ReadOnlySpan<ulong> bounds, ulong index) => CountThrough(bounds, index) % 2 == 1;
 
+    internal bool Contains(ulong index) => Contains(CollectionsMarshal.AsSpan(_bounds), index);
+
     /// <summary>Records an index that is above all earlier ones.</summary>
     internal void Add(ulong index, ulong trimmed)
     {

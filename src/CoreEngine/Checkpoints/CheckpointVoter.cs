@@ -31,6 +31,8 @@ internal sealed class CheckpointVoter(
     private CheckpointRound? _certified;
     private long _voteAtNs;
 
+    public OutcomeLog Outcomes { get; } = new(group, sessions);
+
     public ulong Limit => agreement is { Point: > 0 } ? agreement.Point : ulong.MaxValue;
 
     /// <summary>The current signers' newest certified checkpoint.</summary>

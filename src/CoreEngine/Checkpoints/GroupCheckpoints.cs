@@ -20,6 +20,7 @@ internal sealed class GroupCheckpoints
     private readonly CheckpointOutbox _outbox;
     private readonly CheckpointVoter _voter;
     private readonly ThresholdCheckpoints _threshold;
+    private readonly OutcomeSigner _outcomeSigner;
     private readonly SnapshotFetcher? _fetcher;
     private readonly GroupSnapshots _snapshots;
     private readonly ulong _lastAtOpen;
@@ -46,7 +47,9 @@ internal sealed class GroupCheckpoints
         snapshots.Signed = new SignedSnapshots(_ledger, agreement);
         applier.History = _voter = new CheckpointVoter(group, applier.Sessions, _ledger, _outbox, agreement);
         _threshold = new ThresholdCheckpoints(group, _outbox);
-        Proofs = new ProofRequests(group, _ledger, snapshots.Signed, _threshold);
+        Proofs = new ProofRequests(group, _ledger, snapshots.Signed, _threshold, applier.Sessions);
+        _outcomeSigner = new OutcomeSigner(group, _ledger, _outbox, _voter.Outcomes);
+        Outcomes = new OutcomeRequests(group, _ledger, _outbox, _voter.Outcomes, _outcomeSigner, Proofs);
         Handover = new SignerHandover(group, _ledger, _outbox, byzantine);
         if (byzantine is not null)
         {
@@ -55,6 +58,10 @@ internal sealed class GroupCheckpoints
     }
 
     internal ProofRequests Proofs { get; }
+
+    internal OutcomeRequests Outcomes { get; }
+
+    internal bool IsBusy => Proofs.IsBusy || Outcomes.IsBusy;
 
     internal SignerHandover Handover { get; }
 
@@ -70,15 +77,19 @@ internal sealed class GroupCheckpoints
         && (_ledger.IsByzantine || _group.Core.Status.Leader != 0);
 
     internal static bool Handles(in FrameHeader header) =>
-        (MessageType)header.Type is >= MessageType.SnapshotQuery and <= MessageType.ThresholdSigning;
+        (MessageType)header.Type is >= MessageType.SnapshotQuery and <= MessageType.OutcomeAnswer;
 
     internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         try
         {
-            return (MessageType)header.Type == MessageType.ThresholdSigning
-                ? _threshold.Receive(header.From, body)
-                : _fetcher?.Receive(header.From, (MessageType)header.Type, body) ?? ReceiveResult.Malformed;
+            return (MessageType)header.Type switch
+            {
+                MessageType.ThresholdSigning => _threshold.Receive(header.From, body),
+                MessageType.OutcomeQuery => _outcomeSigner.Answer(header.From, body),
+                MessageType.OutcomeAnswer => Outcomes.Receive(header.From, body),
+                var type => _fetcher?.Receive(header.From, type, body) ?? ReceiveResult.Malformed,
+            };
         }
         catch (Exception error)
         {
@@ -116,6 +127,7 @@ internal sealed class GroupCheckpoints
     internal void Stop(Refusal refusal)
     {
         Proofs.Stop(refusal);
+        Outcomes.Stop(refusal);
         Handover.Stop(refusal);
     }
 
@@ -145,6 +157,7 @@ internal sealed class GroupCheckpoints
         CheckpointRound? certified = _voter.Certified;
         _threshold.Follow(_ledger.Signers.Ring, certified);
         Proofs.Step(certified);
+        Outcomes.Step();
         Handover.ReleaseWaiters();
         if (!MayPropose)
         {

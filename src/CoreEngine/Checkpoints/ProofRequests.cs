@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using System.Threading.Tasks;
+using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
@@ -9,7 +10,11 @@ namespace CoreEngine.Checkpoints;
 
 /// <summary>Builds commit proofs, one at a time, as soon as a checkpoint covers their index.</summary>
 internal sealed class ProofRequests(
-    GroupContext group, CheckpointLedger ledger, SignedSnapshots snapshots, ThresholdCheckpoints threshold)
+    GroupContext group,
+    CheckpointLedger ledger,
+    SignedSnapshots snapshots,
+    ThresholdCheckpoints threshold,
+    SessionStage sessions)
 {
     private const int WaitersMax = 4096;
     private const int ProofsPerTurnMax = 16;
@@ -27,7 +32,8 @@ internal sealed class ProofRequests(
 
     internal bool NeedsThreshold { get; private set; }
 
-    internal void Add(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done)
+    /// <param name="requiresExecution">Refuses an entry that is known to have been refused or a repeat.</param>
+    internal void Add(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done, bool requiresExecution)
     {
         if (_waiting.Count == WaitersMax)
         {
@@ -35,7 +41,8 @@ internal sealed class ProofRequests(
             return;
         }
 
-        _waiting.Add(new Request(coordinate, done, group.Shard.Now + group.Shard.ProposalTimeoutNs));
+        long deadlineNs = group.Shard.Now + group.Shard.ProposalTimeoutNs;
+        _waiting.Add(new Request(coordinate, done, deadlineNs) { RequiresExecution = requiresExecution });
     }
 
     internal void Step(CheckpointRound? certified)
@@ -146,7 +153,8 @@ internal sealed class ProofRequests(
             request.Refuse(RefusalCode.ProofUnavailable);
         }
         else if (!HistoryLeaf.TryFindCommand(proof.Leaf, proof.Index, out ulong term, out _, out _)
-            || (wanted != 0 && wanted != term))
+            || (wanted != 0 && wanted != term)
+            || (request.RequiresExecution && sessions.Suppressed.Contains(proof.Index)))
         {
             request.Refuse(RefusalCode.NoSuchCommand);
         }
@@ -169,6 +177,8 @@ internal sealed class ProofRequests(
         internal LineCoordinate Coordinate => coordinate;
 
         internal TaskCompletionSource<ProofResult> Done => done;
+
+        internal bool RequiresExecution { get; init; }
 
         internal long DeadlineNs { get; set; } = deadlineNs;
 

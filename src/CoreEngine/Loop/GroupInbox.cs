@@ -178,7 +178,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         void Refuse(Refusal refusal) => done.SetResult(new MembershipOutcome(Outcome.Refused, 0, refusal));
     }
 
-    internal Task<ProofResult> GetProofAsync(LineCoordinate coordinate)
+    internal Task<ProofResult> GetProofAsync(LineCoordinate coordinate, bool coversOutcome)
     {
         if (IsWitness(out Refusal refusal) || group.Checkpoints is not { } signed)
         {
@@ -186,7 +186,10 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         }
 
         var done = new TaskCompletionSource<ProofResult>(TaskCreationOptions.RunContinuationsAsynchronously);
-        Post(() => signed.Proofs.Add(coordinate, done), reason => done.SetResult(new ProofResult(null, reason)));
+        Action start = coversOutcome
+            ? () => signed.Outcomes.Add(coordinate, done)
+            : () => signed.Proofs.Add(coordinate, done, requiresExecution: true);
+        Post(start, reason => done.SetResult(new ProofResult(null, reason)));
         return done.Task;
     }
 

@@ -52,7 +52,7 @@ internal static class Receipts
             };
         }
 
-        return Refused(decision.Verdict switch
+        Receipt refused = Refused(decision.Verdict switch
         {
             SessionVerdict.TooOld =>
                 new Refusal(RefusalCode.SequenceTooOld, identity.Sequence, Limits.SessionWindow),
@@ -64,6 +64,7 @@ internal static class Receipts
             SessionVerdict.Differs => new Refusal(RefusalCode.RepeatDiffers, decision.Index),
             _ => new Refusal(RefusalCode.SessionExpired, identity.Session),
         });
+        return refused with { RefusedAt = new LineCoordinate(group.Id, 0, result.Entry.Term, result.Entry.Index) };
     }
 
     /// <summary>Asserts that the group's commit certificate covers an index.</summary>

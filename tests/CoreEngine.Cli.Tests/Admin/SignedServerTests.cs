@@ -130,6 +130,8 @@ public sealed class SignedServerTests : IDisposable
         });
         await AdminAsync(replica, "proof", "--out", _directory.Sub("proof"));
         Verify(await File.ReadAllBytesAsync(_directory.Sub("proof")), "theirs");
+        await AdminAsync(replica, "proof", "--outcome", "--out", _directory.Sub("outcome"));
+        Assert.NotNull(Verify(await File.ReadAllBytesAsync(_directory.Sub("outcome")), "theirs").Outcome);
         Assert.Matches("^ERR .*positive", await CallAsync(replica, "CE.ADMIN", "PROOF", "-1"));
 
         // A new connection reuses the state of a closed one, but not its last write.

@@ -24,6 +24,10 @@ public sealed class VerifyCertificateTests
 
         Assert.Equal(0, await VerifyAsync(keys, "--export", export));
         Assert.Equal("pay alice", await File.ReadAllTextAsync(Path.Combine(export, "command.bin")));
+        Assert.Empty(await File.ReadAllBytesAsync(Path.Combine(export, "reply.bin")));
+        await File.WriteAllBytesAsync(file, (CommitProof.Parse(proof).Content with { Outcome = null }).ToBytes());
+        Assert.Equal(0, await VerifyAsync(keys, "--export", export));
+        Assert.False(File.Exists(Path.Combine(export, "reply.bin")));
         Assert.Equal(0, await OpenSslAsync(keys, export, "checkpoint.bin"));
         Assert.Equal(1, await OpenSslAsync(keys, export, "command.bin"));
         Assert.Equal(0, await VerifyAsync(Directory.GetFiles(keys, "replica-*.pub")));
@@ -52,7 +56,7 @@ public sealed class VerifyCertificateTests
         while (true)
         {
             if (await group.ProposeAsync("pay alice"u8, cluster.Timeout) is { Outcome: Outcome.Committed } receipt
-                && (await group.GetProofAsync(receipt.Coordinate)).Proof is { Content.Threshold: not [] } proof)
+                && (await group.GetOutcomeProofAsync(receipt.Coordinate)).Proof is { Content.Threshold: not [] } proof)
             {
                 return proof.ToBytes();
             }

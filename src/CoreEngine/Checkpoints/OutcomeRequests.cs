@@ -1,0 +1,209 @@
+using System;
+using System.Collections.Generic;
+using System.Threading.Tasks;
+using CoreEngine.Apply;
+using CoreEngine.Context;
+using CoreEngine.Model;
+using CoreEngine.Model.Signing;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Checkpoints;
+
+namespace CoreEngine.Checkpoints;
+
+/// <summary>Collects a quorum's signatures of a command's outcome, and adds them to its commit proof.</summary>
+/// <remarks>Both are requested at once, because replicas keep outcomes only briefly.</remarks>
+internal sealed class OutcomeRequests(
+    GroupContext group,
+    CheckpointLedger ledger,
+    CheckpointOutbox outbox,
+    OutcomeLog log,
+    OutcomeSigner signer,
+    ProofRequests proofs)
+{
+    private const int WaitersMax = 1024;
+    private const int CollectingMax = 32;
+    private const long RetryNsMin = 1_000_000;
+
+    private readonly List<Request> _waiting = [];
+
+    /// <summary>The waiting requests whose tally is undecided.</summary>
+    private readonly List<Request> _collecting = [];
+
+    internal bool IsBusy => _waiting.Count > 0;
+
+    internal void Add(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done)
+    {
+        if (_waiting.Count == WaitersMax)
+        {
+            done.SetResult(new ProofResult(null, new Refusal(RefusalCode.QueueFull, WaitersMax)));
+            return;
+        }
+
+        long deadlineNs = group.Shard.Now + group.Shard.ProposalTimeoutNs;
+        _waiting.Add(new Request(coordinate, done, deadlineNs) { Commit = Prove(coordinate) });
+    }
+
+    internal ReceiveResult Receive(uint from, ReadOnlySpan<byte> answer)
+    {
+        var reader = new FieldReader(answer);
+        (ulong epoch, ulong index) = (reader.Number(), reader.Number());
+        ReadOnlySpan<byte> signature = reader.Bytes(Signature.Bytes);
+        if (!reader.IsComplete)
+        {
+            return ReceiveResult.Malformed;
+        }
+
+        foreach (Request request in _collecting)
+        {
+            KeyRing ring = request.Tally!.Ring;
+            if (request.Coordinate.Index == index && ring.Epoch == epoch && ring.IndexOf(from) is >= 0 and int member)
+            {
+                request.Tally.Add(member, signature);
+            }
+        }
+
+        return ReceiveResult.Accepted;
+    }
+
+    internal void Step()
+    {
+        _ = _collecting.RemoveAll(static request => !request.IsCollecting);
+        foreach (Request request in _waiting)
+        {
+            if (Advance(request) is { } result)
+            {
+                request.Done.SetResult(result);
+            }
+        }
+
+        _ = _waiting.RemoveAll(static request => request.Done.Task.IsCompleted);
+        _ = _collecting.RemoveAll(static request => !request.IsCollecting);
+        foreach (Request request in _collecting)
+        {
+            Ask(request);
+        }
+    }
+
+    internal void Stop(Refusal refusal)
+    {
+        foreach (Request request in _waiting)
+        {
+            _ = request.Done.TrySetResult(new ProofResult(null, refusal));
+        }
+
+        _waiting.Clear();
+        _collecting.Clear();
+    }
+
+    private Task<ProofResult> Prove(LineCoordinate coordinate)
+    {
+        var commit = new TaskCompletionSource<ProofResult>();
+        proofs.Add(coordinate, commit, requiresExecution: false);
+        return commit.Task;
+    }
+
+    /// <returns>Null while the request has to wait.</returns>
+    private ProofResult? Advance(Request request)
+    {
+        ulong index = request.Coordinate.Index;
+        ProofResult? commit = request.Commit.IsCompleted ? request.Commit.Result : null;
+        if (commit is { Proof: null })
+        {
+            return commit;
+        }
+
+        if (request.Tally is { HasQuorum: true } tally && commit?.Proof?.Content is { } content)
+        {
+            if (content.Certificate.Chain.Scope == tally.Ring.Scope
+                && Digest.Of(content.Certificate.Chain.Newest) == tally.Ring.Digest)
+            {
+                return new ProofResult(new CommitProof(content with { Outcome = tally.Certify() }), default);
+            }
+
+            // The signers changed between the two halves of the proof.
+            (request.Tally, request.Commit) = (null, Prove(request.Coordinate));
+        }
+
+        if (index <= group.Frontiers.Applied && request.Tally?.HasQuorum != true
+            && request.Tally?.Ring != ledger.Signers.Ring && !TryCollect(request))
+        {
+            return new ProofResult(null, new Refusal(RefusalCode.OutcomeUnavailable, index));
+        }
+
+        bool isLate = commit is not null && group.Shard.Now >= request.DeadlineNs;
+        return isLate || request.Tally is { HasFailed: true }
+            ? new ProofResult(null, request.Tally?.Obstacle ?? new Refusal(RefusalCode.NoCheckpointQuorum, index))
+            : null;
+    }
+
+    /// <summary>Starts a tally of the current signers if there is room. False if the outcome is not known.</summary>
+    private bool TryCollect(Request request)
+    {
+        _ = _collecting.Remove(request);
+        request.Tally = null;
+        if (_collecting.Count == CollectingMax)
+        {
+            return true;
+        }
+
+        ulong index = request.Coordinate.Index;
+        ReadOnlySpan<byte> outcome = log.Find(index);
+        if (outcome.IsEmpty)
+        {
+            return false;
+        }
+
+        KeyRing ring = ledger.Signers.Ring;
+        request.Tally = new OutcomeTally(ring, Checkpoint.QuorumOf(ring, ledger.IsByzantine), index, outcome.ToArray());
+        if (ring.IndexOf(group.Shard.Replica) is >= 0 and int own)
+        {
+            request.Tally.Add(own, signer.Sign(index));
+        }
+
+        _collecting.Add(request);
+        group.Shard.TurnAgain = true;
+        return true;
+    }
+
+    /// <summary>Repeats the query with backoff, because a member may not have applied the command yet.</summary>
+    private void Ask(Request request)
+    {
+        if (!outbox.HasReached(request.AskAtNs))
+        {
+            return;
+        }
+
+        request.RetryNs = long.Min(long.Max(2 * request.RetryNs, RetryNsMin), outbox.HeartbeatNs);
+        request.AskAtNs = group.Shard.Now + request.RetryNs;
+        _ = outbox.HasReached(request.AskAtNs);
+        KeyRing ring = request.Tally!.Ring;
+        ReadOnlySpan<byte> query = OutcomeSigner.Encode(ring.Epoch, request.Coordinate.Index);
+        for (int member = 0; member < ring.Count; member++)
+        {
+            if (!request.Tally.HasAnswered(member))
+            {
+                _ = outbox.TrySend(ring[member].Replica, MessageType.OutcomeQuery, query);
+            }
+        }
+    }
+
+    private sealed class Request(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done, long deadlineNs)
+    {
+        internal LineCoordinate Coordinate => coordinate;
+
+        internal TaskCompletionSource<ProofResult> Done => done;
+
+        internal long DeadlineNs => deadlineNs;
+
+        /// <summary>The proof without the outcome.</summary>
+        internal required Task<ProofResult> Commit { get; set; }
+
+        internal OutcomeTally? Tally { get; set; }
+
+        internal long AskAtNs { get; set; }
+
+        internal long RetryNs { get; set; }
+
+        internal bool IsCollecting => !done.Task.IsCompleted && Tally is { HasQuorum: false };
+    }
+}

@@ -1,0 +1,233 @@
+using System;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Apply;
+using CoreEngine.Model;
+using CoreEngine.Model.Signing;
+using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Tests.HotStuff;
+using CoreEngine.Tests.Persistence;
+using CoreEngine.Tests.Support;
+using Xunit;
+
+namespace CoreEngine.Tests.Checkpoints;
+
+/// <summary>Proofs of verdicts and replies.</summary>
+public sealed class OutcomeTests
+{
+    private static readonly IdempotencyKey Key = new(7, 7, TimeSpan.FromHours(1));
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Replies_repeats_and_refusals_are_proven_and_cannot_be_misrepresented(bool isByzantine)
+    {
+        await using SignedCluster cluster = Create(isByzantine);
+        await cluster.StartAsync(1, 2, 3, 4);
+        TrustedKeys keys = cluster.Keys(1).Trusted;
+        Receipt paid = await CommitAsync(cluster, "pay 1"u8.ToArray());
+        _ = await CommitAsync(cluster, "pay 1"u8.ToArray());
+        Receipt refused = await cluster.RetryAsync(
+            () => cluster[2].ProposeAsync("pay 99"u8, Key), receipt => receipt.RefusedAt.Index != 0);
+
+        CommitProof proof = await ProveAsync(cluster, 3, paid.Coordinate);
+        Assert.True(proof.TryVerifyReply(keys, "pay 1"u8, "pay 1"u8, out _, out string? error), error);
+        Assert.True(proof.TryVerify(keys, out _, out _));
+        Assert.False(proof.TryVerifyReply(keys, "pay 1"u8, "pay 2"u8, out _, out _));
+        Assert.False(proof.TryVerifyReply(keys, "pay 2"u8, "pay 1"u8, out _, out _));
+
+        var plain = new CommitProof(proof.Content with { Outcome = null });
+        Assert.True(plain.TryVerify(keys, out VerifiedCommit? commit, out _));
+        Assert.Null(commit.Outcome);
+        Assert.False(plain.TryVerifyReply(keys, "pay 1"u8, "pay 1"u8, out _, out _));
+
+        CommitProof denial = await ProveAsync(cluster, 2, refused.RefusedAt);
+        Assert.True(denial.TryVerifyOutcome(keys, "pay 99"u8, out commit, out error), error);
+        Assert.Equal("Refused (RepeatDiffers)", commit.Outcome!.ToString());
+        Assert.False(denial.TryVerify(keys, out _, out _));
+        Assert.False(denial.TryVerifyReply(keys, "pay 99"u8, [], out _, out _));
+        Assert.False(new CommitProof(denial.Content with { Outcome = proof.Content.Outcome })
+            .TryVerifyOutcome(keys, "pay 99"u8, out _, out _));
+        ProofResult none = await SettleAsync(cluster, () => cluster[2].GetProofAsync(refused.RefusedAt));
+        Assert.Equal(RefusalCode.NoSuchCommand, none.Refusal.Code);
+
+        CommitProof repeat = await FirstAfterAsync(cluster, paid.Coordinate);
+        Assert.True(repeat.TryVerifyReply(keys, "pay 1"u8, "pay 1"u8, out commit, out error), error);
+        Assert.Equal(paid.Coordinate.Index, commit.Outcome!.RepeatOf);
+        Assert.False(repeat.TryVerify(keys, out _, out _));
+        AssertOutcomeIsCovered(proof, keys);
+    }
+
+    [Fact]
+    public async Task One_member_with_other_replies_is_outvoted_and_is_told_why_it_has_no_proof()
+    {
+        int opened = 0;
+        await using var cluster = new SignedCluster { Machine = () => new Replier(++opened == 4 ? 2 : 1) };
+        await cluster.StartAsync(1, 2, 3, 4);
+        Receipt receipt = await CommitAsync(cluster, [1], hasKey: false);
+
+        CommitProof proof = await ProveAsync(cluster, 1, receipt.Coordinate);
+        Assert.True(proof.TryVerifyReply(cluster.Keys(1).Trusted, [1], [0], out _, out string? error), error);
+        ProofResult own = await SettleAsync(cluster, () => cluster[4].GetOutcomeProofAsync(receipt.Coordinate));
+        Assert.Equal(RefusalCode.OutcomesDiffer, own.Refusal.Code);
+        Assert.InRange(own.Refusal.Second, 1UL, 3UL);
+        Assert.NotNull((await SettleAsync(cluster, () => cluster[4].GetProofAsync(receipt.Coordinate))).Proof);
+    }
+
+    [Fact]
+    public async Task Old_outcomes_are_forgotten_and_oversized_replies_are_proven_as_lost()
+    {
+        await using var cluster = new SignedCluster { Machine = () => new Replier(Limits.ReplyBytesMax / 2) };
+        await cluster.StartAsync(1, 2, 3, 4);
+        TrustedKeys keys = cluster.Keys(1).Trusted;
+        Receipt first = await CommitAsync(cluster, [1], hasKey: false);
+        Receipt[] later = await Task.WhenAll(Enumerable.Range(0, 2 * OutcomeLog.PageBytesMax / Limits.ReplyBytesMax)
+            .Select(_ => CommitAsync(cluster, [2], hasKey: false)));
+        Receipt oversized = await CommitAsync(cluster, [3], hasKey: false);
+
+        ProofResult old = await SettleAsync(cluster, () => cluster[1].GetOutcomeProofAsync(first.Coordinate));
+        Assert.Equal(RefusalCode.OutcomeUnavailable, old.Refusal.Code);
+        CommitProof kept = await ProveAsync(cluster, 1, later.MaxBy(receipt => receipt.Coordinate.Index).Coordinate);
+        Assert.True(kept.TryVerifyReply(keys, [2], new byte[Limits.ReplyBytesMax], out _, out string? error), error);
+        CommitProof lost = await ProveAsync(cluster, 1, oversized.Coordinate);
+        Assert.True(lost.TryVerifyOutcome(keys, [3], out VerifiedCommit? commit, out error), error);
+        Assert.Equal(CommandStatus.ReplyLost, commit.Outcome!.Status);
+    }
+
+    [Fact]
+    public async Task Outcomes_survive_a_replay_and_a_key_change_but_not_a_restart_from_a_snapshot()
+    {
+        await using SignedCluster cluster = Create(isByzantine: false);
+        await cluster.StartAsync(1, 2, 3, 4);
+        Receipt before = await CommitAsync(cluster, [1], hasKey: false);
+        await cluster.RetryAsync(() => cluster[1].SnapshotAsync(), result => result.IsTaken);
+        Receipt after = await CommitAsync(cluster, [2], hasKey: false);
+        await cluster.StopAsync(1, 2, 3, 4);
+        await cluster.StartAsync(1, 2, 3, 4);
+        MemberKey rotated = cluster.Keys(3).AddSigner(cluster.NewKey());
+
+        await cluster.RetryAsync(
+            async () =>
+            {
+                _ = await cluster[3].ProposeAsync([3]);
+                return await ProveAsync(cluster, 1, after.Coordinate);
+            },
+            proof => proof.TryVerifyReply(cluster.Keys(1).Trusted, [2], [2], out VerifiedCommit? commit, out _)
+                && commit.Members.Contains(rotated));
+        ProofResult old = await SettleAsync(cluster, () => cluster[1].GetOutcomeProofAsync(before.Coordinate));
+        Assert.Equal(RefusalCode.OutcomeUnavailable, old.Refusal.Code);
+    }
+
+    [Fact]
+    public async Task A_database_that_is_ahead_of_the_replay_does_not_sign_the_replies_that_it_lacks()
+    {
+        await using var cluster = new SqliteCluster(4);
+        await cluster.StartAllAsync();
+        Receipt receipt = await cluster.RetryAsync(
+            () => cluster[1].ProposeAsync(SqliteCluster.Command(1)), result => result.Outcome == Outcome.Committed);
+        Task<ProofResult> RequestAsync() => cluster.RetryAsync(
+            () => cluster[1].GetOutcomeProofAsync(receipt.Coordinate),
+            static result => result.Refusal.Code is not (RefusalCode.NoCheckpointQuorum or RefusalCode.NoSuchCommand));
+        Assert.NotNull((await RequestAsync()).Proof);
+
+        await cluster.StopAsync(1, 2, 3, 4);
+        await cluster.StartAllAsync();
+
+        Assert.Equal(RefusalCode.OutcomeUnavailable, (await RequestAsync()).Refusal.Code);
+    }
+
+    [Fact]
+    public async Task More_requests_than_the_rate_limit_admits_at_once_are_all_answered()
+    {
+        await using SignedCluster cluster = Create(isByzantine: true);
+        await cluster.StartAsync(1, 2, 3, 4);
+        Receipt receipt = await CommitAsync(cluster, [1], hasKey: false);
+
+        CommitProof[] proofs =
+            await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => ProveAsync(cluster, 2, receipt.Coordinate)));
+
+        Assert.All(proofs, static proof => Assert.True(proof.CoversOutcome));
+    }
+
+    [Fact]
+    public void A_tally_checks_one_answer_of_each_member()
+    {
+        KeyRing ring = SimulatedSignatures.Keys(1, 1).Trusted.CreateRing(default);
+        byte[] signature = new byte[Signature.Bytes];
+        ring.Sign(SimulatedSignatures.Signer(1), SignatureDomain.Outcome, SignedOutcome.Statement(5, [1]), signature);
+        var tally = new OutcomeTally(ring, 1, 5, [1]);
+
+        tally.Add(0, new byte[Signature.Bytes]);
+        tally.Add(0, signature);
+
+        Assert.True(tally.HasFailed);
+        Assert.Equal(new Refusal(RefusalCode.OutcomesDiffer, 5, 1), tally.Obstacle);
+    }
+
+    private static SignedCluster Create(bool isByzantine)
+    {
+        int machines = 0;
+        var cluster = new SignedCluster { Machine = () => new RecordingMachine { InlineSafe = machines++ % 2 == 0 } };
+        cluster.ChangeGroup = (id, options) => isByzantine ? options : GroupOptions.Raft(cluster.Keys(id));
+        return cluster;
+    }
+
+    private static Task<Receipt> CommitAsync(SignedCluster cluster, byte[] command, bool hasKey = true) =>
+        cluster.RetryAsync(
+            () => hasKey ? cluster[1].ProposeAsync(command, Key) : cluster[1].ProposeAsync(command),
+            static receipt => receipt.Outcome == Outcome.Committed);
+
+    /// <summary>Retries a request that has timed out.</summary>
+    private static Task<ProofResult> SettleAsync(SignedCluster cluster, Func<ValueTask<ProofResult>> request) =>
+        cluster.RetryAsync(request, static result => result.Refusal.Code != RefusalCode.NoCheckpointQuorum);
+
+    private static async Task<CommitProof> ProveAsync(SignedCluster cluster, uint at, LineCoordinate coordinate)
+    {
+        await cluster[at].WaitAsync(Frontier.Applied, coordinate.Index, cluster.Timeout);
+        ProofResult result = await SettleAsync(cluster, () => cluster[at].GetOutcomeProofAsync(coordinate));
+        Assert.True(result.Proof is not null, result.ToString());
+        return CommitProof.Parse(result.Proof.ToBytes());
+    }
+
+    private static async Task<CommitProof> FirstAfterAsync(SignedCluster cluster, LineCoordinate coordinate)
+    {
+        for (ulong index = coordinate.Index + 1; ; index++)
+        {
+            LineCoordinate next = coordinate with { Index = index, LeaderEpoch = 0 };
+            if ((await SettleAsync(cluster, () => cluster[1].GetOutcomeProofAsync(next))).Proof is { } proof)
+            {
+                return proof;
+            }
+        }
+    }
+
+    private static void AssertOutcomeIsCovered(CommitProof proof, TrustedKeys keys)
+    {
+        byte[] bytes = proof.ToBytes();
+        for (int i = (proof.Content with { Outcome = null }).ToBytes().Length; i < bytes.Length; i++)
+        {
+            bytes[i] ^= 1;
+            Assert.False(
+                InclusionProof.Read(bytes) is { } changed
+                && new CommitProof(changed).TryVerifyOutcome(keys, "pay 1"u8, out _, out _),
+                $"byte {i} is not covered");
+            bytes[i] ^= 1;
+        }
+    }
+
+    /// <summary>Replies with zeros: a unit of them for each count in the command's first byte.</summary>
+    private sealed class Replier(int unit) : IStateMachine
+    {
+        public bool InlineSafe => true;
+
+        public ulong StateDigest => 0;
+
+        public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
+        {
+            foreach (CommittedEntry entry in batch)
+            {
+                replies.Reply(entry, new byte[unit * entry.Command[0]]);
+            }
+        }
+    }
+}

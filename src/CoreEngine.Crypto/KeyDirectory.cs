@@ -13,6 +13,8 @@ internal sealed class KeyDirectory(string path)
 {
     internal string Members => Path.Combine(path, "members.pem");
 
+    internal string Recent => Path.Combine(path, "recent.pem");
+
     internal IEnumerable<string> ThresholdKeys => Existing("threshold", "pub");
 
     internal IEnumerable<string> PrivateKeys(uint replica) => Existing(Stem(replica), "key");

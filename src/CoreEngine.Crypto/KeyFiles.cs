@@ -15,11 +15,16 @@ namespace CoreEngine.Crypto;
 public static class KeyFiles
 {
     /// <summary>Loads the root of trust and all of one replica's private keys and threshold shares.</summary>
+    /// <remarks>A file recent.pem, in the format of members.pem, becomes <see cref="GroupKeys.Recent"/>.</remarks>
     public static GroupKeys Load(string directory, uint replica)
     {
         TrustedKeys trusted = LoadTrusted(directory);
         SigningKey[] signers = LoadSigners(directory, replica);
-        var keys = new GroupKeys(replica, signers[0], trusted);
+        string recent = new KeyDirectory(directory).Recent;
+        var keys = new GroupKeys(replica, signers[0], trusted)
+        {
+            Recent = Path.Exists(recent) ? Ed25519Keys.Trust(LoadMembers(recent).Members) : null,
+        };
         AddAll(directory, keys, signers);
         return keys;
     }

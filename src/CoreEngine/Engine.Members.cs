@@ -22,7 +22,8 @@ public sealed partial class Engine
 
     /// <summary>Adds, replaces or retires machines in all groups, documents and stores.</summary>
     /// <remarks>New replicas become voters before old ones are removed. Once it has begun, the change continues in
-    /// the background, also after a restart of this replica. Repeating the call on any member is harmless.</remarks>
+    /// the background, also after a restart of this replica. Repeating the call on any member is harmless.
+    /// With HotStuff it can only remove, and works like <see cref="ApproveReplicasAsync"/>.</remarks>
     /// <param name="add">Running replicas of this cluster that were started with <see cref="EngineOptions.Join"/>.
     /// </param>
     /// <param name="remove">Replicas to retire, running or not. List a replica that lost its disk in both.</param>
@@ -49,8 +50,25 @@ public sealed partial class Engine
             nameof(add),
             "must have distinct replica IDs from 1, and addresses that other replicas can connect to");
         return _host.Changes.ChangeAsync(new(add, remove), progress, cancellationToken);
+    }
 
-        static bool AreValid(uint[] ids) => ids.Length <= Limits.ReplicasMax && ids.Except([0u]).Count() == ids.Length;
+    /// <summary>Approves a change of machines or keys in every HotStuff group of which this replica is a member. It
+    /// takes effect in a group once f + 1 members have made the same call.</summary>
+    /// <param name="set">New members, and new keys of present ones. Each needs its <see cref="Member.Key"/>.</param>
+    /// <param name="remove">Replicas to retire. If both lists are empty, this replica withdraws its approvals.</param>
+    /// <param name="cancellationToken">Stops the wait, not the approval.</param>
+    /// <returns>Unknown if the change is not in effect in all groups yet. Repeating the call is harmless.</returns>
+    /// <exception cref="ArgumentException">An ID, key or address is invalid or repeated.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public Task<ReplicaChangeResult> ApproveReplicasAsync(
+        IReadOnlyList<Member> set, IReadOnlyList<uint> remove, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(set);
+        ArgumentNullException.ThrowIfNull(remove);
+        const string Distinct = "must have distinct replica IDs from 1";
+        OptionsCheck.Require(AreValid([.. set.Select(static member => member?.Replica ?? 0)]), nameof(set), Distinct);
+        OptionsCheck.Require(AreValid([.. remove]), nameof(remove), Distinct);
+        return Reconfiguration.ReplicaApprovals.ApproveAsync(_host, set, remove, cancellationToken);
     }
 
     /// <summary>Stops the <see cref="PendingReplicaChange"/>. Its completed steps are not undone.</summary>
@@ -69,4 +87,7 @@ public sealed partial class Engine
         OptionsCheck.Require(acceptDataLoss, nameof(acceptDataLoss), "must be true: acknowledged commands may be lost");
         return _host.Changes.ForceAsync(cancellationToken);
     }
+
+    private static bool AreValid(uint[] ids) =>
+        ids.Length <= Limits.ReplicasMax && ids.Except([0u]).Count() == ids.Length;
 }

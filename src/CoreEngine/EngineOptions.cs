@@ -69,7 +69,9 @@ public sealed record EngineOptions
     /// <summary>The idle time after which a group stops its own heartbeats and relies on those between nodes. A
     /// proposal or read wakes it. Zero disables this. The default is one second. A shard with proposals in flight and
     /// many active groups waits ten times as long.</summary>
-    public TimeSpan QuiesceAfter { get; init; } = TimeSpan.FromSeconds(1);
+    public TimeSpan QuiesceAfter { get; init; } = DefaultQuiesceAfter;
+
+    internal static TimeSpan DefaultQuiesceAfter => TimeSpan.FromSeconds(1);
 
     internal const int DefaultCrowdedGroups = 64;
 
@@ -326,7 +328,10 @@ public sealed record GroupOptions
 
     /// <summary>Whether the proposing thread compresses commands of 4 KiB or more with LZ4, if that saves an eighth and
     /// all members support it. The state machine receives the original bytes. The default is true.</summary>
-    public bool CompressCommands { get; init; } = true;
+    public bool CompressCommands { get => RequestsCompression ?? true; init => RequestsCompression = value; }
+
+    /// <summary>The value of <see cref="CompressCommands"/>, or null if it was not set.</summary>
+    internal bool? RequestsCompression { get; private init; }
 
     /// <summary>The snapshot policy. A state machine without snapshots keeps its whole log.</summary>
     public SnapshotOptions Snapshots { get; init; } = new();

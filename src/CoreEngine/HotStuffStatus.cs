@@ -19,6 +19,11 @@ public readonly record struct HotStuffStatus
     /// <summary>The number of faulty members that the epoch tolerates.</summary>
     public int ToleratedFaults { get; init; }
 
+    /// <summary>How many more faults the group tolerates now: <see cref="ToleratedFaults"/> less the members that are
+    /// unreachable, do not vote, have a wrong clock or appear in <see cref="Group.Evidence"/>. It is -1 if there are
+    /// too many of those.</summary>
+    public int RemainingFaults { get; init; }
+
     /// <summary>The messages dropped since the group was opened.</summary>
     public DroppedMessages Dropped { get; init; }
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
+using System.Linq;
 using CoreEngine.HotStuff;
 
 namespace CoreEngine;
@@ -20,6 +21,10 @@ public sealed class MembershipApproval
     /// <summary>The list. Null if it is invalid, or if this replica has restarted or installed a snapshot since.
     /// </summary>
     public IReadOnlyList<Member>? Members { get; }
+
+    /// <summary>Names the member and, if it is known, every ID, key and address of the list.</summary>
+    public override string ToString() => $"replica {Replica} approves list {ListId}" + string.Concat(
+        Members?.Select(static it => $"; {it.Replica} {it.Key?.Key} {it.EndPoint}".TrimEnd()) ?? []);
 
     internal static MembershipApproval[] Of(LedgerState state) => Array.ConvertAll(
         state.Approvals, approval => new MembershipApproval(approval, Roster.Read(state.Ring, 0, approval.List)));

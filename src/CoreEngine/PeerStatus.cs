@@ -24,4 +24,11 @@ public sealed record PeerStatus
 
     /// <summary>Whether it lacks entries that this replica has trimmed.</summary>
     public bool NeedsSnapshot { get; init; }
+
+    /// <summary>Whether a HotStuff member says that it votes. Null if unknown, and in Raft.</summary>
+    public bool? IsVoting { get; init; }
+
+    /// <summary>How far a HotStuff member says that its clock is ahead of this replica's, less the network delay. Null
+    /// if unknown, and in Raft.</summary>
+    public TimeSpan? ClockOffset { get; init; }
 }

@@ -96,6 +96,18 @@ public sealed class KeyFileTests : IDisposable
     }
 
     [Fact]
+    public void Recent_keys_are_optional_but_never_skipped()
+    {
+        Assert.Null(KeyFiles.Load(_path, 1).Recent);
+        string rotated = AddKey(2);
+        PemFile.Create(At("recent.pem"), isSecret: false, File.ReadAllText(rotated));
+        Assert.Equal([KeyFiles.LoadMember(rotated)], KeyFiles.Load(_path, 1).Recent!.Members);
+
+        File.WriteAllText(At("recent.pem"), "");
+        AssertFails<InvalidDataException>("recent.pem: Expected");
+    }
+
+    [Fact]
     public void A_version_2_key_loads_only_if_its_public_key_matches()
     {
         // RFC 8410, section 10.3: a key with an attribute and its public key.

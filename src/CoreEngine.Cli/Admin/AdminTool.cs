@@ -27,6 +27,9 @@ internal static class AdminTool
     private static readonly Option<string?> GroupName =
         Syntax.Option<string?>("--group", "With a URL: only this group. Default: all groups.");
 
+    private static readonly Option<string?> KeyFile =
+        Syntax.Option<string?>("--key", "HotStuff: the new replica's .pub file.");
+
     internal static Command Create()
     {
         var target = Syntax.Option<uint>("--to", "The ID of the new leader. Default: the most suitable other replica.");
@@ -99,6 +102,8 @@ internal static class AdminTool
 
     private static string KeyOf(string file) => KeyInput.Read(() => KeyFiles.LoadMember(file)).ToString();
 
+    private static string[] KeyOf(ParseResult parsed) => parsed.GetValue(KeyFile) is { } file ? [KeyOf(file)] : [];
+
     private static Command Add()
     {
         var pairs = new Argument<string[]>("REPLICA ADDRESS")
@@ -106,10 +111,9 @@ internal static class AdminTool
             Description = "The ID of a replica that waits to join, and its peer HOST:PORT. With a URL, several pairs.",
             Arity = new(2, ArgumentArity.OneOrMore.MaximumNumberOfValues),
         };
-        var key = Syntax.Option<string?>("--key", "HotStuff: the replica's .pub file.");
         return Ask(
-            new("add", "Adds replicas. With Raft they are learners until they catch up.") { pairs, key },
-            parsed => parsed.GetRequiredValue(pairs).Concat(parsed.GetValue(key) is { } file ? [KeyOf(file)] : []));
+            new("add", "Adds replicas. With Raft they are learners until they catch up.") { pairs, KeyFile },
+            parsed => parsed.GetRequiredValue(pairs).Concat(KeyOf(parsed)));
     }
 
     private static Command Remove()
@@ -127,9 +131,9 @@ internal static class AdminTool
             new("NEW") { Description = "Its successor's ID, which may be OLD after a lost disk." },
             new("ADDRESS") { Description = "The successor's peer address, as HOST:PORT." },
         ];
-        var replace = new Command("replace", "With a URL: replaces a replica.");
+        var replace = new Command("replace", "With a URL: replaces a replica.") { KeyFile };
         Array.ForEach(arguments, replace.Add);
-        return Ask(replace, parsed => arguments.Select(parsed.GetRequiredValue));
+        return Ask(replace, parsed => arguments.Select(parsed.GetRequiredValue).Concat(KeyOf(parsed)));
     }
 
     private static Command Snapshot() =>

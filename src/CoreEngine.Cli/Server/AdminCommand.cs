@@ -48,7 +48,7 @@ internal static class AdminCommand
             case "STATUS" when words.Length == 1:
                 return Json(writer => WriteStatus(writer, server));
             case "MEMBERS" when words.Length == 1:
-                return Json(writer => WriteMembers(writer, server.Group.Members));
+                return Json(writer => WriteMembers(writer, server.Group));
             case "DOCUMENTS" when words.Length == 1:
                 return await DocumentsAsync(server.Documents);
             case "SNAPSHOT" when words.Length == 1:
@@ -234,8 +234,9 @@ internal static class AdminCommand
 
     internal static AdminReply NoReplica() => AdminReply.Error("ERR the replica ID must be from 1 to 4294967295");
 
-    private static void WriteMembers(Utf8JsonWriter writer, Membership membership)
+    private static void WriteMembers(Utf8JsonWriter writer, Group group)
     {
+        Membership membership = group.Members;
         writer.WriteNumber("epoch", membership.Epoch);
         writer.WriteBoolean("joint", membership.IsJoint);
         writer.WriteBoolean("removed", membership.IsRemoved);
@@ -258,6 +259,16 @@ internal static class AdminCommand
         }
 
         writer.WriteEndArray();
+        if (group.HotStuffStatus is not null)
+        {
+            writer.WriteStartArray("approvals");
+            foreach (MembershipApproval approval in group.PendingApprovals)
+            {
+                writer.WriteStringValue($"{approval}");
+            }
+
+            writer.WriteEndArray();
+        }
     }
 
     private static async ValueTask<AdminReply> TransferAsync(Group group, string[] words)
@@ -315,6 +326,7 @@ internal static class AdminCommand
         writer.WriteString("failing", progress.Failing.ToString().ToLowerInvariant());
         writer.WriteNumber("failing_ms", (long)progress.For.TotalMilliseconds);
         writer.WriteString("explanation", progress.Statement);
+        writer.WriteString("problems", string.Join("; ", server.Group.Problems.DefaultIfEmpty("none")));
         SignatureAdmin.WriteStatus(writer, server);
     }
 

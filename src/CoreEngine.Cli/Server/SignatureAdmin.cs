@@ -42,6 +42,7 @@ internal static class SignatureAdmin
             yield return ("height", status.Height);
             yield return ("voting", status.IsVoting);
             yield return ("tolerated_faults", status.ToleratedFaults);
+            yield return ("remaining_faults", status.RemainingFaults);
             yield return ("evidence_count", server.Group.Evidence.Count);
             yield return ("dropped_malformed", status.Dropped.Malformed);
             yield return ("dropped_forged", status.Dropped.Forged);

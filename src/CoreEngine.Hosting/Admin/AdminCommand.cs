@@ -11,6 +11,7 @@ using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
 using CoreEngine.Hosting.Dashboard;
 using CoreEngine.Model;
+using CoreEngine.Model.Signing;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 
@@ -32,6 +33,8 @@ internal sealed class AdminCommand(
     private readonly Channel<string> _progress =
         Channel.CreateBounded<string>(new BoundedChannelOptions(1024) { FullMode = BoundedChannelFullMode.DropOldest });
 
+    private bool IsHotStuff => engine.Groups.Any(static group => group.HotStuffStatus is not null);
+
     public void Report(string value) => _progress.Writer.TryWrite(value);
 
     internal static void Require(bool holds, int status, string message)
@@ -52,6 +55,12 @@ internal sealed class AdminCommand(
         result["groups"] = page["groups"]!["rows"]!.DeepClone();
         result = name == "STATUS" ? result : new() { ["members"] = new JsonArray([.. engine.Members.Select(RowOf)]) };
         result["change"] = engine.PendingReplicaChange is { } change ? $"{change} ({change.Status})" : null;
+        if (name == "MEMBERS" && IsHotStuff)
+        {
+            result["approvals"] = new JsonArray([.. engine.Groups.SelectMany(
+                static group => group.PendingApprovals, static (group, it) => (JsonNode)$"{group.Name}: {it}")]);
+        }
+
         await WriteAsync(result).ConfigureAwait(false);
     }
 
@@ -104,6 +113,13 @@ internal sealed class AdminCommand(
         ["address"] = member.EndPoint is DnsEndPoint name ? $"{name.Host}:{name.Port}" : member.EndPoint?.ToString(),
     };
 
+    private static MemberKey KeyOf(string word) => MemberKey.TryParse(word, out MemberKey? key)
+        ? key
+        : throw new FormatException("the key is invalid; pass a replica's .pub file to 'coreengine admin'");
+
+    private static Member Joiner(string id, string address, string key) =>
+        new() { Replica = Number(id), EndPoint = Peer.Parse(Number(id), address).EndPoint, Key = KeyOf(key) };
+
     private static uint Number(string word) => uint.TryParse(word, CultureInfo.InvariantCulture, out uint number)
         ? number
         : throw new FormatException($"'{word}' is not a whole number; expected, for example: add 4 node4:7101");
@@ -130,6 +146,13 @@ internal sealed class AdminCommand(
         ("ADD", [_, _, ..]) when words.Length % 2 == 0 => ChangeAsync(words, []),
         ("REMOVE", [_, ..]) => ChangeAsync([], words),
         ("REPLACE", [var old, _, _]) => ChangeAsync(words[1..], [old]),
+        ("ADD", [var id, var address, var key]) when IsHotStuff => ApproveAsync([Joiner(id, address, key)], []),
+        ("REPLACE", [var old, var id, var address, var key]) =>
+            ApproveAsync([Joiner(id, address, key)], [Number(old)]),
+        ("ROTATE-KEY", [var key]) => RotateAsync(KeyOf(key)),
+        ("WITHDRAW", []) => ApproveAsync([], []),
+        ("RESTART-SIGNERS", []) => ForEachAsync(Select([]), RestartSignersAsync),
+        ("ABANDON", []) when IsHotStuff => ApproveAsync([], []),
         ("ABANDON", []) => AbandonAsync(),
         ("TRANSFER", [var to, var ms, .. { Length: < 2 } group]) => TransferAsync(Number(to), Number(ms), group),
         ("SNAPSHOT", [] or [_]) => ForEachAsync(Select(words), SnapshotAsync),
@@ -137,12 +160,22 @@ internal sealed class AdminCommand(
         ("FORCE-RECOVER", ["accept-data-loss"]) => EndAsync(engine.ForceRecoverAsync(true, stopping)),
         _ => throw new FormatException(
             "a hosted service has only: status, members, add ID ADDRESS..., remove ID..., replace OLD NEW ADDRESS, "
-            + "abandon, transfer ID MS [GROUP], snapshot [GROUP], rebuild GROUP, backup [stale] and force-recover "
-            + "accept-data-loss"),
+            + "abandon, transfer ID MS [GROUP], snapshot [GROUP], rebuild GROUP, backup [stale], force-recover "
+            + "accept-data-loss, and with HotStuff a KEY after add or replace, rotate-key KEY, withdraw and "
+            + "restart-signers"),
     };
 
     private Task<string> ChangeAsync(string[] add, string[] remove) => EndAsync(engine.ChangeReplicasAsync(
         [.. add.Chunk(2).Select(it => Peer.Parse(Number(it[0]), it[1]))], [.. remove.Select(Number)], this, waiting));
+
+    private Task<string> ApproveAsync(Member[] set, uint[] remove) =>
+        EndAsync(engine.ApproveReplicasAsync(set, remove, stopping));
+
+    private Task<string> RotateAsync(MemberKey key)
+    {
+        Require(engine.Members.Any(it => it.Replica == key.Replica), Refused, $"replica {key.Replica} is not a member");
+        return ApproveAsync([new() { Replica = key.Replica, Key = key }], []);
+    }
 
     private async Task<string> AbandonAsync()
     {
@@ -169,6 +202,17 @@ internal sealed class AdminCommand(
     {
         SnapshotResult result = await group.SnapshotAsync(stopping).ConfigureAwait(false);
         return (result.IsTaken, result.IsTaken ? $"{result.Bytes} bytes at index {result.Index}" : $"{result.Refusal}");
+    }
+
+    private async Task<(bool, string)> RestartSignersAsync(Group group)
+    {
+        MembershipOutcome result = await group.RestartSignersAsync(stopping).ConfigureAwait(false);
+        return (result.Outcome == Outcome.Committed, result.Outcome switch
+        {
+            Outcome.Committed => "the members sign checkpoints",
+            Outcome.Refused => $"{result.Refusal}",
+            _ => "this member has voted; run the command on every member",
+        });
     }
 
     private async Task<string> RebuildAsync(string[] name)

@@ -26,6 +26,12 @@ public sealed class GroupKeys
     /// <summary>The group's root of trust.</summary>
     public TrustedKeys Trusted { get; }
 
+    /// <summary>The complete keys of a recent membership, for a HotStuff replica that starts with an empty log. It then
+    /// accepts no block until it has a snapshot that they or their successors signed, so that stolen former keys
+    /// cannot give it a false history. The default, null, follows the history from <see cref="Trusted"/>.</summary>
+    /// <remarks>The state machine must support snapshots. <see cref="Trusted"/> still identifies the group.</remarks>
+    public TrustedKeys? Recent { get; init; }
+
     /// <summary>This replica's newest public key.</summary>
     public MemberKey Member { get; private set; }
 

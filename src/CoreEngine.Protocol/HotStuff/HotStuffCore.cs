@@ -64,6 +64,9 @@ internal sealed class HotStuffCore
     /// <summary>A term has timed out, and no later leader has had a block certified yet.</summary>
     internal bool IsChangingLeader => _state.Safety.HighTC.View.Term >= ulong.Max(_state.HighQC.View.Term, 1);
 
+    /// <summary>The core does not vote, because its stored state has batches that its safety record lacks.</summary>
+    internal bool HasOutdatedRecord { get; private set; }
+
     /// <summary>Why the core has stopped: conflicting valid certificates or an invalid stored state.</summary>
     internal string? Fault => _state.Fault;
 
@@ -189,6 +192,7 @@ internal sealed class HotStuffCore
         // A committed batch from a boot that the safety record lacks means that the record is outdated.
         if (IsVoting && _state.Root.Sequences[_state.Committee.Self] >> BatchHeader.CounterBits >= _state.Safety.Boot)
         {
+            HasOutdatedRecord = true;
             StopVoting();
         }
 

@@ -24,4 +24,7 @@ internal interface IByzantineDriver
 
     /// <summary>Whether a member with a full disk waits to download a snapshot after this index.</summary>
     bool IsSnapshotAwaited(ulong after);
+
+    /// <summary>The keys from which this replica's first snapshot must descend, or null.</summary>
+    KeyRing? JoiningKeys { get; }
 }

@@ -36,6 +36,7 @@ internal sealed class SnapshotFetcher(
     private int _retries;
     private long _timeoutAtNs;
     private long _logAtNs;
+    private long _renewAtNs;
     private double _finishByNs;
     private int _slowSources;
 
@@ -102,7 +103,7 @@ internal sealed class SnapshotFetcher(
     {
         if (type is MessageType.SnapshotQuery or MessageType.SnapshotChunkRequest)
         {
-            return driver.MayFetch(from) ? UploadTo(from).Receive(type, body) : ReceiveResult.Stranger;
+            return driver.MayFetch(from) ? Serve(from, type, body) : ReceiveResult.Stranger;
         }
 
         if (from == _source && type == MessageType.SnapshotOffer && _isQuerying)
@@ -118,6 +119,24 @@ internal sealed class SnapshotFetcher(
         }
 
         return ReceiveResult.Stale;
+    }
+
+    /// <summary>A replica that joins from recent keys needs a snapshot that they signed, so a query leads to one for
+    /// each set of signers.</summary>
+    private ReceiveResult Serve(uint replica, MessageType type, ReadOnlySpan<byte> body)
+    {
+        KeyRing signers = ledger.Signers.Ring;
+        if (type == MessageType.SnapshotQuery && _shard.Now >= _renewAtNs && signers.Digest == driver.Ring.Digest)
+        {
+            _renewAtNs = _shard.Now + _shard.ProposalTimeoutNs;
+            ReadOnlyMemory<byte> newest = _shard.Snapshots.Newest(group.Id)?.Certificate ?? default;
+            if ((CheckpointCertificate.Read(newest.Span)?.Chain.Scope.Epoch ?? 0) < signers.Epoch)
+            {
+                snapshots.Request(null);
+            }
+        }
+
+        return UploadTo(replica).Receive(type, body);
     }
 
     private SnapshotUpload UploadTo(uint replica)
@@ -157,12 +176,12 @@ internal sealed class SnapshotFetcher(
             return ReceiveResult.Stale;
         }
 
-        KeyRing trusted = ledger.Signers.Ring;
+        KeyRing trusted = driver.JoiningKeys ?? ledger.Signers.Ring;
         if (certificate is not { Checkpoint: { IsByzantine: true, Snapshot.Chunks: > 0 } }
             || certificate.Chain.Scope with { Epoch = trusted.Epoch } != trusted.Scope
             || certificate.Verify(trusted, out _) is null)
         {
-            Abandon("its certificate is invalid");
+            Abandon(driver.JoiningKeys is null ? "its certificate is invalid" : "the recent keys do not vouch for it");
             return ReceiveResult.Malformed;
         }
 

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Immutable;
 using System.Linq;
 using CoreEngine.Context;
 using CoreEngine.IO;
@@ -57,6 +58,14 @@ internal static class StallExplainer
         if (group.Problems.TryGetValue(LogEvent.ReplicaPaused, out string? pause))
         {
             return Report(ProgressCondition.Apply, failing == ProgressCondition.Apply ? nowNs - since : 0, pause);
+        }
+
+        string? blocked = group.Problems.GetValueOrDefault(LogEvent.AwaitingSnapshot)
+            ?? group.Problems.GetValueOrDefault(LogEvent.QuorumBlocked);
+        if (blocked is not null && failing is not (ProgressCondition.Medium or ProgressCondition.Apply))
+        {
+            since = failing == ProgressCondition.Quorum ? since : sample.Core.QuorumContactNs;
+            return Report(ProgressCondition.Quorum, since == 0 ? 0 : nowNs - since, blocked);
         }
 
         ulong missing = sample.Core.MissingInitialMembers;

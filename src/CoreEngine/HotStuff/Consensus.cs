@@ -32,7 +32,11 @@ internal sealed class Consensus : IHotStuffHost
         CreateCore();
     }
 
-    public bool CanCommit => _ledger.CanAppend && !_writes.IsBacklogged;
+    public bool CanCommit => _ledger.CanAppend && !_writes.IsBacklogged && JoiningKeys is null;
+
+    /// <summary>The recent keys, until a snapshot that they vouch for is installed. No block is accepted before that,
+    /// because former keys could have signed it, even in a history that ends with the recent keys.</summary>
+    internal KeyRing? JoiningKeys { get; private set; }
 
     internal HotStuffCore Core { get; private set; }
 
@@ -80,7 +84,7 @@ internal sealed class Consensus : IHotStuffHost
 
     internal DropReason Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        DropReason reason = header.Term != Ring.Epoch ? DropReason.Stale
+        DropReason reason = header.Term != Ring.Epoch || JoiningKeys is not null ? DropReason.Stale
             : _writes.IsBacklogged ? DropReason.OverBudget
             : Core.Receive(header.From, (MessageType)header.Type, body);
         FollowLedger();
@@ -166,8 +170,9 @@ internal sealed class Consensus : IHotStuffHost
     {
         HotStuffOptions options = _group.Options.Byzantine!;
         Ring = _ledger.State.Ring;
+        FindJoiningKeys();
         _signer = FindSigner();
-        if (_signer is null && Ring.IndexOf(_shard.Replica) >= 0)
+        if (_signer is null && JoiningKeys is null && Ring.IndexOf(_shard.Replica) >= 0)
         {
             Log(
                 LogEvent.VotingDisabled,
@@ -188,10 +193,29 @@ internal sealed class Consensus : IHotStuffHost
             _ledger.State.Core,
             _votes.SafetyOf(Ring.Epoch),
             _votes.BlocksOf(Ring.Epoch));
+        if (Core.HasOutdatedRecord)
+        {
+            RollbackDetected();
+        }
+    }
+
+    private void FindJoiningKeys()
+    {
+        KeyRing? recent = _group.Suffix.LastIndex == 0 ? _group.Options.Keys!.Recent?.CreateRing(Ring.Scope) : null;
+        JoiningKeys = recent?.Digest == Ring.Digest ? null : recent;
+        _group.Context.ClearProblem(LogEvent.AwaitingSnapshot);
+        if (JoiningKeys is not null)
+        {
+            _group.Context.SetProblem(
+                LogEvent.AwaitingSnapshot,
+                "this replica waits for a snapshot that descends from its recent keys. If this lasts after it was "
+                + "added, check that they are exactly the members of a recent proof, and that snapshots succeed");
+        }
     }
 
     private ISigner? FindSigner() =>
-        _votes.Epoch <= Ring.Epoch && _group.Options.Keys!.SignerFor(Ring) is { } key && !_votes.IsRetired(key.Key)
+        JoiningKeys is null && _votes.Epoch <= Ring.Epoch
+        && _group.Options.Keys!.SignerFor(Ring) is { } key && !_votes.IsRetired(key.Key)
             ? key
             : null;
 

@@ -23,7 +23,7 @@ internal sealed class CoreAdapter(EngineLoop loop, RecoveredLedger recovered, Le
         get
         {
             (HotStuffCore core, Ledger ledger) = (_driver.Consensus.Core, _driver.Ledger);
-            uint leader = _driver.Links.HasQuorum ? core.Leader : 0;
+            uint leader = _driver.Probe.Leader;
             bool isRemoved = ledger.State.Ring.IndexOf(loop.Shard.Replica) < 0 && recovered.Votes.HasSigned;
             return new CoreStatus(
                 leader == loop.Shard.Replica ? Role.Leader : Role.Follower,
@@ -35,8 +35,10 @@ internal sealed class CoreAdapter(EngineLoop loop, RecoveredLedger recovered, Le
     }
 
     public CoreProgress Progress => new(
-        _driver.Links.QuorumContactNs, _driver.Writes.WaitingSinceNs, 0, 0, 0, _driver.Ledger.State.Stamp,
+        QuorumContactNs, _driver.Writes.WaitingSinceNs, 0, 0, 0, _driver.Ledger.State.Stamp,
         FullReplica: _driver.Reserve.FullReplica);
+
+    private long QuorumContactNs => long.Min(_driver.Links.QuorumContactNs, _driver.Health.QuorumNs);
 
     public void Tick(long monotonicNs, long wallNs, Outputs outputs)
     {

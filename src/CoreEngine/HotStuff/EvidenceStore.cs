@@ -19,6 +19,19 @@ internal sealed class EvidenceStore
     /// <summary>Oldest first. Any thread.</summary>
     internal IReadOnlyList<Evidence> All => [.. _all];
 
+    internal bool Accuses(VerifyingKey key)
+    {
+        foreach (Evidence evidence in _all)
+        {
+            if (evidence.Key.Key == key)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
     internal void Replay(in RecordHeader header, ReadOnlySpan<byte> record)
     {
         _serial = ulong.Max(_serial, header.Term);

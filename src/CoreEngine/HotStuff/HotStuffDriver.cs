@@ -42,6 +42,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         CatchUp = new CatchUp(loop.Shard, group.Context, Links, Consensus);
         SyncServer = new SyncServer(loop.Shard, group, Links);
         Reserve = new LogReserve(loop.Shard, group.Context, this, loop.Proposals.RingMemory);
+        Health = new MemberHealth(group.Context, Links, Evidence);
+        Probe = new LeaderProbe(group.Context, Links, Consensus, Batches);
         _sessions = new IdleSessions(loop.Shard, group);
         _rejected = new RejectedCommands(loop.Shard, group, Links, Batches, Consensus);
         group.Sessions.HasSignedEntries = true;
@@ -63,9 +65,13 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
 
     public KeyRing Ring => Ledger.State.Ring;
 
-    public bool NeedsSnapshot => CatchUp.NeedsSnapshot || Reserve.NeedsSnapshot;
+    public bool NeedsSnapshot => CatchUp.NeedsSnapshot || Reserve.NeedsSnapshot || JoiningKeys is not null;
 
     public ProposalQueue? ReserveQueue => Reserve.Queue;
+
+    public KeyRing? JoiningKeys => Consensus.JoiningKeys;
+
+    public int RemainingFaults => Health.RemainingFaults;
 
     internal LogReserve Reserve { get; }
 
@@ -90,6 +96,10 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     internal Readiness Readiness { get; } = new();
 
     internal SyncServer SyncServer { get; }
+
+    internal MemberHealth Health { get; }
+
+    internal LeaderProbe Probe { get; }
 
     /// <summary>Any thread. Its fields may come from two consecutive turns.</summary>
     internal HotStuffStatus Status { get; private set; }
@@ -133,6 +143,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             Consensus.CheckKey();
             CatchUp.Check();
             Reconfigurations.Readiness?.Poll();
+            Health.Check(Ring);
+            Probe.Check(canSubmit: Obstacle.Code == RefusalCode.None);
             Batches.Expire();
             _rejected.WithdrawIfBlocked();
             Reads.Expire(Obstacle);
@@ -199,6 +211,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         Height = Consensus.Core.Height,
         IsVoting = Consensus.Core.IsVoting,
         ToleratedFaults = Consensus.Ring.Faults,
+        RemainingFaults = RemainingFaults,
         Dropped = new DroppedMessages
         {
             Malformed = Dropped(DropReason.Malformed),
@@ -229,7 +242,9 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             ? new PeerProgress(
                 report.ValidUntilNs - ShardContext.Nanoseconds(_loop.Shard.Options.ElectionMax),
                 report.LastIndex,
-                report.LastIndex < _group.Suffix.BaseIndex)
+                report.LastIndex < _group.Suffix.BaseIndex,
+                report.IsVoting,
+                report.ClockOffsetNs)
             : default;
 
     public void ChangeMembers(MemberChange change, TaskCompletionSource<MembershipOutcome> done) =>

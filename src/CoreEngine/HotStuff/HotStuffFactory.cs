@@ -43,6 +43,7 @@ internal sealed class HotStuffFactory : IProtocolFactory
     {
         loop.EnterByzantineMode();
         loop.Shard.Log.RequireFeature(LogFormat.HotStuffGroups);
+        WarnOfRaftOptions(loop.Shard.Options, options, descriptor.Name);
         var ledger = RecoveredLedger.Of(recovered);
         if (HasLostVotes(recovered, ledger.Votes))
         {
@@ -91,6 +92,27 @@ internal sealed class HotStuffFactory : IProtocolFactory
             options.MaxClockSkew >= millisecond && options.MaxClockSkew <= TimeSpan.FromDays(1),
             nameof(options.MaxClockSkew),
             "must be from 1 ms to a day");
+    }
+
+    /// <summary>These are not rejected, because 0.2.0 accepted them.</summary>
+    private static void WarnOfRaftOptions(EngineOptions engine, GroupOptions group, string name)
+    {
+        TimeSpan quiesce = engine.QuiesceAfter;
+        (bool IsSet, string Name, string Reason)[] options =
+        [
+            (group.NotifyFollowersEagerly, nameof(group.NotifyFollowersEagerly), "its leader announces every commit"),
+            (group.RequestsCompression == true, nameof(group.CompressCommands), "it does not compress commands"),
+            (engine.DiskStall is not null, nameof(engine.DiskStall), "BaseTimeout replaces a stalled leader"),
+            (quiesce != TimeSpan.Zero && quiesce != EngineOptions.DefaultQuiesceAfter, nameof(engine.QuiesceAfter),
+                "idle groups keep sending heartbeats"),
+            (engine.Advertise is not null, nameof(engine.Advertise), "addresses change only by approval"),
+        ];
+        foreach ((_, string option, string reason) in options.Where(static option => option.IsSet))
+        {
+            engine.Report(
+                LogEvent.OptionIgnored,
+                $"group {group.Group} '{name}': {option} has no effect with HotStuff: {reason}");
+        }
     }
 
     private static bool HasLostVotes(RecoveredGroup group, VoteStore votes) =>

@@ -289,7 +289,7 @@ internal sealed class GroupRuntime : IGroupControl
 
     private PeerStatus StatusOf(uint replica)
     {
-        (long contactNs, ulong? match, bool needsSnapshot) = Driver.ProgressOf(replica);
+        (long contactNs, ulong? match, bool needsSnapshot, bool? isVoting, long? clockNs) = Driver.ProgressOf(replica);
         return new PeerStatus
         {
             Replica = replica,
@@ -298,6 +298,8 @@ internal sealed class GroupRuntime : IGroupControl
             MatchIndex = match,
             Lag = match > Suffix.LastIndex ? 0 : Suffix.LastIndex - match,
             NeedsSnapshot = needsSnapshot,
+            IsVoting = isVoting,
+            ClockOffset = clockNs is { } ns ? TimeSpan.FromTicks(ns / 100) : null,
         };
     }
 }

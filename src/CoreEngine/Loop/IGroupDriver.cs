@@ -34,6 +34,9 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     /// <summary>An orderly shutdown should wait for the driver.</summary>
     bool DelaysClose => false;
 
+    /// <summary>Any thread. A bound on the group's fault tolerance from causes other than lost connections.</summary>
+    int RemainingFaults => int.MaxValue;
+
     /// <summary>Copies of corrupt entries are not durable yet.</summary>
     bool IsRewriting { get; }
 

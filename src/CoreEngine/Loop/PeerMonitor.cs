@@ -71,6 +71,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         }
 
         int incoming = Half(static m => m.IsVoter ? m.Weight : 0, latest.ElectionSize, latest.CommitSize);
+        incoming = int.Min(incoming, group.Driver.RemainingFaults);
         return !latest.IsJoint ? incoming : int.Min(incoming, Half(
             static m => m.IsOutgoingVoter ? m.OutgoingWeight : 0,
             latest.OutgoingElectionSize,

@@ -20,8 +20,8 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
 {
     internal const string FileName = "replica-change.json";
 
-    private const string HotStuffRefusal = "This engine runs HotStuff, whose members are identified by their keys. "
-        + "Change each group with Group.ChangeMembersAsync or its key rotation.";
+    private const string HotStuffRefusal =
+        "HotStuff has no forced recovery. Restore a survivor's backup into a new cluster.";
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
@@ -68,7 +68,9 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         cancellationToken.ThrowIfCancellationRequested();
         if (IsHotStuff)
         {
-            return new(Outcome.Refused, HotStuffRefusal);
+            Member[] set = [.. change.Add.Select(static it => new Member { Replica = it.Replica })];
+            return await ReplicaApprovals.ApproveAsync(host, set, change.Remove, cancellationToken)
+                .ConfigureAwait(false);
         }
 
         var plan = new ChangePlan(

@@ -9,6 +9,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 using CoreEngine.Recipes.Outbox;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
@@ -241,6 +242,43 @@ public sealed class AdminEndpointTests : IDisposable
         await UntilAsync(async () => (await SendAsync(cluster, "transfer", """["1","5000"]""")).Status == 200);
         Assert.Equal(2, (await HostCluster.CommitAsync(injected, new OutboxCommand<string>("second"))).Reply);
         await UntilAsync(() => sink.HasSecond);
+    }
+
+    [Fact]
+    public async Task HotStuff_members_change_by_approval()
+    {
+        await using HostCluster cluster = WithToken(4, static add => add.AddGroup<Tally>("a"));
+        await cluster.PrepareHotStuffAsync("a");
+        cluster.Settings["ProposalTimeout"] = "2s";
+        await cluster.StartAllAsync();
+        Group group = cluster.Group<Tally>().Group;
+        string add = $"""["4", "{cluster.PeerOf(4).EndPoint}", "{group.Members.Members[3].Key}"]""";
+        Assert.Equal(409, (await SendAsync(cluster, "add", """["5", "127.0.0.1:1"]""")).Status);
+        Assert.Equal(400, (await SendAsync(cluster, "rotate-key", """["00"]""")).Status);
+
+        await UntilStatusAsync("remove", """["4"]""", 504);
+        await UntilAsync(async () => (await ApprovalsAsync()).Count == 1);
+        Assert.Matches("^a: replica 1 approves list .*; 1 .*; 2 .*; 3 [^;]*$", $"{(await ApprovalsAsync())[0]}");
+        await UntilStatusAsync("withdraw", "[]", 200);
+        Assert.Empty(await ApprovalsAsync());
+        await UntilStatusAsync("restart-signers", "[]", 200);
+        Assert.Equal(4, group.Members.Members.Count);
+
+        Engine second = cluster[2].GetRequiredService<Engine>();
+        await Task.WhenAll(
+            UntilStatusAsync("remove", """["4"]""", 200),
+            UntilAsync(async () => (await second.ChangeReplicasAsync([], [4])).Outcome == Outcome.Committed));
+        Assert.Equal(3, group.Members.Members.Count);
+
+        // Three members tolerate no fault, so one approval is enough.
+        await UntilStatusAsync("add", add, 200);
+        Assert.Equal(4, group.Members.Members.Count);
+
+        async Task<JsonArray> ApprovalsAsync() =>
+            (await SendAsync(cluster, "members", null)).Reply!["approvals"]!.AsArray();
+
+        Task UntilStatusAsync(string command, string body, int status) =>
+            UntilAsync(async () => (await SendAsync(cluster, command, body)).Status == status);
     }
 
     private static string TokenFile(HostCluster cluster) => Path.Combine(cluster.Root, "token");

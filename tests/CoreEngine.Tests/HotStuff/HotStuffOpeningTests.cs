@@ -55,14 +55,14 @@ public class HotStuffOpeningTests
     }
 
     [Fact]
-    public async Task Changing_or_recovering_all_groups_at_once_is_refused()
+    public async Task Adding_without_a_key_and_forced_recovery_are_refused()
     {
         await using var cluster = new SignedCluster();
         await cluster.StartAsync(1);
         Engine engine = cluster.Engine(1);
 
         ReplicaChangeResult[] results =
-            [await engine.ChangeReplicasAsync([], [2]), await engine.ForceRecoverAsync(true)];
+            [await engine.ChangeReplicasAsync([new(5, cluster.Address(5))], []), await engine.ForceRecoverAsync(true)];
 
         Assert.All(results, static result => Assert.Equal(Outcome.Refused, result.Outcome));
         Assert.All(results, static result => Assert.Contains("HotStuff", result.Message, StringComparison.Ordinal));

@@ -3,7 +3,9 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
+using CoreEngine.Cli.Workload;
 using CoreEngine.Nemesis.Cluster;
+using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Upgrade;
 
@@ -38,6 +40,50 @@ internal sealed class HotStuffUpgradeRun
         string verdict = await stage.JudgeAsync();
         await run._overwrites.VerifyAsync();
         return $"{verdict}; {await SignatureAudit.RunAsync(stage.Cluster, stage.Scratch)}";
+    }
+
+    /// <summary>Lets the release fill all volumes with log, and requires this build to free them.</summary>
+    internal static async Task RecoverFullDisksAsync(string releasedTool, Action<string> say)
+    {
+        if (Needs.Missing(Need.MemoryDisk) is { } reason)
+        {
+            say($"skipped full disks: {reason}");
+            return;
+        }
+
+        using var stage = new Stage();
+        NemesisCluster cluster = await stage.StartReplicasAsync(ClusterShape.WithDefaultOptions() with
+        {
+            Tool = releasedTool,
+            Replicas = 4,
+            IsHotStuff = true,
+            SegmentBytes = 2 << 20,
+            DataPlace = id => stage.Make(() => new MemoryDisk(stage.Scratch, $"disk-{id}", 12)).Path,
+        });
+        string[] write = ["SET", "large", new string('x', 100_000)];
+        using (RespConnection connection = await cluster.ConnectAsync(cluster.Replica(1)))
+        {
+            RespReply reply;
+            do
+            {
+                reply = await connection.CallAsync(write);
+            }
+            while (reply.String?.Contains("free space", StringComparison.Ordinal) != true);
+        }
+
+        await cluster.KillAllAsync();
+        foreach (ServerProcess replica in cluster.Replicas)
+        {
+            replica.Tool = null;
+        }
+
+        await cluster.StartAllAsync();
+        for (int i = 0; i < 80; i++)
+        {
+            await cluster.CallAsync(cluster.Replicas[i % cluster.Replicas.Count], write);
+        }
+
+        say("this build freed the volumes that the release had filled");
     }
 
     private async Task UpgradeAsync(Action<string> say)

@@ -36,7 +36,13 @@ internal sealed class UpgradeRun
     internal static async Task<string> RunAsync(string releasedTool, Action<string> say)
     {
         (string raft, bool hasHotStuff) = await RunRaftAsync(releasedTool, say);
-        return hasHotStuff ? $"Raft: {raft}. HotStuff: {await HotStuffUpgradeRun.RunAsync(releasedTool, say)}" : raft;
+        if (!hasHotStuff)
+        {
+            return raft;
+        }
+
+        await HotStuffUpgradeRun.RecoverFullDisksAsync(releasedTool, say);
+        return $"Raft: {raft}. HotStuff: {await HotStuffUpgradeRun.RunAsync(releasedTool, say)}";
     }
 
     private static async Task<(string Verdict, bool HasHotStuff)> RunRaftAsync(string releasedTool, Action<string> say)

@@ -20,6 +20,12 @@ internal sealed class SimulatedDisk(PageArena arena)
     /// <summary>Bytes that may still be added before the disk is full.</summary>
     internal long BytesFree { get; set; } = long.MaxValue;
 
+    /// <summary>The size of the volume, or null. Only deleting files frees space on it.</summary>
+    internal long? CapacityBytes { get; set; }
+
+    /// <summary>How often a file could not grow because of <see cref="CapacityBytes"/>.</summary>
+    internal long Overflows { get; private set; }
+
     /// <summary>Whether segment files can be recycled while the disk is full. If not, as with copy-on-write, deleting
     /// old segments does not help and the log stays full.</summary>
     internal bool RecyclesWhenFull { get; set; }
@@ -50,6 +56,15 @@ internal sealed class SimulatedDisk(PageArena arena)
         }
 
         return 0;
+    }
+
+    /// <summary>Checks that the volume has space for a file to reach a length, and counts it if not.</summary>
+    internal bool TryGrow(SimulatedFile file, long length)
+    {
+        bool fits = CapacityBytes is null || length <= file.Length
+            || _names.Values.Sum(static each => each.Length) + length - file.Length <= CapacityBytes;
+        Overflows += fits ? 0 : 1;
+        return fits;
     }
 
     internal SimulatedFile? Find(string name) => _names.GetValueOrDefault(name);

@@ -215,6 +215,8 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
                 return disk.Faults.TakeReadFailure()
                     ? -Errno.Io
                     : file.Read(op.Offset, new Span<byte>((void*)op.Buffer, op.Length));
+            case IoKind.Write or IoKind.Zero when !disk.TryGrow(file, op.Offset + op.Length):
+                return -Errno.NoSpace;
             case IoKind.Write:
                 return Write(op, file);
             case IoKind.Sync:

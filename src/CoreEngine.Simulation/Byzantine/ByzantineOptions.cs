@@ -29,6 +29,11 @@ internal sealed record ByzantineOptions
 
     public long ScrubBytesPerSecond { get; init; }
 
+    /// <summary>The IDs of the replicas whose volumes hold only <see cref="VolumeBytes"/>.</summary>
+    public IReadOnlyList<uint> SmallVolumes { get; init; } = [];
+
+    public long VolumeBytes { get; init; }
+
     public SnapshotOptions Snapshots { get; init; } = WorldOptions.NoSnapshots;
 
     internal static ByzantineOptions Draw(Prng random)
@@ -39,6 +44,8 @@ internal sealed record ByzantineOptions
 
         // Replica 1 leads first, so it is faulty more often than the others.
         uint first = random.Chance(1, 3) ? 1 : (uint)random.Between(1, members);
+        uint[] ids = [.. Enumerable.Range(1, members + spares).Select(static id => (uint)id)];
+        uint[] small = random.Pick<uint[]>([[], [], ids, [.. ids.Where(_ => random.Chance(1, 2))]]);
         return new ByzantineOptions
         {
             Seed = random.Next(),
@@ -50,9 +57,12 @@ internal sealed record ByzantineOptions
             DigestEvery = random.Pick([32, 256, 4096]),
             IsInline = random.Chance(2, 3),
             ScrubBytesPerSecond = random.Pick([0, 0, 4 << 20]),
+            SmallVolumes = small,
+            VolumeBytes = random.Pick([4, 5, 6]) << 20,
             Snapshots = WorldOptions.NoSnapshots with
             {
-                LogBytes = random.Pick([0, 32 << 10, 256 << 10]),
+                // A small volume needs snapshots, but may fill up long before their threshold.
+                LogBytes = random.Pick([small.Length > 0 ? 1 << 30 : 0, 32 << 10, 256 << 10]),
                 KeptLogBytes = random.Pick([0, 64 << 10]),
             },
         };

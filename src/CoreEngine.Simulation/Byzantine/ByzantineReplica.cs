@@ -28,6 +28,7 @@ internal sealed class ByzantineReplica : IDisposable
         Keys = SimulatedSignatures.Keys(id, world.InitialMembers);
         CreateMachine = () => new JournalMachine { InlineSafe = world.Options.IsInline };
         Disk = new SimulatedDisk(world.Memory.Pages);
+        Disk.CapacityBytes = world.Options.SmallVolumes.Contains(id) ? world.Options.VolumeBytes : null;
         Ring = new SimulatedRing(Disk, random, () => world.Now, new DiskTiming());
         SegmentedLog.Format(Ring, new LogIdentity(world.Cluster, id, address), CreateLogOptions());
     }
@@ -94,7 +95,8 @@ internal sealed class ByzantineReplica : IDisposable
     public override string ToString() => $"{Address}{(IsHonest ? "" : $" (faulty {Id})")}: " + (!IsRunning
         ? "down"
         : $"epoch {Status.Epoch}, term {Status.Term}, height {Status.Height}, voting {Status.IsVoting}, "
-            + $"{Group.Frontiers}, {Status.Dropped}, disk {Disk.Faults.Harm} {Group.Fault?.Reason}");
+            + $"{Group.Frontiers}, {Status.Dropped}, disk {Disk.Faults.Harm}, {Disk.Overflows} overflows "
+            + $"{Group.Fault?.Reason}");
 
     /// <summary>Recovers from the disk. Only a corrupt or full disk may keep the replica down.</summary>
     internal void Start()
@@ -134,7 +136,7 @@ internal sealed class ByzantineReplica : IDisposable
         Dispose();
     }
 
-    internal void AddKey() => Keys.AddSigner(SimulatedSignatures.Signer(Id, ++_keyGeneration));
+    internal MemberKey AddKey() => Keys.AddSigner(SimulatedSignatures.Signer(Id, ++_keyGeneration));
 
     /// <summary>Schedules a turn after a call from outside the loop.</summary>
     internal void Wake()

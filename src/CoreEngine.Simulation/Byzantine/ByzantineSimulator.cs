@@ -41,6 +41,8 @@ internal static class ByzantineSimulator
 
         world.Count("simulated seconds", world.Now / ByzantineWorld.Second);
         world.Count("reconfigurations", (long)(world.History.Ring?.Epoch ?? 1) - 1);
+        world.Count("volumes filled", world.Replicas.Count(static replica => replica.Disk.Overflows > 0));
+        world.Count("runs with all volumes filled", world.Replicas.All(static each => each.Disk.Overflows > 0) ? 1 : 0);
         world.Count("dishonest frames received", world.Honest.Sum(static replica => replica.LiesReceived.Sum()));
         return new ByzantineResult(options.Seed, failure, world.Trace.Hash, world.Trace.Events, world.Counts);
     }
@@ -84,20 +86,30 @@ internal static class ByzantineSimulator
 
     private static bool IsCommitted(Receipt receipt) => receipt.Outcome == Outcome.Committed;
 
-    /// <summary>The latest command must be provable from the initial keys, unless it has left the log.</summary>
+    /// <summary>The latest command must be provable from the initial keys. Each attempt writes another, in case
+    /// this one has left the log.</summary>
     private static void RequireProof(ByzantineWorld world, ByzantineReplica replica)
     {
-        (ulong index, ulong value) = world.History.Entries is [.., var latest] ? latest : default;
-        Require(world, replica, "a proof", () => replica.Group.GetProofAsync(new(1, 0, 0, index)).AsTask(), result =>
+        Dictionary<ulong, ulong> requested = [];
+        Task<ProofResult> ProveLatestAsync()
+        {
+            (ulong index, ulong value) = world.History.Entries[^1];
+            requested[index] = value;
+            _ = world.Clients.WriteAsync(replica);
+            return replica.Group.GetProofAsync(new(1, 0, 0, index)).AsTask();
+        }
+
+        Require(world, replica, "a proof", ProveLatestAsync, result =>
         {
             if (result.Proof is null)
             {
-                return index <= replica.Group.Frontiers.Trimmed || replica.Disk.Faults.IsHarmed;
+                return replica.Disk.Faults.IsHarmed;
             }
 
             bool isValid = result.Proof.TryVerify(replica.Keys.Trusted, out VerifiedCommit? commit, out string? error)
-                && commit.Index == index && CommandEnvelope.ValueOf(commit.Command.Span) == value;
-            world.Check(isValid, $"false proof: command {value} at index {index}: {error}");
+                && requested.TryGetValue(commit.Index, out ulong value)
+                && CommandEnvelope.ValueOf(commit.Command.Span) == value;
+            world.Check(isValid, $"false proof: index {commit?.Index}: {error}");
             world.Count("proofs");
             return true;
         });

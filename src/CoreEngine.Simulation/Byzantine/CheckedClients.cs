@@ -45,6 +45,11 @@ internal sealed class CheckedClients(ByzantineWorld world)
         }
 
         world.Count(receipt.IsRepeat ? "writes repeated" : $"writes {receipt.Outcome}");
+        if (receipt.Refusal.Code is RefusalCode.LogFull or RefusalCode.InvalidCommand)
+        {
+            world.Count($"writes Refused with {receipt.Refusal.Code}");
+        }
+
         world.History.Observe(replica);
         world.Check(receipt.Outcome != Outcome.Acknowledged, $"false receipt: command {value}: {receipt}");
         if (receipt.Outcome == Outcome.Committed)

@@ -4,7 +4,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation.Byzantine;
 
-/// <summary>Injects process, network, clock and disk faults into honest and faulty replicas alike.</summary>
+/// <summary>Injects process, network, clock, validator and disk faults into honest and faulty replicas alike.</summary>
 internal sealed class EnvironmentFaults(ByzantineWorld world, Prng random)
 {
     private const long Millisecond = ByzantineWorld.Millisecond;
@@ -21,6 +21,9 @@ internal sealed class EnvironmentFaults(ByzantineWorld world, Prng random)
         PowerLossEverywhere,
         Pause,
         ClockStep,
+        WrongClock,
+        WrongClockEverywhere,
+        ValidatorChange,
         Partition,
         Isolation,
         OneWayLink,
@@ -28,6 +31,7 @@ internal sealed class EnvironmentFaults(ByzantineWorld world, Prng random)
         SlowDisk,
         FailedSync,
         FullDisk,
+        FullDiskEverywhere,
         Corruption,
     }
 
@@ -37,16 +41,20 @@ internal sealed class EnvironmentFaults(ByzantineWorld world, Prng random)
         Kind[] kinds = [Kind.Partition, .. Enum.GetValues<Kind>().Where(_ => random.Chance(1, 2))];
         world.Repeat(random, random.Pick([200, 500, 1500]) * Millisecond, () => Inject(random.Pick(kinds)));
         world.Repeat(random, 500 * Millisecond, RestartStopped);
+        foreach (ByzantineReplica replica in world.Replicas.Where(_ => kinds.Contains(Kind.ValidatorChange)))
+        {
+            replica.RejectedLength = random.Pick([0, Workload.DisputedLength]);
+        }
     }
 
-    /// <summary>Ends all faults. Corrupt bytes stay corrupt.</summary>
+    /// <summary>Ends all faults. Corrupt bytes, small volumes and differing validators remain.</summary>
     internal void Heal()
     {
         _isHealed = true;
         HealNetwork();
         foreach (ByzantineReplica replica in world.Replicas)
         {
-            (replica.Ring.FailAfter, replica.Disk.BytesFree) = (-1, long.MaxValue);
+            (replica.Ring.FailAfter, replica.Disk.BytesFree, replica.WallOffsetNs) = (-1, long.MaxValue, 0);
         }
 
         world.StartAll();
@@ -84,6 +92,17 @@ internal sealed class EnvironmentFaults(ByzantineWorld world, Prng random)
             case Kind.ClockStep:
                 replica.WallOffsetNs = random.Between(-10_000, 10_000) * Millisecond;
                 world.After(durationNs, () => replica.WallOffsetNs = 0);
+                break;
+            case Kind.WrongClock or Kind.WrongClockEverywhere:
+                // Beyond MaxClockSkew, and often until the faults end.
+                long offsetNs = random.Pick([-1, 1]) * random.Pick([6, 30, 3600]) * ByzantineWorld.Second;
+                ByzantineReplica[] struck = kind == Kind.WrongClock ? [replica] : world.Replicas;
+                Array.ForEach(struck, each => each.WallOffsetNs = offsetNs);
+                world.After(10 * durationNs, () => Array.ForEach(struck, static each => each.WallOffsetNs = 0));
+                break;
+            case Kind.ValidatorChange:
+                Crash(replica, losesPower: false, durationNs);
+                replica.RejectedLength = replica.RejectedLength == 0 ? Workload.DisputedLength : 0;
                 break;
             default:
                 Crash(replica, kind != Kind.Kill, durationNs);
@@ -126,9 +145,10 @@ internal sealed class EnvironmentFaults(ByzantineWorld world, Prng random)
             case Kind.FailedSync:
                 replica.Ring.FailAfter = random.Below(8);
                 break;
-            case Kind.FullDisk:
-                replica.Disk.BytesFree = 0;
-                world.After(3 * durationNs, () => replica.Disk.BytesFree = long.MaxValue);
+            case Kind.FullDisk or Kind.FullDiskEverywhere:
+                ByzantineReplica[] full = kind == Kind.FullDisk ? [replica] : world.Replicas;
+                Array.ForEach(full, static each => each.Disk.BytesFree = 0);
+                world.After(3 * durationNs, () => Array.ForEach(full, each => each.Disk.BytesFree = long.MaxValue));
                 break;
             default:
                 _ = replica.Disk.TryRot(random);

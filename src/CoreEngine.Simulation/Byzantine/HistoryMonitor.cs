@@ -16,6 +16,8 @@ internal sealed class HistoryMonitor(ByzantineWorld world)
     private readonly Dictionary<int, ulong> _digests = [];
     private readonly Dictionary<ulong, Digest> _epochs = [];
     private readonly HashSet<ulong> _refused = [];
+    private readonly HashSet<VerifyingKey> _usedKeys = [];
+    private readonly Dictionary<uint, VerifyingKey> _newestKeys = [];
     private readonly (JournalMachine? Machine, int Count, KeyRing? Ring)[] _seen =
         new (JournalMachine?, int, KeyRing?)[world.Ids.Length + 1];
 
@@ -100,6 +102,18 @@ internal sealed class HistoryMonitor(ByzantineWorld world)
         world.Check(
             ring.Epoch == 1 || Requested.Exists(members => members.SequenceEqual(ring.Members)),
             $"validity: no honest member requested epoch {ring.Epoch}");
-        Ring = Ring?.Epoch >= ring.Epoch ? Ring : ring;
+        if (Ring?.Epoch >= ring.Epoch)
+        {
+            return;
+        }
+
+        Ring = ring;
+        foreach (MemberKey member in ring.Members)
+        {
+            world.Check(
+                _usedKeys.Add(member.Key) || _newestKeys[member.Replica] == member.Key,
+                $"rotated key returned: replica {member.Replica} has a former key in epoch {ring.Epoch}");
+            _newestKeys[member.Replica] = member.Key;
+        }
     }
 }

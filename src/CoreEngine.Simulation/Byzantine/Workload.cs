@@ -5,14 +5,23 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Simulation.Hosting;
 
 namespace CoreEngine.Simulation.Byzantine;
 
 /// <summary>Random writes, reads, retries through other replicas, and membership and key changes.</summary>
 internal sealed class Workload(ByzantineWorld world, Prng random)
 {
+    private const int DisputedPadding = 77;
+
+    /// <summary>The length of the commands on which validators may disagree.</summary>
+    internal static readonly int DisputedLength = CommandEnvelope.Seal(0, new byte[DisputedPadding]).Length;
+
     private readonly List<(ulong Value, EntryIdentity Identity)> _retriable = [];
-    private readonly int _maxPadding = random.Pick([1, 1, 2000, 200_000]);
+
+    /// <summary>The reserve on a full volume suffices for commands of a 64th of a segment.</summary>
+    private readonly int _maxPadding =
+        world.Options.SmallVolumes.Count > 0 ? 16_000 : random.Pick([1, 1, 2000, 200_000]);
     private Task<Session>? _session;
     private ulong _sequence;
     private Member[] _wanted = [];
@@ -26,6 +35,11 @@ internal sealed class Workload(ByzantineWorld world, Prng random)
         if (world.Options.Spares > 0)
         {
             world.Repeat(random, ByzantineWorld.Second, Reconfigure);
+        }
+
+        if (random.Chance(1, 3))
+        {
+            world.Repeat(random, 2 * ByzantineWorld.Second, RotateTwoKeys);
         }
     }
 
@@ -60,7 +74,7 @@ internal sealed class Workload(ByzantineWorld world, Prng random)
             default:
                 // Twins can order one unkeyed command of theirs twice, which is not a violation.
                 ulong fresh = world.Clients.NextValue() | (replica.IsHonest ? 0 : HistoryMonitor.FaultyValues);
-                int padding = random.Chance(1, 16) ? random.Below(_maxPadding) : 0;
+                int padding = random.Chance(1, 8) ? random.Pick([random.Below(_maxPadding), DisputedPadding]) : 0;
                 _ = world.Clients.WriteAsync(replica, fresh, default, padding);
                 break;
         }
@@ -112,9 +126,38 @@ internal sealed class Workload(ByzantineWorld world, Prng random)
             ids.Add(random.Pick(world.Ids));
         }
 
-        random.Pick(Array.FindAll(world.Honest, replica => ids.Contains(replica.Id))).AddKey();
-        _wanted = [.. ids.Select(id => world[id].Member)];
-        _wantedAfterEpoch = ring.Epoch;
-        world.History.Requested.Add([.. _wanted.Select(static member => member.Key!)]);
+        uint rotated = random.Pick(Array.FindAll(world.Honest, replica => ids.Contains(replica.Id))).Id;
+        MemberKey KeyOf(uint id) => !world[id].IsHonest ? world[id].Keys.Member
+            : id == rotated || ring.IndexOf(id) < 0 ? world[id].AddKey()
+            : ring[ring.IndexOf(id)];
+        (_wanted, _wantedAfterEpoch) = (Request([.. ids.Select(KeyOf)]), ring.Epoch);
+    }
+
+    /// <summary>Two operators each rotate a key on half of the members, starting from the list that they see there.
+    /// </summary>
+    private void RotateTwoKeys()
+    {
+        if (IsStopped || world.History.Ring is not { } ring)
+        {
+            return;
+        }
+
+        ByzantineReplica[] members = [.. ring.Members.Select(key => world[key.Replica]).OrderBy(_ => random.Next())];
+        MemberKey[] keys = [.. members.Where(static each => each.IsHonest).Take(2).Select(each => each.AddKey())];
+        world.Count("concurrent key changes");
+        foreach ((int i, ByzantineReplica replica) in members.Where(static each => each.IsHealthy).Index())
+        {
+            MemberKey fresh = keys[i % keys.Length];
+            IReadOnlyList<MemberKey> seen = [.. replica.Driver.Ring.Members];
+            replica.Wake();
+            _ = replica.Group.ReconfigureAsync(
+                Request([.. seen.Select(key => key.Replica == fresh.Replica ? fresh : key)]));
+        }
+    }
+
+    private Member[] Request(MemberKey[] keys)
+    {
+        world.History.Requested.Add(keys);
+        return [.. keys.Select(static key => new Member { Replica = key.Replica, Key = key })];
     }
 }

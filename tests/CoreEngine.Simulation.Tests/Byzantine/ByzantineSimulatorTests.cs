@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Simulation.Byzantine;
@@ -77,6 +78,37 @@ public sealed class ByzantineSimulatorTests
         world[1].Crash(losesPower: true);
         world[1].Start();
         AssertViolation("honest equivocation", () => world.Commit(3));
+    }
+
+    [Fact]
+    public void OperatorsWhoRestoreARotatedKey_AreReported()
+    {
+        using ByzantineWorld world = Bft.Start();
+        Member[] Members() => [.. world.Replicas.Select(static replica => replica.Member)];
+        void Change(Member[] members)
+        {
+            world.History.Requested.Add([.. members.Select(static member => member.Key!)]);
+            Array.ForEach(world.Replicas, replica => replica.Group.ReconfigureAsync(members));
+            Array.ForEach(world.Replicas, static replica => replica.Wake());
+            world.RunFor(Bft.Second);
+        }
+
+        Member[] initial = Members();
+        world[2].AddKey();
+        Change(Members());
+        AssertViolation("rotated key returned", () => Change(initial));
+    }
+
+    [Fact]
+    public void ASmallVolume_HasSpaceAgainOnlyAfterAFileIsDeleted()
+    {
+        using var memory = new SimulationMemory();
+        var disk = new SimulatedDisk(memory.Pages) { CapacityBytes = 8192 };
+        disk.Create("old").Zero(0, 8192);
+        SimulatedFile next = disk.Create("next");
+        Assert.False(disk.TryGrow(next, 1));
+        Assert.True(disk.Delete("old"));
+        Assert.True(disk.TryGrow(next, 8192));
     }
 
     private static ByzantineResult Run(ulong seed, SimulationMemory? memory) =>

@@ -74,6 +74,13 @@ internal sealed class NemesisCluster : IDisposable
         ServerProcess replica, string[] command, Predicate<RespReply>? wanted = null)
     {
         using RespConnection connection = await ConnectAsync(replica);
+        return await CallAsync(replica, connection, command, wanted);
+    }
+
+    /// <summary>The same on an open connection.</summary>
+    internal static async Task<RespReply> CallAsync(
+        ServerProcess replica, RespConnection connection, string[] command, Predicate<RespReply>? wanted = null)
+    {
         long deadline = Environment.TickCount64 + (long)Patience.TotalMilliseconds;
         while (true)
         {

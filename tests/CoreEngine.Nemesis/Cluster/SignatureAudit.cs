@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
+using CoreEngine.Cli.Workload;
 using CoreEngine.Crypto;
 using CoreEngine.Model.Signing;
 using CoreEngine.Nemesis.Machine;
@@ -27,8 +28,12 @@ internal static class SignatureAudit
 
             string value = $"replica {replica.Replica}";
             Require((bool)(await AdminAsync("STATUS"))["voting"]!, $"{value} no longer votes");
-            _ = await cluster.CallAsync(replica, ["SET", "audit", value]);
-            var proof = CommitProof.Parse(BytesOf(await AdminAsync("PROOF")));
+
+            // PROOF proves its connection's last write, whatever other clients write meanwhile.
+            using RespConnection connection = await cluster.ConnectAsync(replica);
+            _ = await NemesisCluster.CallAsync(replica, connection, ["SET", "audit", value]);
+            RespReply reply = await NemesisCluster.CallAsync(replica, connection, ["CE.ADMIN", "PROOF"]);
+            var proof = CommitProof.Parse(BytesOf(JsonNode.Parse(reply.String!)!));
             Require(
                 proof.TryVerify(keys, out VerifiedCommit? commit, out string? error)
                     && commit.Command.Span.EndsWith(Encoding.ASCII.GetBytes(value)),

@@ -147,10 +147,10 @@ public class HotStuffGroupTests
         await cluster.AssertAppliedAsync([], 1, 2);
 
         Task<MembershipOutcome> alone = cluster[1].ReconfigureAsync(cluster.Members(1, 2));
-        await cluster.AssertAppliedAsync([], 1, 1);
+        await cluster.UntilAsync(() => cluster[1].PendingApprovals is [{ Replica: 1 }]);
         await cluster.ReconfigureAsync([.. cluster[1].Members.Members], 1);
         _ = cluster[2].ReconfigureAsync(cluster.Members(1, 2));
-        await cluster.AssertAppliedAsync([], 2, 2);
+        await cluster.UntilAsync(() => cluster[2].PendingApprovals is [{ Replica: 2 }]);
 
         Assert.Equal(Outcome.Unknown, (await alone).Outcome);
         Assert.Equal(1UL, cluster[2].HotStuffStatus?.Epoch);

@@ -1,12 +1,10 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
 using CoreEngine.HotStuff;
-using CoreEngine.Model;
 
 namespace CoreEngine;
 
@@ -46,13 +44,8 @@ public sealed partial class Group
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
     public Task<MembershipOutcome> ReconfigureAsync(
-        IReadOnlyList<Member> members, CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(members);
-        return _runtime.Driver is HotStuffDriver driver
-            ? ApproveAsync(driver, members, driver.Ledger.State.Roster, null, cancellationToken)
-            : RefuseChange(new Refusal(RefusalCode.NotSupportedByProtocol));
-    }
+        IReadOnlyList<Member> members, CancellationToken cancellationToken = default) =>
+        MembershipCalls.ApproveAsync(_runtime, members, cancellationToken);
 
     /// <summary>Approves the list that results from applying a change to a HotStuff group's current members. An
     /// approval that has not taken effect within the proposal timeout is withdrawn.</summary>
@@ -63,32 +56,8 @@ public sealed partial class Group
     /// <inheritdoc cref="ReconfigureAsync(IReadOnlyList{Member}, CancellationToken)" path="/exception"/>
     [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
     public Task<MembershipOutcome> ReconfigureAsync(
-        MembershipChange change, CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(change);
-        if (_runtime.Driver is not HotStuffDriver driver
-            || change is not { ElectionSize: null, CommitSize: null, StaysJoint: false, Leave: false })
-        {
-            return RefuseChange(new Refusal(RefusalCode.NotSupportedByProtocol));
-        }
-
-        // A replica that was just removed is accepted, because the other approvals may have sufficed.
-        LedgerState state = driver.Ledger.State;
-        Roster basis = state.Roster;
-        if (change.Remove.Where(id => basis.KeyOf(id) is null).Except(state.Removed).ToArray() is [uint unknown, ..])
-        {
-            return RefuseChange(new Refusal(RefusalCode.NoSuchMember, unknown));
-        }
-
-        uint[] replaced = [.. change.Remove, .. change.Set.Select(static member => member?.Replica ?? 0)];
-        if (change.Set.Any(member => member is not null && change.Remove.Contains(member.Replica)))
-        {
-            throw new ArgumentException("A replica is both set and removed. List it once.", nameof(change));
-        }
-
-        Member[] members = [.. basis.ToMembers().Where(member => !replaced.Contains(member.Replica)), .. change.Set];
-        return ApproveAsync(driver, members, basis, change, cancellationToken);
-    }
+        MembershipChange change, CancellationToken cancellationToken = default) =>
+        MembershipCalls.ApproveAsync(_runtime, change, cancellationToken);
 
     /// <summary>Votes to let a HotStuff group's members sign checkpoints although the previous members never endorsed
     /// them, because their keys are lost. It takes effect once every member has voted. From then on, verifiers and
@@ -97,36 +66,5 @@ public sealed partial class Group
     /// vote may stand.</returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public Task<MembershipOutcome> RestartSignersAsync(CancellationToken cancellationToken = default) =>
-        _runtime.Driver is not HotStuffDriver driver
-            ? RefuseChange(new Refusal(RefusalCode.NotSupportedByProtocol))
-            : RequestAtOnceAsync(
-                done => _runtime.Checkpoints!.Handover.Restart(
-                    () => done.SetResult(new(Outcome.Committed, driver.Ledger.State.EpochIndex, default)),
-                    _ => done.SetResult(new(Outcome.Unknown, 0, default))),
-                cancellationToken);
-
-    private static Task<MembershipOutcome> RefuseChange(Refusal refusal) =>
-        Task.FromResult(new MembershipOutcome(Outcome.Refused, 0, refusal));
-
-    private Task<MembershipOutcome> ApproveAsync(
-        HotStuffDriver driver,
-        IReadOnlyList<Member> members,
-        Roster basis,
-        MembershipChange? change,
-        CancellationToken cancellationToken)
-    {
-        var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, change);
-        return RequestAtOnceAsync(done => driver.Reconfigurations.Start(request, done), cancellationToken);
-    }
-
-    /// <summary>Does not wait for a pending handover of the signers, which the request may be meant to repair.
-    /// </summary>
-    private Task<MembershipOutcome> RequestAtOnceAsync(
-        Action<TaskCompletionSource<MembershipOutcome>> start, CancellationToken cancellationToken)
-    {
-        cancellationToken.ThrowIfCancellationRequested();
-        var done = new TaskCompletionSource<MembershipOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
-        _runtime.Inbox.Post(() => start(done), refusal => done.SetResult(new(Outcome.Refused, 0, refusal)));
-        return done.Task.WaitAsync(cancellationToken);
-    }
+        MembershipCalls.RestartSignersAsync(_runtime, cancellationToken);
 }

@@ -14,7 +14,11 @@ namespace CoreEngine.Simulation.Tests.Byzantine;
 /// <summary>A change of four HotStuff members is safe, or refused. Replicas 5 to 7 run but are not members.</summary>
 public sealed class MembershipTests : IDisposable
 {
-    private readonly ByzantineWorld _world = new(new ByzantineOptions { Spares = 3 });
+    private readonly ByzantineWorld _world = new(new ByzantineOptions
+    {
+        Spares = 3,
+        Snapshots = WorldOptions.NoSnapshots with { LogBytes = 64 * 1024, KeptLogBytes = 0 },
+    });
 
     public MembershipTests()
     {
@@ -56,10 +60,14 @@ public sealed class MembershipTests : IDisposable
     }
 
     [Fact]
-    public void A_change_that_keeps_too_few_endorsers_is_refused()
+    public void Three_members_warn_that_they_tolerate_no_fault_and_must_keep_two_endorsers()
     {
+        bool hasWarned = false;
+        _world.Trace.Writer = line => hasWarned |= line.Contains("tolerates no fault", StringComparison.Ordinal);
+
         Assert.Equal(Outcome.Committed, Change(new() { Remove = [4] }).Outcome);
 
+        Assert.True(hasWarned);
         Assert.Equal(new Refusal(RefusalCode.TooFewMembersKept, 1, 2), Change(new() { Remove = [2, 3] }).Refusal);
     }
 
@@ -100,18 +108,17 @@ public sealed class MembershipTests : IDisposable
     [Fact]
     public void New_members_fetch_a_snapshot_and_the_log_before_the_change_and_others_get_nothing()
     {
-        _world[1].Wake();
-        Assert.True(_world.Await(_world[1].Group.SnapshotAsync().AsTask()).IsTaken);
+        ulong large = _world.Commit(1, padding: 100_000).Coordinate.Index;
+        _world.RunUntil(() => _world.Replicas[..4].All(replica => replica.Group.Frontiers.Trimmed >= large));
         ulong index = _world.Commit(1).Coordinate.Index;
         _world[4].Crash();
-        Task<MembershipOutcome> alone = Approve(1, new() { Set = Members(5) });
-
-        _world.RunUntil(() => _world[1].Group.PendingApprovals.Count == 1);
-
-        Assert.True(_world[5].Group.Frontiers.Committed >= index);
-        Assert.Equal((1UL, 0UL), (_world[5].Status.Epoch, _world[6].Group.Frontiers.Committed));
+        Task<MembershipOutcome> first = Approve(1, new() { Set = Members(5) });
         _ = Approve(2, new() { Set = Members(5) });
-        Assert.Equal(Outcome.Committed, Await(alone).Outcome);
+
+        _world.RunUntil(() => _world[5].Group.Frontiers.Committed >= index);
+
+        Assert.Equal((1UL, 0UL), (_world[1].Status.Epoch, _world[6].Group.Frontiers.Committed));
+        Assert.Equal(Outcome.Committed, Await(first).Outcome);
     }
 
     [Fact]
@@ -193,7 +200,8 @@ public sealed class MembershipTests : IDisposable
             replica.Wake();
         }
 
-        _world.RunUntil(() => _world.Replicas[..4].All(static replica => replica.Status.Epoch == 2));
+        _world.RunUntil(() => _world.Replicas[..4].All(static replica =>
+            replica.Status.Epoch == 2 && replica.Group.Frontiers.Durable == replica.Group.Frontiers.Committed));
         RestartWithNewKeysOnly();
         Assert.Equal(RefusalCode.HandoverPending, Change(new() { Set = Members(5) }).Refusal.Code);
         Assert.All(_world.Ids[..3], id => Assert.Equal(Outcome.Unknown, Await(RestartSigners(id)).Outcome));

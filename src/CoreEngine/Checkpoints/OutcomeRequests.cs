@@ -105,7 +105,6 @@ internal sealed class OutcomeRequests(
     /// <returns>Null while the request has to wait.</returns>
     private ProofResult? Advance(Request request)
     {
-        ulong index = request.Coordinate.Index;
         ProofResult? commit = request.Commit.IsCompleted ? request.Commit.Result : null;
         if (commit is { Proof: null })
         {
@@ -124,20 +123,28 @@ internal sealed class OutcomeRequests(
             (request.Tally, request.Commit) = (null, Prove(request.Coordinate));
         }
 
+        return Collect(request, isLate: commit is not null && group.Shard.Now >= request.DeadlineNs) is { } refusal
+            ? new ProofResult(null, refusal)
+            : null;
+    }
+
+    /// <summary>Keeps a tally of the current signers going. Returns a refusal once it cannot succeed.</summary>
+    private Refusal? Collect(Request request, bool isLate)
+    {
+        ulong index = request.Coordinate.Index;
         if (index <= group.Frontiers.Applied && request.Tally?.HasQuorum != true
-            && request.Tally?.Ring != ledger.Signers.Ring && !TryCollect(request))
+            && request.Tally?.Ring != ledger.Signers.Ring && !TryStartTally(request))
         {
-            return new ProofResult(null, new Refusal(RefusalCode.OutcomeUnavailable, index));
+            return new Refusal(RefusalCode.OutcomeUnavailable, index);
         }
 
-        bool isLate = commit is not null && group.Shard.Now >= request.DeadlineNs;
         return isLate || request.Tally is { HasFailed: true }
-            ? new ProofResult(null, request.Tally?.Obstacle ?? new Refusal(RefusalCode.NoCheckpointQuorum, index))
+            ? request.Tally?.Obstacle ?? new Refusal(RefusalCode.NoCheckpointQuorum, index)
             : null;
     }
 
     /// <summary>Starts a tally of the current signers if there is room. False if the outcome is not known.</summary>
-    private bool TryCollect(Request request)
+    private bool TryStartTally(Request request)
     {
         _ = _collecting.Remove(request);
         request.Tally = null;
@@ -154,7 +161,8 @@ internal sealed class OutcomeRequests(
         }
 
         KeyRing ring = ledger.Signers.Ring;
-        request.Tally = new OutcomeTally(ring, Checkpoint.QuorumOf(ring, ledger.IsByzantine), index, outcome.ToArray());
+        int quorum = Checkpoint.QuorumOf(ring, ledger.IsByzantine);
+        request.Tally = new OutcomeTally(ring, quorum, index, outcome.ToArray());
         if (ring.IndexOf(group.Shard.Replica) is >= 0 and int own)
         {
             request.Tally.Add(own, signer.Sign(index));

@@ -20,8 +20,8 @@ public readonly record struct HotStuffStatus
     public int ToleratedFaults { get; init; }
 
     /// <summary>How many more faults the group tolerates now: <see cref="ToleratedFaults"/> less the members that are
-    /// unreachable, do not vote, have a wrong clock or appear in <see cref="Group.Evidence"/>. It is -1 if there are
-    /// too many of those.</summary>
+    /// unreachable, do not vote, have a wrong clock or a full disk, or appear in <see cref="Group.Evidence"/>. It is -1
+    /// if there are too many of those.</summary>
     public int RemainingFaults { get; init; }
 
     /// <summary>The messages dropped since the group was opened.</summary>

@@ -38,19 +38,19 @@ internal sealed class MemberHealth(GroupContext group, GroupLinks links, Evidenc
     {
         bool hasChanged = ring != _ring;
         (_ring, _members) = (ring, hasChanged ? new MemberState[ring.Count] : _members);
-        (int working, int honest) = (0, 0);
+        (int working, int reliable) = (0, 0);
         for (int i = 0; i < ring.Count; i++)
         {
             hasChanged |= Observe(ref _members[i], ConditionOf(ring, ring[i].Replica));
             if (_members[i].Reported == Condition.Working)
             {
                 working++;
-                honest += evidence.Accuses(ring[i].Key) ? 0 : 1;
+                reliable += evidence.Accuses(ring[i].Key) || IsFull(ring[i].Replica) ? 0 : 1;
             }
         }
 
         _working = working;
-        RemainingFaults = int.Max(honest - ring.Quorum, -1);
+        RemainingFaults = int.Max(reliable - ring.Quorum, -1);
         QuorumNs = working >= ring.Quorum ? _shard.Now : QuorumNs;
         if (hasChanged)
         {
@@ -70,6 +70,9 @@ internal sealed class MemberHealth(GroupContext group, GroupLinks links, Evidenc
         member = new MemberState(seen, sinceNs, isCertain ? seen : before);
         return member.Reported != before;
     }
+
+    private bool IsFull(uint replica) =>
+        replica == _shard.Replica ? _shard.IsLogFull : links.Find(replica) is { IsFull: true };
 
     private Condition ConditionOf(KeyRing ring, uint replica) =>
         replica != _shard.Replica && !(links.Find(replica)?.ValidUntilNs > _shard.Now) ? Condition.Unreachable

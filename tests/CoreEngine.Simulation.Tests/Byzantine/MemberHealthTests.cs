@@ -77,6 +77,21 @@ public sealed class MemberHealthTests
     }
 
     [Fact]
+    public void AFullDiskUsesUpAToleratedFault()
+    {
+        using ByzantineWorld world = Bft.Start();
+        world[4].Disk.BytesFree = 0;
+        for (int i = 0; i < 100 && !world[4].Loop.Shard.IsLogFull; i++)
+        {
+            world.Commit(2, padding: 100_000);
+        }
+
+        world.RunUntil(() => world.Replicas.All(replica => replica.Status.RemainingFaults == 0));
+        world[4].Disk.BytesFree = long.MaxValue;
+        world.RunUntil(() => world.Replicas.All(replica => replica.Status.RemainingFaults == 1));
+    }
+
+    [Fact]
     public void MembersThatDoNotVoteAreNoQuorum()
     {
         using ByzantineWorld world = Bft.Start();

@@ -60,25 +60,9 @@ internal static class StallExplainer
             return Report(ProgressCondition.Apply, failing == ProgressCondition.Apply ? nowNs - since : 0, pause);
         }
 
-        string? blocked = group.Problems.GetValueOrDefault(LogEvent.AwaitingSnapshot)
-            ?? group.Problems.GetValueOrDefault(LogEvent.QuorumBlocked);
-        if (blocked is not null && failing is not (ProgressCondition.Medium or ProgressCondition.Apply))
-        {
-            since = failing == ProgressCondition.Quorum ? since : sample.Core.QuorumContactNs;
-            return Report(ProgressCondition.Quorum, since == 0 ? 0 : nowNs - since, blocked);
-        }
-
-        ulong missing = sample.Core.MissingInitialMembers;
-        string? conflict = group.Configuration.Epoch == 0 ? group.BootstrapConflict : null;
-        bool isBootstrapping = missing != 0 || conflict is not null;
-        if (isBootstrapping && failing is ProgressCondition.Quorum or ProgressCondition.Authority)
-        {
-            string?[] causes = [conflict, missing != 0 ? BootstrapWait.Describe(group, missing) : null];
-            return Report(failing, nowNs - since, string.Join("; ", causes.OfType<string>()));
-        }
-
         long stalledNs = failing == ProgressCondition.None ? 0 : nowNs - since;
-        return Report(failing, stalledNs, Text(failing, at, status, sample));
+        return ExplainMembers(group, sample.Core, failing, since, nowNs)
+            ?? Report(failing, stalledNs, Text(failing, at, status, sample));
     }
 
     /// <summary>Returns the failing condition and when it began.</summary>
@@ -119,6 +103,30 @@ internal static class StallExplainer
         return isHeld || sample.IsLogFull || core.FullReplica != 0
             ? (ProgressCondition.Room, isHeld ? sample.QueueHeldSinceNs : sample.TurnNs)
             : (ProgressCondition.None, 0);
+    }
+
+    /// <summary>Names the members that keep the group from committing or from forming, if they are known.</summary>
+    private static ProgressReport? ExplainMembers(
+        GroupContext group, in CoreProgress core, ProgressCondition failing, long sinceNs, long nowNs)
+    {
+        string? blocked = group.Problems.GetValueOrDefault(LogEvent.AwaitingSnapshot)
+            ?? group.Problems.GetValueOrDefault(LogEvent.QuorumBlocked);
+        if (blocked is not null && failing is not (ProgressCondition.Medium or ProgressCondition.Apply))
+        {
+            sinceNs = failing == ProgressCondition.Quorum ? sinceNs : core.QuorumContactNs;
+            return Report(ProgressCondition.Quorum, sinceNs == 0 ? 0 : nowNs - sinceNs, blocked);
+        }
+
+        ulong missing = core.MissingInitialMembers;
+        string? conflict = group.Configuration.Epoch == 0 ? group.BootstrapConflict : null;
+        bool isBootstrapping = missing != 0 || conflict is not null;
+        if (isBootstrapping && failing is ProgressCondition.Quorum or ProgressCondition.Authority)
+        {
+            string?[] causes = [conflict, missing != 0 ? BootstrapWait.Describe(group, missing) : null];
+            return Report(failing, nowNs - sinceNs, string.Join("; ", causes.OfType<string>()));
+        }
+
+        return null;
     }
 
     private static ProgressReport Report(ProgressCondition failing, long forNs, string statement) =>

@@ -3,8 +3,10 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.HotStuff;
 
@@ -24,6 +26,7 @@ internal static class MembershipCalls
 
         Roster basis = driver.Ledger.State.Roster;
         var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, null);
+        WarnOfPriorities(group, members);
         return PostAsync(group, done => driver.Reconfigurations.Start(request, done), token);
     }
 
@@ -53,6 +56,7 @@ internal static class MembershipCalls
         uint[] replaced = [.. change.Remove, .. change.Set.Select(static member => member.Replica)];
         Member[] members = [.. basis.ToMembers().ExceptBy(replaced, static member => member.Replica), .. change.Set];
         var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, change);
+        WarnOfPriorities(group, members);
         return PostAsync(group, done => driver.Reconfigurations.Start(request, done), token);
     }
 
@@ -68,6 +72,16 @@ internal static class MembershipCalls
         void Vote(TaskCompletionSource<MembershipOutcome> done) => group.Checkpoints!.Handover.Restart(
             () => done.SetResult(new(Outcome.Committed, driver.Ledger.State.EpochIndex, default)),
             _ => done.SetResult(new(Outcome.Unknown, 0, default)));
+    }
+
+    /// <summary>A priority is not rejected, because 0.2.0 accepted it.</summary>
+    private static void WarnOfPriorities(GroupRuntime group, IEnumerable<Member> members)
+    {
+        foreach (Member member in members.Where(static member => member.Priority != Configuration.PriorityDefault))
+        {
+            string warning = $"the Priority of replica {member.Replica} has no effect: HotStuff's members lead in turn";
+            group.Inbox.Post(() => group.Context.Report(LogEvent.OptionIgnored, warning), static _ => { });
+        }
     }
 
     private static Task<MembershipOutcome> Refuse(Refusal refusal) =>

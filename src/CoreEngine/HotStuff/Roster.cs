@@ -130,8 +130,6 @@ internal sealed class Roster
             $"Replica {member.Replica} needs its own key. Set Member.Key to GroupKeys.Member of that replica.",
         not { Kind: MemberKind.Voter, Weight: 1, Domain: 0 } =>
             $"Replica {member.Replica} must be a voter of weight 1 without a failure domain in a HotStuff group.",
-        { Priority: not Configuration.PriorityDefault } =>
-            $"Replica {member.Replica} has a priority, but HotStuff's members lead in turn. Leave Priority unset.",
         { Address: { } address } when MemberAddress.IsWildcard(address) || address.Port == 0 =>
             $"Replica {member.Replica} has the address {address}. Use one that the other replicas can connect to.",
         _ => null,

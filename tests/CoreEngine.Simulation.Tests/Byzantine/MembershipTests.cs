@@ -177,11 +177,20 @@ public sealed class MembershipTests : IDisposable
     }
 
     [Fact]
+    public void A_priority_is_accepted_with_a_warning()
+    {
+        bool hasWarned = false;
+        _world.Trace.Writer = line => hasWarned |= line.Contains("Priority of replica 1", StringComparison.Ordinal);
+        _world[1].AddKey();
+
+        Assert.Equal(Outcome.Committed, Change(new() { Set = [_world[1].Member with { Priority = 200 }] }).Outcome);
+
+        Assert.True(hasWarned);
+    }
+
+    [Fact]
     public void Settings_that_HotStuff_would_ignore_are_refused()
     {
-        Member preferred = _world[1].Member with { Priority = 200 };
-
-        Assert.Throws<ArgumentException>(() => { _ = Approve(1, new() { Set = [preferred] }); });
         Assert.Throws<ArgumentException>(() => { _ = Approve(1, new() { Set = Members(4), Remove = [4] }); });
         Assert.Equal(RefusalCode.NotSupportedByProtocol, Change(new() { CommitSize = 2 }).Refusal.Code);
         Assert.Equal(new Refusal(RefusalCode.NoSuchMember, 9), Change(new() { Remove = [9] }).Refusal);

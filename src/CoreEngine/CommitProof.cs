@@ -59,10 +59,12 @@ public sealed class CommitProof
     }
 
     /// <summary>Verifies a replica's answer: that this command was applied and gave this reply.</summary>
+    /// <remarks>It accepts a proof from any group that has these keys. A lying replica can run the command in another
+    /// group, so compare <see cref="VerifiedCommit.Cluster"/> and <see cref="VerifiedCommit.Group"/>.</remarks>
     /// <param name="keys">As for <see cref="TryVerify"/>.</param>
     /// <param name="command">What the client sent. Make it unique, or an older proof can stand for it.</param>
     /// <param name="reply">What the replica answered.</param>
-    /// <param name="commit">What was proven. Check its cluster and group if the keys serve several.</param>
+    /// <param name="commit">What was proven.</param>
     /// <param name="error">Why the answer cannot be trusted.</param>
     public bool TryVerifyReply(
         TrustedKeys keys,

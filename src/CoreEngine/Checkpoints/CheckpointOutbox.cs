@@ -41,9 +41,12 @@ internal sealed class CheckpointOutbox(GroupContext group, ProposalQueue queue, 
     /// <summary>Returns whether a deadline has passed, and otherwise schedules a turn for it.</summary>
     internal bool HasReached(long timeNs)
     {
-        Deadline = timeNs > _shard.Now ? long.Min(Deadline, timeNs) : Deadline;
+        WakeAt(timeNs);
         return timeNs <= _shard.Now;
     }
+
+    /// <summary>Schedules a step for a time that is still to come.</summary>
+    internal void WakeAt(long timeNs) => Deadline = timeNs > _shard.Now ? long.Min(Deadline, timeNs) : Deadline;
 
     /// <summary>Returns whether the entry that a key identifies should be proposed now.</summary>
     internal bool IsDue(OutboxSlot slot, ulong key)

@@ -183,7 +183,7 @@ internal sealed class OutcomeRequests(
 
         request.RetryNs = long.Min(long.Max(2 * request.RetryNs, RetryNsMin), outbox.HeartbeatNs);
         request.AskAtNs = group.Shard.Now + request.RetryNs;
-        _ = outbox.HasReached(request.AskAtNs);
+        outbox.WakeAt(request.AskAtNs);
         KeyRing ring = request.Tally!.Ring;
         ReadOnlySpan<byte> query = OutcomeSigner.Encode(ring.Epoch, request.Coordinate.Index);
         for (int member = 0; member < ring.Count; member++)

@@ -125,7 +125,11 @@ internal sealed class GroupLinks(
 
     internal void LinkChanged(uint replica, bool isConnected)
     {
-        _ = !isConnected && Find(replica) is { } peer && Peers.Remove(peer);
+        if (!isConnected && Find(replica) is { } peer)
+        {
+            _ = Peers.Remove(peer);
+        }
+
         if (ledger.State.Ring.IndexOf(replica) >= 0)
         {
             Announce(replica);

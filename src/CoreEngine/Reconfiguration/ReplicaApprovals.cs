@@ -24,12 +24,14 @@ internal static class ReplicaApprovals
             return new(Outcome.Refused, $"Nothing was changed: {obstacle}.");
         }
 
+        string warning = string.Concat(remove.Except(MembersOf(groups).Select(static member => member.Replica))
+            .Select(static id => $" Replica {id} was not a member."));
         MembershipOutcome[] outcomes = await Task.WhenAll(groups.Select(
             group => group.ReconfigureAsync(Apply(group, set, remove), cancellationToken))).ConfigureAwait(false);
         string[] left = [.. groups.Zip(outcomes, Describe).OfType<string>()];
         if (left is [])
         {
-            return new(Outcome.Committed, $"Done. The change is in effect in {groups.Length} group(s).");
+            return new(Outcome.Committed, $"Done. The change is in effect in {groups.Length} group(s).{warning}");
         }
 
         string text = string.Join("; ", left.Take(3)) + (left.Length > 3 ? $" (and {left.Length - 3} more)" : "");
@@ -40,20 +42,46 @@ internal static class ReplicaApprovals
 
     private static string? FindObstacle(Group[] groups, IReadOnlyList<Member> set, IReadOnlyList<uint> remove)
     {
-        Member[] present = [.. groups.SelectMany(static group => group.Members.Members)];
-        bool hasKeysPerGroup = present.Where(member => !set.Any(it => it.Replica == member.Replica))
+        if (groups is [])
+        {
+            return "this replica is not a member of a HotStuff group. Make the call on those that are";
+        }
+
+        if (set.Select(member => FindObstacle(groups, member)).OfType<string>().FirstOrDefault() is { } obstacle)
+        {
+            return obstacle;
+        }
+
+        bool hasKeysPerGroup = MembersOf(groups).Where(member => !set.Any(it => it.Replica == member.Replica))
             .GroupBy(static member => member.Replica, static member => member.Key)
             .Any(static keys => keys.Distinct().Count() > 1);
-        return groups is [] ? "this replica is not a member of a HotStuff group. Make the call on those that are"
-            : set.FirstOrDefault(static it => it.Key is null) is { } keyless
-                ? $"replica {keyless.Replica} needs a key in a HotStuff group. Pass its .pub file with --key, or call "
-                    + "Engine.ApproveReplicasAsync with Member.Key"
-            : set.Count > 0 && hasKeysPerGroup
-                ? "the groups have different keys for one replica. Change each with Group.ReconfigureAsync"
-            : groups.FirstOrDefault(group => Apply(group, set, remove) is []) is { } emptied
-                ? $"group '{emptied.Name}' would lose its last member"
+        if (set.Count > 0 && hasKeysPerGroup)
+        {
+            return "the groups have different keys for one replica. Change each with Group.ReconfigureAsync";
+        }
+
+        Group? emptied = groups.FirstOrDefault(group => Apply(group, set, remove) is []);
+        return emptied is null ? null : $"group '{emptied.Name}' would lose its last member";
+    }
+
+    private static string? FindObstacle(Group[] groups, Member member)
+    {
+        if (member.Key is null)
+        {
+            return $"replica {member.Replica} needs a key in a HotStuff group. Pass its .pub file with --key, or call "
+                + "Engine.ApproveReplicasAsync with Member.Key";
+        }
+
+        bool isNewKey = MembersOf(groups).Any(it => it.Replica == member.Replica && it.Key != member.Key);
+        Group? without = groups.FirstOrDefault(group => group.Members.Members.All(it => it.Replica != member.Replica));
+        return isNewKey && without is not null
+            ? $"the new key would also add replica {member.Replica} to group '{without.Name}'. Change each of its "
+                + "groups with Group.ReconfigureAsync"
             : null;
     }
+
+    private static IEnumerable<Member> MembersOf(Group[] groups) =>
+        groups.SelectMany(static group => group.Members.Members);
 
     private static Member[] Apply(Group group, IReadOnlyList<Member> set, IReadOnlyList<uint> remove) =>
     [

@@ -59,6 +59,34 @@ public sealed class OutcomeTests
     }
 
     [Fact]
+    public async Task A_typed_rejection_is_proven_with_its_reason_and_cannot_pass_for_a_reply()
+    {
+        await using var cluster = new SignedCluster { Machine = static () => new Doubler() };
+        await cluster.StartAsync(1, 2, 3, 4);
+        TrustedKeys keys = cluster.Keys(1).Trusted;
+        ISerializer<long> json = Serializers.Json<long>(KeyedSumJson.Default);
+
+        CommitProof applied = await RunAsync(21, CommandStatus.Applied);
+        Assert.True(applied.TryVerifyTypedReply(keys, 21, json, 42, json, out _, out string? error), error);
+        Assert.False(applied.TryVerifyTypedReply(keys, 21, json, 43, json, out _, out _));
+
+        CommitProof rejected = await RunAsync(-1, CommandStatus.Rejected);
+        Assert.True(rejected.TryVerifyOutcome(keys, "-1"u8, out VerifiedCommit? commit, out error), error);
+        Assert.Equal("Rejected (negative)", commit.Outcome!.ToString());
+        Assert.False(rejected.TryVerifyReply(keys, "-1"u8, "negative"u8, out _, out _));
+        Assert.False(rejected.TryVerify(keys, out _, out error));
+        Assert.Contains("Rejected (negative)", error, StringComparison.Ordinal);
+
+        // Another replica than the proposer proves it, so the verdict comes from replicas where nobody waited.
+        async Task<CommitProof> RunAsync(long command, CommandStatus expected)
+        {
+            CommandResult<long> result = await cluster.RetryAsync(
+                async () => await cluster[1].As<Doubler>().ProposeAsync(command), it => it.Status == expected);
+            return await ProveAsync(cluster, 3, result.Receipt.Coordinate);
+        }
+    }
+
+    [Fact]
     public async Task One_member_with_other_replies_is_outvoted_and_is_told_why_it_has_no_proof()
     {
         int opened = 0;
@@ -213,6 +241,12 @@ public sealed class OutcomeTests
                 $"byte {i} is not covered");
             bytes[i] ^= 1;
         }
+    }
+
+    private sealed class Doubler() : StateMachine<long[], long, long>([], KeyedSumJson.Default)
+    {
+        protected override long Apply(long command, CommandContext context) =>
+            command >= 0 ? 2 * command : throw new CommandRejectedException("negative");
     }
 
     /// <summary>Replies with zeros: a unit of them for each count in the command's first byte.</summary>

@@ -88,6 +88,28 @@ public class HotStuffOperationTests
             (key, cluster.Address(5)), (group.Members.Members[^1].Key, group.Members.Members[^1].Address)));
     }
 
+    [Fact]
+    public async Task A_new_key_adds_its_replica_to_no_group_and_an_unknown_replica_is_named()
+    {
+        await using var cluster = new SignedCluster();
+        await cluster.StartAsync(1, 2, 3, 4);
+        Group[] small = await Task.WhenAll(cluster.Running.Select(id => cluster.Engine(id).OpenGroupAsync(
+            "small",
+            new RecordingMachine(),
+            GroupOptions.HotStuff(cluster.Keys(id), cluster.Protocol) with { Group = 2 }).AsTask()));
+        await Task.WhenAll(small[..2].Select(group => cluster.RetryAsync(
+            async () => await group.ReconfigureAsync(cluster.Members(1, 2, 3)),
+            static outcome => outcome.Outcome == Outcome.Committed)));
+
+        Member rotated = new() { Replica = 4, Key = cluster.Keys(4).AddSigner(cluster.NewKey()) };
+        ReplicaChangeResult rotation = await cluster.Engine(1).ApproveReplicasAsync([rotated], []);
+        Assert.Equal(Outcome.Refused, rotation.Outcome);
+        Assert.Contains("add replica 4 to group 'small'", rotation.Message, StringComparison.Ordinal);
+
+        ReplicaChangeResult typo = await ApproveAsync(cluster, 1, [], [44]);
+        Assert.EndsWith("Replica 44 was not a member.", typo.Message, StringComparison.Ordinal);
+    }
+
     private static Task<ReplicaChangeResult> ApproveAsync(
         SignedCluster cluster, uint at, Member[] set, uint[] remove, Outcome until = Outcome.Committed) =>
         cluster.RetryAsync(

@@ -62,6 +62,16 @@ internal sealed class BlockReferences
         }
     }
 
+    /// <summary>For a reader that passes every record. A reference whose block is corrupt stays as it is.</summary>
+    internal void ObserveOrRestore(ref RecordHeader header, ref ReadOnlySpan<byte> record, ulong batchLsn)
+    {
+        Observe(in header, record, batchLsn);
+        if (IsReference(in header))
+        {
+            _ = TryRestore(ref header, ref record);
+        }
+    }
+
     /// <summary>Replaces a reference by its entry, which is valid until the next call.</summary>
     /// <returns>False if its block was not observed. The arguments are then unchanged.</returns>
     internal bool TryRestore(ref RecordHeader header, ref ReadOnlySpan<byte> record)

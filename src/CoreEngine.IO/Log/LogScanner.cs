@@ -428,9 +428,7 @@ internal sealed class LogScanner(BlockingIo io, ILogScanObserver observer, LogOp
         int records = 0;
         while (_batch.TryNext(ref walked, out int position, out RecordHeader one, out ReadOnlySpan<byte> record))
         {
-            // A reference whose block is corrupt is passed on as it is.
-            _references.Observe(in one, record, lsn);
-            _ = BlockReferences.IsReference(in one) && _references.TryRestore(ref one, ref record);
+            _references.ObserveOrRestore(ref one, ref record, lsn);
             _observer.OnRecord(in one, record, lsn, lsn + (ulong)position);
             _tracker.OnRecord(in one);
             records++;

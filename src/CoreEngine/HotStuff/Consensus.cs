@@ -21,6 +21,7 @@ internal sealed class Consensus : IHotStuffHost
     private readonly Ledger _ledger;
     private readonly GroupLinks _links;
     private readonly OwnBatches _batches;
+    private readonly LogReserve _reserve;
     private readonly long[] _dropped;
     private readonly EvidenceStore _evidence;
     private ISigner? _signer;
@@ -29,6 +30,7 @@ internal sealed class Consensus : IHotStuffHost
     {
         (_shard, _group, _votes, _dropped, _evidence) = (shard, group, votes, dropped, driver.Evidence);
         (_writes, _ledger, _links, _batches) = (driver.Writes, driver.Ledger, driver.Links, driver.Batches);
+        _reserve = driver.Reserve;
         CreateCore();
     }
 
@@ -55,7 +57,8 @@ internal sealed class Consensus : IHotStuffHost
     public bool IsValidBatch(ReadOnlySpan<byte> body) =>
         CommandBatch.IsValid(body, _group.Options.Byzantine!.ValidateCommand, _group.Releases);
 
-    public bool IsDown(uint replica) => _links.HasQuorum && !_links.IsUpAndVoting(replica);
+    public bool IsDown(uint replica) =>
+        _links.HasQuorum && (!_links.IsUpAndVoting(replica) || _reserve.IsSuspended(replica));
 
     public bool Commit(in CommittedBlock block) => _ledger.Append(block, _batches);
 

@@ -38,10 +38,10 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         Batches = new OwnBatches(loop, group);
         Reads = new OrderedReads(loop.Shard, group.Context, Batches);
         Reconfigurations = new Reconfigurations(loop, group, this);
+        Reserve = new LogReserve(loop.Shard, group.Context, this, loop.Proposals.RingMemory);
         Consensus = new Consensus(loop.Shard, group, recovered.Votes, this, _dropped);
         CatchUp = new CatchUp(loop.Shard, group.Context, Links, Consensus);
         SyncServer = new SyncServer(loop.Shard, group, Links);
-        Reserve = new LogReserve(loop.Shard, group.Context, this, loop.Proposals.RingMemory);
         Health = new MemberHealth(group.Context, Links, Evidence);
         Probe = new LeaderProbe(group.Context, Links, Consensus, Batches);
         _sessions = new IdleSessions(loop.Shard, group);

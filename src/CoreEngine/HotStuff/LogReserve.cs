@@ -7,7 +7,8 @@ namespace CoreEngine.HotStuff;
 
 /// <summary>Keeps the last space of a full log for the snapshot that frees it, which needs log entries.</summary>
 /// <remarks>If a quorum has space, a full replica takes no blocks and downloads that quorum's next snapshot. Otherwise
-/// all members submit only checkpoint entries. A false report of a full disk does no more than silence would.</remarks>
+/// all members submit only checkpoint entries. A false report of a full disk does no more than silence or requests for
+/// snapshots would.</remarks>
 internal sealed class LogReserve(ShardContext shard, GroupContext group, HotStuffDriver driver, RingMemory memory)
 {
     private const int QueueBytes = 64 * 1024;
@@ -40,6 +41,9 @@ internal sealed class LogReserve(ShardContext shard, GroupContext group, HotStuf
         return false;
     }
 
+    /// <summary>Whether a member takes no blocks, because it is full and a quorum has space.</summary>
+    internal bool IsSuspended(uint replica) => _hasQuorumWithSpace && IsFull(replica);
+
     internal void Step()
     {
         if (_wasFull != shard.IsLogFull)
@@ -56,15 +60,18 @@ internal sealed class LogReserve(ShardContext shard, GroupContext group, HotStuf
             uint replica = ring[i].Replica;
             if (driver.Links.IsUpAndVoting(replica))
             {
-                bool isFull = replica == shard.Replica ? shard.IsLogFull : driver.Links.Find(replica)!.IsFull;
+                bool isFull = IsFull(replica);
                 withSpace += isFull ? 0 : 1;
                 full = isFull ? replica : full;
             }
         }
 
         _hasQuorumWithSpace = withSpace >= ring.Quorum;
-        driver.Writes.IsSuspended = shard.IsLogFull && _hasQuorumWithSpace;
-        FullReplica = shard.IsLogFull ? shard.Replica : _hasQuorumWithSpace || !driver.Links.HasQuorum ? 0 : full;
+        driver.Writes.IsSuspended = IsSuspended(shard.Replica);
+        bool needsFullPeer = driver.Links.HasQuorum && !_hasQuorumWithSpace;
+        FullReplica = shard.IsLogFull ? shard.Replica
+            : needsFullPeer ? full
+            : 0;
     }
 
     /// <summary>Submits the queued checkpoint entries, if they can commit.</summary>
@@ -78,4 +85,7 @@ internal sealed class LogReserve(ShardContext shard, GroupContext group, HotStuf
             _queue.Consume(entries.Length);
         }
     }
+
+    private bool IsFull(uint replica) =>
+        replica == shard.Replica ? shard.IsLogFull : driver.Links.Find(replica) is { IsFull: true };
 }

@@ -11,7 +11,7 @@ namespace CoreEngine.HotStuff;
 
 /// <summary>This replica's uncommitted batches and the proposals in them.</summary>
 /// <remarks>
-/// A batch is recognized by its bytes in a committed block. No message from a peer can complete or refuse a proposal.
+/// A batch is recognized by its bytes in a committed block. No message from a peer alone completes a proposal.
 /// To take a command back, an empty batch replaces all open ones. When it commits, those that have not committed never
 /// will, and they are signed again without the command.
 /// </remarks>
@@ -141,9 +141,12 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     private void SignAgain()
     {
         Expire();
-        for (int i = 0; _withdrawal is { Cause: var cause } && i < _submitted; i++)
+        if (_withdrawal is { Cause: var cause })
         {
-            _open[i].RemoveBlocked(cause, group);
+            for (int i = 0; i < _submitted; i++)
+            {
+                _open[i].RemoveBlocked(cause, group);
+            }
         }
 
         (_submitted, _withdrawal) = (0, null);

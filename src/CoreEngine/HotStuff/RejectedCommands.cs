@@ -81,7 +81,7 @@ internal sealed class RejectedCommands(
         ulong absent = 0;
         for (int member = 0; member < ring.Count; member++)
         {
-            absent |= links.IsUpAndVoting(ring[member].Replica) ? 0 : 1UL << member;
+            absent |= consensus.IsDown(ring[member].Replica) ? 1UL << member : 0;
         }
 
         var cause = new Blockade(absent, ring.Faults);

@@ -73,9 +73,32 @@ public sealed class FullDiskTests
         AssertAllWrite(world);
     }
 
-    private static ByzantineWorld Start(bool takesSnapshots, params uint[] small)
+    [Fact]
+    public void Rotation_DoesNotWaitForAMemberThatTakesNoBlocks()
     {
-        ByzantineWorld world = Bft.Start(new ByzantineOptions
+        using ByzantineWorld world = Start(new ByzantineOptions { RoundsPerLeader = 1 }, takesSnapshots: false, 4);
+        while (!world[4].Driver.Writes.IsSuspended)
+        {
+            world.Commit(1, Padding);
+        }
+
+        world.RunFor(Bft.Second);
+        for (int i = 0; i < 20; i++)
+        {
+            long start = world.Now;
+            world.Commit(1);
+            Assert.InRange(world.Now - start, 0, 90 * Bft.Millisecond);
+        }
+
+        Assert.True(world[4].Driver.Writes.IsSuspended);
+    }
+
+    private static ByzantineWorld Start(bool takesSnapshots, params uint[] small) =>
+        Start(new ByzantineOptions(), takesSnapshots, small);
+
+    private static ByzantineWorld Start(ByzantineOptions options, bool takesSnapshots, params uint[] small)
+    {
+        ByzantineWorld world = Bft.Start(options with
         {
             Snapshots = WorldOptions.NoSnapshots with { LogBytes = takesSnapshots ? 1 << 30 : 0 },
         });

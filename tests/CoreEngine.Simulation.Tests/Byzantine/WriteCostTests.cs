@@ -2,7 +2,6 @@ using System;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.IO.Log;
-using CoreEngine.Model;
 using CoreEngine.Simulation.Byzantine;
 using Xunit;
 

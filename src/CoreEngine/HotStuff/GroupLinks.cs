@@ -128,6 +128,7 @@ internal sealed class GroupLinks(
         if (!isConnected && Find(replica) is { } peer)
         {
             _ = Peers.Remove(peer);
+            CountQuorum();
         }
 
         if (ledger.State.Ring.IndexOf(replica) >= 0)

@@ -153,6 +153,11 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             Readiness.Update(canCommit, Links, Ring, _group.Suffix.LastIndex);
         }
 
+        if (Health.IsOutdated)
+        {
+            Health.Check(Ring);
+        }
+
         SyncServer.Step();
         Reconfigurations.Step(Obstacle);
         return false;

@@ -18,6 +18,7 @@ internal sealed class MemberHealth(GroupContext group, GroupLinks links, Evidenc
     private KeyRing? _ring;
     private MemberState[] _members = [];
     private int _working;
+    private bool _hadQuorum;
 
     private enum Condition
     {
@@ -33,9 +34,14 @@ internal sealed class MemberHealth(GroupContext group, GroupLinks links, Evidenc
     /// <summary>When a quorum of members last voted and had matching clocks.</summary>
     internal long QuorumNs { get; private set; }
 
-    /// <summary>Runs once per heartbeat, and allocates only after a change.</summary>
+    /// <summary>A quorum was gained or lost since the last check. Admission follows that at once, and the status
+    /// must agree with it.</summary>
+    internal bool IsOutdated => _hadQuorum != links.HasQuorum;
+
+    /// <summary>Runs once per heartbeat and when <see cref="IsOutdated"/>. Allocates only after a change.</summary>
     internal void Check(KeyRing ring)
     {
+        _hadQuorum = links.HasQuorum;
         bool hasChanged = ring != _ring;
         (_ring, _members) = (ring, hasChanged ? new MemberState[ring.Count] : _members);
         (int working, int reliable) = (0, 0);

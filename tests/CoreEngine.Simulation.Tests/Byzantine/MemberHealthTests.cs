@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Diagnostics;
+using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Simulation.Byzantine;
 using Xunit;
@@ -105,6 +106,35 @@ public sealed class MemberHealthTests
             "replica 3 does not vote, replica 4 does not vote", Explain(world, 1).Statement, StringComparison.Ordinal);
         IReadOnlyList<PeerStatus> peers = world.Await(world[1].Group.GetPeersAsync());
         Assert.Equal([true, false, false], peers.Select(peer => peer.IsVoting));
+    }
+
+    [Fact]
+    public void TheStatusNeverDeniesAQuorumThatAdmitsProposals()
+    {
+        using var world = new ByzantineWorld(new ByzantineOptions());
+        world[1].Start();
+        world[2].Start();
+        for (int round = 0; round < 3; round++)
+        {
+            world.RunUntil(() => Explain(world, 1).Failing == ProgressCondition.Quorum);
+            Assert.Equal(RefusalCode.TooFewReachable, world.Await(world.Clients.WriteAsync(world[1])).Refusal.Code);
+            world[3].Start();
+            world.RunUntil(() => world[1].Driver.Links.HasQuorum);
+            Assert.Equal((ProgressCondition.None, 0), (Explain(world, 1).Failing, world[1].Status.RemainingFaults));
+            world.CommitEverywhere();
+            world[3].Crash();
+        }
+    }
+
+    [Fact]
+    public void AProposalIsRefusedOnceAClosedLinkHasCostTheQuorum()
+    {
+        using ByzantineWorld world = Bft.Start();
+        world[3].Crash();
+        world[4].Crash();
+        world.RunUntil(() => world[1].Driver.Links.Peers.Count == 1);
+
+        Assert.Equal(RefusalCode.TooFewReachable, world.Await(world.Clients.WriteAsync(world[1])).Refusal.Code);
     }
 
     [Fact]

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using System.Security.Cryptography;
 using System.Threading.Tasks;
 using CoreEngine.Tests.Support;
 using CoreEngine.Yjs.Rooms;
@@ -233,11 +234,15 @@ public sealed class StorageTests
         await site.StartAsync(1);
         (Client writer, Client reader) = (await site.JoinAsync(1), await site.JoinAsync(1));
         volume.Fill();
+        List<byte[]> pastes = [];
         byte[] paste = [];
         for (int client = 1; !writer.IsClosed; client++)
         {
+            // Repetitive text would never fill the disk: its snapshots compress to almost nothing and free the log.
             Assert.InRange(client, 1, 40);
-            await writer.UpdateAsync(paste = Typing(new string('x', 1_000_000), client));
+            paste = Typing(Convert.ToBase64String(RandomNumberGenerator.GetBytes(750_000)), client);
+            pastes.Add(paste);
+            await writer.UpdateAsync(paste);
             await UntilAsync(() => writer.IsClosed || reader.Has(paste));
         }
 
@@ -250,5 +255,10 @@ public sealed class StorageTests
             .Counter("probe").AddAsync(1)).Outcome == Model.Outcome.Acknowledged);
         await (await site.JoinAsync(1)).UpdateAsync(paste);
         await UntilAsync(() => reader.Has(paste));
+
+        await site.StopAsync(1);
+        await site.StartAsync(1);
+        Client late = await site.JoinAsync(1);
+        Assert.All(pastes, stored => Assert.True(late.Has(stored)));
     }
 }

@@ -21,6 +21,8 @@ public sealed class CoreEngineBuilder
 
     internal Dictionary<string, Func<DocumentOptions, DocumentOptions>?> Documents { get; } = [];
 
+    internal Dictionary<string, Func<HotStuffOptions, HotStuffOptions>> HotStuff { get; } = [];
+
     internal Func<BackupSchedule, BackupSchedule>? Backups { get; private set; }
 
     internal HashSet<string> Names { get; } = [];
@@ -44,6 +46,20 @@ public sealed class CoreEngineBuilder
         Add(name, provider => provider.GetRequiredKeyedService<HostedGroup>(name).Group);
         Add(name, provider => provider.GetRequiredKeyedService<Group>(name).As<TMachine>());
         return this;
+    }
+
+    /// <summary>Changes a HotStuff group's options in code, for example to set
+    /// <see cref="HotStuffOptions.ValidateCommand"/>. The host does not start if the group uses Raft, except with the
+    /// in-memory engine for tests, which ignores these options.</summary>
+    /// <param name="name">A group that has been added.</param>
+    /// <param name="configure">Changes the options read from <c>Groups:name:HotStuff</c>.</param>
+    /// <exception cref="ArgumentException">There is no such group, or this was already called for it.</exception>
+    public CoreEngineBuilder ConfigureHotStuff(string name, Func<HotStuffOptions, HotStuffOptions> configure)
+    {
+        ArgumentNullException.ThrowIfNull(configure);
+        return Groups.ContainsKey(name) && HotStuff.TryAdd(name, configure)
+            ? this
+            : throw new ArgumentException($"Call this once for '{name}', after adding that group.", nameof(name));
     }
 
     /// <summary>Adds a document. Inject it as <see cref="HostedDocument"/>, with its name as the service key if there

@@ -141,9 +141,13 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         }
         else
         {
+            string remedy = settings.Groups.Values.Any(static group => group.Byzantine is not null)
+                ? "If the directory is lost, the replica needs a new key, which 'coreengine admin replace' approves. "
+                    + "For that or a first start,"
+                : $"Otherwise set {settings.Path}:FormatIfEmpty to true, or";
             throw new EngineOpenException(
                 $"The data directory {options.Directory} is not formatted. If this replica has run before, check that "
-                + $"its volume is mounted. Otherwise set {settings.Path}:FormatIfEmpty to true, or run 'coreengine "
+                + $"its volume is mounted. {remedy} run 'coreengine "
                 + $"format {options.Directory} --replica {options.Replica} --cluster "
                 + $"{options.Cluster?.ToString() ?? "ID"}'.");
         }

@@ -30,7 +30,7 @@ internal sealed class HostedGroup(Engine engine, Group group) : IAsyncDisposable
                 ? new HostedGroup(engine, await engine.OpenGroupAsync(name, machine, options).ConfigureAwait(false))
                 : throw new EngineOpenException(
                     $"Group '{name}' is stored with ID {ids[0]}, so ID {options.Group} would start an empty group. "
-                    + $"Set {settings.Path}:Groups:{name}:Group to {ids[0]}.");
+                    + $"Set {settings.Path}:Groups:{name}:Group to {ids[0]}{HostSettings.HintOfNewOptions(options)}.");
         }).GetAwaiter().GetResult();
     }
 }

@@ -33,6 +33,9 @@ public sealed record EngineOptions
     /// <exception cref="ArgumentException">It is neither an IP endpoint nor a valid host name and port.</exception>
     public EndPoint? Advertise { get; init => field = IO.Transport.PeerAddress.Normalize(value); }
 
+    /// <summary>Whether a host derived <see cref="Advertise"/> from its peers, and the user did not set it.</summary>
+    internal bool IsAdvertiseDerived { get; init; }
+
     /// <summary>The certificates for mutual TLS 1.3, set on all replicas or none. The default, null, uses plaintext and
     /// allows only loopback addresses, unless <see cref="TrustedNetwork"/> is set.</summary>
     public TransportSecurity? TransportSecurity { get; init; }

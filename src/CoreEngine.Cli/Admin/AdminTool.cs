@@ -68,7 +68,7 @@ internal static class AdminTool
         var index = Syntax.Option<ulong?>("--index", "The write's log index. Default: the latest write.");
         var file = Syntax.Required<string>("--out", "The file to create.");
         var outcome = new Option<bool>("--outcome") { Description = "Also proves a recent write's verdict and reply." };
-        var proof = new Command("proof", "Exports proof of a write, for 'verify-certificate'.")
+        var proof = new Command("proof", "Key-value server: exports proof of a write, for 'verify-certificate'.")
         {
             index, file, outcome,
         };
@@ -86,7 +86,7 @@ internal static class AdminTool
     private static Command Evidence()
     {
         var folder = Syntax.Option<string?>("--out", "Also exports the evidence to this directory.");
-        var evidence = new Command("evidence", "HotStuff: lists the members caught equivocating.") { folder };
+        var evidence = new Command("evidence", "Key-value server: lists the members caught equivocating.") { folder };
         evidence.SetAction((parsed, stop) => AskAsync(
             parsed, ["EVIDENCE"], reply => Exports.SaveEvidence(reply, parsed.GetValue(folder)), stop));
         return evidence;

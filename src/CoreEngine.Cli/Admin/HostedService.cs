@@ -34,7 +34,7 @@ internal sealed class HostedService : IDisposable
         }
 
         bool isPlain = url.Scheme == "http";
-        AdminConnection.Refuse(parsed, "a URL", "--password-file", "--key");
+        AdminConnection.Refuse(parsed, "a URL", "--password-file");
         AdminConnection.Refuse(parsed, "an http URL", isPlain ? ["--tls", "--tls-trust", "--tls-name"] : []);
         string? token = parsed.GetValue(AdminConnection.TokenFile) is { } file
             ? ClientSecurity.ReadPasswords(AdminConnection.TokenFile.Name, file)[0]

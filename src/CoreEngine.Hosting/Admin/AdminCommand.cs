@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Concurrent;
 using System.Globalization;
+using System.IO;
 using System.Linq;
 using System.Net;
 using System.Text.Json;
@@ -8,11 +9,14 @@ using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Channels;
 using System.Threading.Tasks;
+using CoreEngine.Crypto;
 using CoreEngine.Diagnostics;
+using CoreEngine.Hosting.Configuration;
 using CoreEngine.Hosting.Dashboard;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
 namespace CoreEngine.Hosting.Admin;
@@ -28,6 +32,7 @@ internal sealed class AdminCommand(
     private const string Lines = "application/x-ndjson";
 
     private static readonly SemaphoreSlim Rebuilding = new(1);
+    private static readonly Lock Reloading = new();
 
     /// <summary>The engine must never wait for a slow client.</summary>
     private readonly Channel<string> _progress =
@@ -55,10 +60,11 @@ internal sealed class AdminCommand(
         result["groups"] = page["groups"]!["rows"]!.DeepClone();
         result = name == "STATUS" ? result : new() { ["members"] = new JsonArray([.. engine.Members.Select(RowOf)]) };
         result["change"] = engine.PendingReplicaChange is { } change ? $"{change} ({change.Status})" : null;
-        if (name == "MEMBERS" && IsHotStuff)
+        if (IsHotStuff)
         {
             result["approvals"] = new JsonArray([.. engine.Groups.SelectMany(
-                static group => group.PendingApprovals, static (group, it) => (JsonNode)$"{group.Name}: {it}")]);
+                static group => group.PendingApprovals,
+                (group, it) => (JsonNode)$"{group.Name}: {(name == "STATUS" ? it.Summary : it.ToString())}")]);
         }
 
         await WriteAsync(result).ConfigureAwait(false);
@@ -131,6 +137,27 @@ internal sealed class AdminCommand(
         return message;
     }
 
+    private static (bool, string) ReloadKeys(HostSettings settings, GroupKeys keys)
+    {
+        if (!settings.KeyDirectories.TryGetValue(keys, out string? directory))
+        {
+            return (false, "its keys were given in code; call KeyFiles.Reload or GroupKeys.AddSigner there");
+        }
+
+        try
+        {
+            lock (Reloading)
+            {
+                KeyFiles.Reload(directory, keys);
+                return (true, $"the newest key is {keys.Member.Key}");
+            }
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            return (false, error.Message);
+        }
+    }
+
     private Task WriteAsync(JsonObject line)
     {
         if (!response.HasStarted)
@@ -150,6 +177,7 @@ internal sealed class AdminCommand(
         ("REPLACE", [var old, var id, var address, var key]) =>
             ApproveAsync([Joiner(id, address, key)], [Number(old)]),
         ("ROTATE-KEY", [var key]) => RotateAsync(KeyOf(key)),
+        ("RELOAD-KEYS", []) => ReloadKeysAsync(),
         ("WITHDRAW", []) => ApproveAsync([], []),
         ("RESTART-SIGNERS", []) => ForEachAsync(Select([]), RestartSignersAsync),
         ("ABANDON", []) when IsHotStuff => ApproveAsync([], []),
@@ -161,8 +189,8 @@ internal sealed class AdminCommand(
         _ => throw new FormatException(
             "a hosted service has only: status, members, add ID ADDRESS..., remove ID..., replace OLD NEW ADDRESS, "
             + "abandon, transfer ID MS [GROUP], snapshot [GROUP], rebuild GROUP, backup [stale], force-recover "
-            + "accept-data-loss, and with HotStuff a KEY after add or replace, rotate-key KEY, withdraw and "
-            + "restart-signers"),
+            + "accept-data-loss, reload-keys, and with HotStuff a KEY after add or replace, rotate-key KEY, withdraw "
+            + "and restart-signers. Its code exports proofs and evidence, with Group.GetProofAsync and Group.Evidence"),
     };
 
     private Task<string> ChangeAsync(string[] add, string[] remove) => EndAsync(engine.ChangeReplicasAsync(
@@ -175,6 +203,14 @@ internal sealed class AdminCommand(
     {
         Require(engine.Members.Any(it => it.Replica == key.Replica), Refused, $"replica {key.Replica} is not a member");
         return ApproveAsync([new() { Replica = key.Replica, Key = key }], []);
+    }
+
+    private Task<string> ReloadKeysAsync()
+    {
+        HostSettings settings = response.HttpContext.RequestServices.GetRequiredService<HostSettings>();
+        Group[] signed = [.. engine.Groups.Where(static group => group.Runtime.Options.Keys is not null)];
+        Require(signed.Length > 0, Refused, $"no group has keys; set {settings.Path}:Groups:NAME:Keys");
+        return ForEachAsync(signed, group => Task.FromResult(ReloadKeys(settings, group.Runtime.Options.Keys!)));
     }
 
     private async Task<string> AbandonAsync()

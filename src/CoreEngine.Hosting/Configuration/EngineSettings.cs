@@ -115,6 +115,7 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
         {
             Peers = [.. options.Peers.Where(peer => !ReferenceEquals(peer, self))],
             Advertise = options.Advertise ?? self.EndPoint,
+            IsAdvertiseDerived = options.Advertise is null,
             Listen = hasListen ? options.Listen
                 : self.EndPoint as IPEndPoint ?? new(local, ((DnsEndPoint)self.EndPoint).Port),
         };

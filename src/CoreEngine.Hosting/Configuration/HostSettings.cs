@@ -71,6 +71,9 @@ internal sealed class HostSettings
 
     internal Dictionary<string, DocumentOptions> Documents { get; } = [];
 
+    /// <summary>Where each group's keys were loaded from, unless they were given in code.</summary>
+    internal Dictionary<GroupKeys, string> KeyDirectories { get; } = [];
+
     internal static HostSettings Read(
         SettingsBinder binder,
         IConfigurationSection section,
@@ -90,7 +93,7 @@ internal sealed class HostSettings
         binder.RequireKnownKeys(section.GetSection(nameof(Documents)), builder.Documents.Keys);
         foreach ((string name, var configureGroup) in builder.Groups)
         {
-            settings.Groups[name] = settings.ReadGroup(name, configureGroup);
+            settings.Groups[name] = settings.ReadGroup(name, configureGroup, builder.HotStuff.GetValueOrDefault(name));
         }
 
         foreach ((string name, var configureDocument) in builder.Documents)
@@ -123,7 +126,13 @@ internal sealed class HostSettings
     internal static uint IdOf(string name) =>
         BinaryPrimitives.ReadUInt32BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name))) >> 2 | 1u << 30;
 
-    private GroupOptions ReadGroup(string name, Func<GroupOptions, GroupOptions>? configure)
+    /// <summary>Explains a conflict of IDs that no setting can resolve, because the callback discards it.</summary>
+    internal static string HintOfNewOptions(GroupOptions options) => options.Group != GroupOptions.Raft().Group ? ""
+        : ". If the group's callback returns new GroupOptions, it discards the ID and all other settings: return "
+            + "'options with { ... }' instead, and set HotStuffOptions with ConfigureHotStuff";
+
+    private GroupOptions ReadGroup(
+        string name, Func<GroupOptions, GroupOptions>? configure, Func<HotStuffOptions, HotStuffOptions>? tune)
     {
         IConfigurationSection section = _section.GetSection($"Groups:{name}");
         bool isHotStuff = _binder.Get<ProtocolName>(section.GetSection("Protocol")) == ProtocolName.HotStuff;
@@ -137,9 +146,14 @@ internal sealed class HostSettings
         else if (isHotStuff || options.Byzantine is not null)
         {
             _hotStuffGroups++;
+            options = tune is not null && options.Byzantine is { } it ? options with { Byzantine = tune(it) } : options;
+        }
+        else
+        {
+            _binder.Require(tune is null, section, "Protocol", "must be HotStuff, because of ConfigureHotStuff");
         }
 
-        Claim(options.Group, name, section.GetSection(nameof(options.Group)));
+        Claim(options.Group, name, section.GetSection(nameof(options.Group)), HintOfNewOptions(options));
         _binder.Require(
             options.Shard is not { } shard || (shard >= 0 && shard < Engine.Shards),
             section,
@@ -178,6 +192,7 @@ internal sealed class HostSettings
             if (directory is not null && Engine.Replica > 0)
             {
                 GroupKeys keys = KeyFiles.Load(directory, Engine.Replica);
+                KeyDirectories[keys] = directory;
                 return isHotStuff ? GroupOptions.HotStuff(keys, hotStuff) : GroupOptions.Raft(keys);
             }
         }
@@ -224,11 +239,12 @@ internal sealed class HostSettings
     private string? ReadPath(IConfigurationSection setting) =>
         _binder.Get<string>(setting) is { Length: > 0 } path ? _binder.FullPath(path) : null;
 
-    private void Claim(uint id, string name, IConfigurationSection setting)
+    private void Claim(uint id, string name, IConfigurationSection setting, string hint = "")
     {
         if (!_names.TryAdd(id, name))
         {
-            _binder.Fail(setting, $"is {id}, which is also the ID of '{_names[id]}'; set an ID for the newer of them");
+            _binder.Fail(
+                setting, $"is {id}, which is also the ID of '{_names[id]}'; set an ID for the newer of them{hint}");
         }
     }
 

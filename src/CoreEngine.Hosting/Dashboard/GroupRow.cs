@@ -40,6 +40,9 @@ internal sealed class GroupRow
 
     public string Role => IsDocument ? "Document" : _status.Role;
 
+    /// <summary>HotStuff only. Its terms start again in each epoch.</summary>
+    public ulong? Epoch => Group.HotStuffStatus?.Epoch;
+
     public ulong Term => Group.HotStuffStatus?.Term ?? _status.Term;
 
     public uint Leader => IsDocument ? 0 : _status.Leader;
@@ -53,12 +56,14 @@ internal sealed class GroupRow
 
     public GroupHealth Health => _progress.Failing switch
     {
+        ProgressCondition.None when Group.HasLeft => GroupHealth.Stalled,
         ProgressCondition.None => _problems.Count == 0 ? GroupHealth.Healthy : GroupHealth.Degraded,
         ProgressCondition.Stopped => GroupHealth.Stopped,
         _ => GroupHealth.Stalled,
     };
 
     public string Problem => Group.Fault?.Reason
+        ?? (Group.HasLeft ? "this replica was removed and receives no more writes; stop it, or add it again" : null)
         ?? string.Join("; ", _problems.Prepend(_progress.Statement).Where(static text => text is not "").Distinct());
 
     public long ProblemSeconds => (long)_progress.For.TotalSeconds;

@@ -79,8 +79,8 @@ internal sealed class Consensus : IHotStuffHost
 
         Log(
             LogEvent.VotingDisabled,
-            "this replica's key signed a vote that its log lacks, so the directory was restored or the key is used "
-            + "twice. It no longer votes; reconfigure the group with a new key for it");
+            "this replica's key signed a vote that its log lacks, so its directory was lost or restored, or the key "
+            + "is used twice. It no longer votes; reconfigure the group with a new key for it");
         _votes.Retire(_signer!.Key);
         Core.StopVoting();
     }
@@ -180,7 +180,8 @@ internal sealed class Consensus : IHotStuffHost
             Log(
                 LogEvent.VotingDisabled,
                 $"this replica does not vote in epoch {Ring.Epoch}, because its key for it is missing or retired. If "
-                + "this is the newest epoch, add that key or reconfigure the group with a new one");
+                + "this is the newest epoch, add that key or, if the directory was lost or restored, reconfigure the "
+                + "group with a new one");
         }
 
         var settings = new CoreOptions

@@ -105,7 +105,8 @@ internal sealed class HotStuffFactory : IProtocolFactory
             (engine.DiskStall is not null, nameof(engine.DiskStall), "BaseTimeout replaces a stalled leader"),
             (quiesce != TimeSpan.Zero && quiesce != EngineOptions.DefaultQuiesceAfter, nameof(engine.QuiesceAfter),
                 "idle groups keep sending heartbeats"),
-            (engine.Advertise is not null, nameof(engine.Advertise), "addresses change only by approval"),
+            (engine.Advertise is not null && !engine.IsAdvertiseDerived, nameof(engine.Advertise),
+                "addresses change only by approval"),
         ];
         foreach ((_, string option, string reason) in options.Where(static option => option.IsSet))
         {

@@ -115,12 +115,15 @@ internal sealed class MemberHealth(GroupContext group, GroupLinks links, Evidenc
         string[] clocks = [.. Having(Condition.WrongClock).Select(replica => DescribeClock(ring, replica))];
         string[] idle = [.. Having(Condition.NotVoting).Select(static replica => $"replica {replica} does not vote")];
         string[] down = [.. Having(Condition.Unreachable).Select(static id => $"replica {id} is unreachable")];
-        string tolerance = $"Further faults tolerated: {int.Max(RemainingFaults, 0)}";
+        string tolerance = RemainingFaults < 0
+            ? "The group has more faults than it tolerates"
+            : $"Further faults tolerated: {RemainingFaults}";
         Set(LogEvent.ClockSkewed, clocks, $"Synchronize the clocks to within MaxClockSkew. {tolerance}");
         Set(
             LogEvent.MemberNotVoting,
             idle,
-            $"Unless it is catching up, its key is missing or retired: load it or give it a new one. {tolerance}");
+            "Unless it is catching up, its key is missing or retired: load it, or give it a new one, as after a lost "
+            + $"directory. {tolerance}");
 
         // If too few members are even reachable, that is the cause, and the stall report names it.
         bool isBlocked = _working < ring.Quorum && ring.Count - down.Length >= ring.Quorum;

@@ -26,8 +26,20 @@ internal static class ReplicaApprovals
 
         string warning = string.Concat(remove.Except(MembersOf(groups).Select(static member => member.Replica))
             .Select(static id => $" Replica {id} was not a member."));
+        if (groups.Any(group => group.HotStuffStatus?.ToleratedFaults > 0 && Apply(group, set, remove).Length < 4))
+        {
+            warning += " Warning: fewer than four members tolerate no fault. Add members until there are four.";
+        }
+
         MembershipOutcome[] outcomes = await Task.WhenAll(groups.Select(
             group => group.ReconfigureAsync(Apply(group, set, remove), cancellationToken))).ConfigureAwait(false);
+        if (set.Count == 0 && remove.Count == 0 && outcomes.All(static it => it.Outcome != Outcome.Refused))
+        {
+            return outcomes.All(static it => it.Outcome == Outcome.Committed)
+                ? new(Outcome.Committed, "Done. This member has no pending approval.")
+                : new(Outcome.Unknown, "Not finished: this member's approvals may still stand. Repeat the command.");
+        }
+
         string[] left = [.. groups.Zip(outcomes, Describe).OfType<string>()];
         if (left is [])
         {
@@ -37,7 +49,7 @@ internal static class ReplicaApprovals
         string text = string.Join("; ", left.Take(3)) + (left.Length > 3 ? $" (and {left.Length - 3} more)" : "");
         return outcomes.All(static it => it.Outcome == Outcome.Refused)
             ? new(Outcome.Refused, $"Nothing was changed: {text}.")
-            : new(Outcome.Unknown, $"Not finished: {text}. 'admin withdraw' cancels this member's approvals.");
+            : new(Outcome.Unknown, $"Not finished: {text}. 'admin withdraw' cancels this member's approvals.{warning}");
     }
 
     private static string? FindObstacle(Group[] groups, IReadOnlyList<Member> set, IReadOnlyList<uint> remove)

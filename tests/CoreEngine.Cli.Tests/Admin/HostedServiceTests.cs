@@ -8,6 +8,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
+using CoreEngine.Crypto;
 using CoreEngine.Hosting;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -24,6 +25,9 @@ public sealed class HostedServiceTests : IDisposable
 
     private readonly ScratchDirectory _files = new();
     private readonly int[] _ports = FreePorts.Find(3);
+
+    /// <summary>If set, services that start later run HotStuff with this key directory.</summary>
+    private string? _keys;
 
     public HostedServiceTests() => File.WriteAllText(_files.Sub("token"), "0123456789abcdef\n");
 
@@ -82,6 +86,44 @@ public sealed class HostedServiceTests : IDisposable
         await ExpectAsync(0, "^result", ["admin", "force-recover", "--accept-data-loss", .. At(empty)]);
         await UntilAsync(async () => (await Sum(empty).QueryAsync(static sum => sum.Value)).Value == 5);
         await empty.StopAsync();
+    }
+
+    [Fact]
+    public async Task A_HotStuff_service_grows_and_rotates_a_key()
+    {
+        string keys = _keys = _files.Sub("keys");
+        foreach (uint replica in (uint[])[1, 2])
+        {
+            await ExpectAsync(0, "created", ["keys", "add", "--replica", $"{replica}", "--dir", keys]);
+            Engine.Format(_files.Sub($"{replica}"), new Model.ClusterId(4, 4), replica, 1 << 20);
+        }
+
+        File.Copy(Path.Combine(keys, "replica-1.pub"), Path.Combine(keys, "members.pem"));
+        await using WebApplication first = await StartAsync(1, "");
+        await UntilAsync(async () => (await Sum(first).ProposeAsync(5L)).Status == CommandStatus.Applied);
+        await using WebApplication second = await StartAsync(2, "", joins: true);
+        await UntilAsync(() =>
+            Sum(second).Group.ExplainProgress().Statement.Contains("not a member", StringComparison.Ordinal));
+
+        string[] joiner = ["2", $"127.0.0.1:{_ports[1]}", "--key", Path.Combine(keys, "replica-2.pub")];
+        await ApproveAsync(["add", .. joiner]);
+        await UntilAsync(async () => (await Sum(second).QueryAsync(static sum => sum.Value)).Value >= 5);
+        await ApproveAsync(["replace", "2", .. joiner]);
+
+        string next = Path.Combine(keys, "replica-1.2.pub");
+        await ExpectAsync(0, "created", ["keys", "add", "--replica", "1", "--dir", keys]);
+        await ExpectAsync(0, $"newest key is {KeyFiles.LoadMember(next).Key}", ["admin", "reload-keys", .. At(first)]);
+        await ApproveAsync(["rotate-key", next]);
+        Assert.Equal(KeyFiles.LoadMember(next), Sum(first).Group.Members.Members[0].Key);
+        await Task.WhenAll(first.StopAsync(), second.StopAsync());
+
+        // On a loaded machine a member may lag, which exits with 1.
+        Task ApproveAsync(string[] command) => UntilAsync(async () =>
+        {
+            ChildResult result = await AdminCalls.RunToolAsync(["admin", .. command, .. At(first)]);
+            Assert.True(result.ExitCode is 0 or 1, result.Errors);
+            return result.ExitCode == 0;
+        });
     }
 
     [Fact]
@@ -166,6 +208,14 @@ public sealed class HostedServiceTests : IDisposable
         settings["Replica"] = settings["Directory"] = $"{replica}";
         (settings["Cluster"], settings["FormatIfEmpty"], settings["Join"]) = (cluster, "true", $"{joins}");
         (settings["SegmentBytes"], settings["AdminTokenFile"], settings["DiskStall"]) = ("1048576", "token", "1d");
+        if (_keys is not null)
+        {
+            settings["FormatIfEmpty"] = settings["Join"] = settings["Cluster"] = null;
+            IConfigurationSection group = settings.GetSection($"Groups:{Name}");
+            (group["Protocol"], group["Keys"]) = ("HotStuff", _keys);
+            group["HotStuff:AllowUnauthenticatedPeers"] = "true";
+        }
+
         foreach (int peer in (int[])[replica, joins ? 1 : replica])
         {
             settings[$"Peers:{peer}"] = $"127.0.0.1:{_ports[peer - 1]}";

@@ -256,10 +256,13 @@ public sealed class AdminEndpointTests : IDisposable
         Assert.Equal(409, (await SendAsync(cluster, "add", """["5", "127.0.0.1:1"]""")).Status);
         Assert.Equal(400, (await SendAsync(cluster, "rotate-key", """["00"]""")).Status);
 
-        await UntilStatusAsync("remove", """["4"]""", 504);
+        Assert.Matches("tolerate no fault", await UntilStatusAsync("remove", """["4"]""", 504));
         await UntilAsync(async () => (await ApprovalsAsync()).Count == 1);
         Assert.Matches("^a: replica 1 approves list .*; 1 .*; 2 .*; 3 [^;]*$", $"{(await ApprovalsAsync())[0]}");
-        await UntilStatusAsync("withdraw", "[]", 200);
+        JsonNode shown = (await SendAsync(cluster, "status", null)).Reply!;
+        Assert.Matches(@"^a: replica 1 approves list \w+ \(remove 4\)$", $"{shown["approvals"]![0]}");
+        Assert.Equal(1, (int)shown["groups"]![0]!["epoch"]!);
+        Assert.Contains("no pending approval", await UntilStatusAsync("withdraw", "[]", 200), StringComparison.Ordinal);
         Assert.Empty(await ApprovalsAsync());
         await UntilStatusAsync("restart-signers", "[]", 200);
         Assert.Equal(4, group.Members.Members.Count);
@@ -269,6 +272,11 @@ public sealed class AdminEndpointTests : IDisposable
             UntilStatusAsync("remove", """["4"]""", 200),
             UntilAsync(async () => (await second.ChangeReplicasAsync([], [4])).Outcome == Outcome.Committed));
         Assert.Equal(3, group.Members.Members.Count);
+        Group removed = cluster.Group<Tally>(4).Group;
+        await UntilAsync(() => removed.HasLeft);
+        var row = new Dashboard.GroupRow(removed);
+        Assert.Equal(Dashboard.GroupHealth.Stalled, row.Health);
+        Assert.StartsWith("this replica was removed", row.Problem, StringComparison.Ordinal);
 
         // Three members tolerate no fault, so one approval is enough.
         await UntilStatusAsync("add", add, 200);
@@ -277,8 +285,29 @@ public sealed class AdminEndpointTests : IDisposable
         async Task<JsonArray> ApprovalsAsync() =>
             (await SendAsync(cluster, "members", null)).Reply!["approvals"]!.AsArray();
 
-        Task UntilStatusAsync(string command, string body, int status) =>
-            UntilAsync(async () => (await SendAsync(cluster, command, body)).Status == status);
+        async Task<string> UntilStatusAsync(string command, string body, int status)
+        {
+            (int Status, JsonNode? Reply) last = default;
+            await UntilAsync(async () => (last = await SendAsync(cluster, command, body)).Status == status);
+            return $"{last.Reply}";
+        }
+    }
+
+    [Fact]
+    public async Task Keys_that_cannot_be_reloaded_are_refused_with_the_cause()
+    {
+        await using HostCluster cluster = WithToken(1, static add => add.AddGroup<Tally>("a").AddGroup<SqlRunner>(
+            "b",
+            static _ => GroupOptions.HotStuff(
+                Crypto.Ed25519Keys.Generate(1)[0], new() { AllowUnauthenticatedPeers = true })));
+        await cluster.PrepareHotStuffAsync("a");
+        await cluster.StartAllAsync();
+        await File.WriteAllTextAsync(Path.Combine(cluster.Root, "replica-1.2.key"), "not a key");
+
+        string message = $"{(await SendAsync(cluster, "reload-keys", "[]")).Reply!["message"]}";
+        Assert.Matches("a: [^;]*replica-1.2.key", message);
+        Assert.Matches("b: its keys were given in code", message);
+        await HostCluster.CommitAsync(cluster.Group<Tally>(), new Add("a"));
     }
 
     private static string TokenFile(HostCluster cluster) => Path.Combine(cluster.Root, "token");

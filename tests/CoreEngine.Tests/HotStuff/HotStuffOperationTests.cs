@@ -58,6 +58,11 @@ public class HotStuffOperationTests
         await cluster.StopAsync(4);
         await cluster.StartAsync(4);
         await cluster.UntilAsync(() => IsLogged("for it is missing or retired"));
+        Assert.True(IsLogged("its directory was lost or restored") && IsLogged("if the directory was lost"));
+
+        await cluster.StopAsync(3);
+        await cluster.UntilAsync(() => cluster[1].Problems.Any(
+            static text => text.EndsWith("more faults than it tolerates", StringComparison.Ordinal)));
     }
 
     [Fact]

@@ -14,6 +14,10 @@ internal sealed class FullDisk(ShardContext shard)
     /// <summary>Snapshots that keep coming delay the log's next attempt by at most this.</summary>
     private const long DelayNsMax = 4_000_000_000;
 
+    /// <summary>A failing attempt writes up to a segment of zeroes, so the interval doubles up to this.</summary>
+    private const long IntervalNsMax = 2_000_000_000;
+
+    private long _intervalNs = ProposalTracker.PeriodNs;
     private bool _wasFull;
     private bool _wasBlocked;
     private long _failures;
@@ -34,6 +38,10 @@ internal sealed class FullDisk(ShardContext shard)
         if (log.IsOutOfSpace)
         {
             RetrySpares(log);
+        }
+        else
+        {
+            _intervalNs = ProposalTracker.PeriodNs;
         }
 
         if (shard.IsLogFull != _wasFull)
@@ -59,7 +67,8 @@ internal sealed class FullDisk(ShardContext shard)
 
         if (shard.Now >= _retryAtNs && !log.IsWriteBlocked)
         {
-            (_retriedAtNs, _retryAtNs) = (shard.Now, shard.Now + ProposalTracker.PeriodNs);
+            (_retriedAtNs, _retryAtNs) = (shard.Now, shard.Now + _intervalNs);
+            _intervalNs = long.Min(2 * _intervalNs, IntervalNsMax);
             log.RetrySpares();
         }
     }

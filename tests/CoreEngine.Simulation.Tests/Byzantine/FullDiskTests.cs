@@ -93,6 +93,26 @@ public sealed class FullDiskTests
         Assert.True(world[4].Driver.Writes.IsSuspended);
     }
 
+    [Fact]
+    public void AVolumeThatStaysFull_IsProbedEveryTwoSeconds()
+    {
+        using ByzantineWorld world = Start(takesSnapshots: false);
+        world[4].Disk.CapacityBytes = 0;
+        while (!world[4].Loop.Shard.Log.IsOutOfSpace)
+        {
+            world.Commit(1, Padding);
+        }
+
+        world.RunFor(5 * Bft.Second);
+        long before = world[4].Disk.Overflows;
+        world.RunFor(10 * Bft.Second);
+        Assert.InRange(world[4].Disk.Overflows - before, 4, 6);
+
+        world[4].Disk.CapacityBytes = null;
+        world.RunFor(3 * Bft.Second);
+        Assert.False(world[4].Loop.Shard.Log.IsOutOfSpace);
+    }
+
     private static ByzantineWorld Start(bool takesSnapshots, params uint[] small) =>
         Start(new ByzantineOptions(), takesSnapshots, small);
 

@@ -181,6 +181,16 @@ public class ValidationTests
     }
 
     [Fact]
+    public void A_full_queue_admits_the_batch_that_withdraws_it()
+    {
+        DropReason Offer(int counter) => _liar.Send(3, MessageType.HotStuffBatch, Forge.Batch(0, counter));
+        Assert.All(Enumerable.Range(1, BatchQueue.MaxBatches), it => Assert.Equal(DropReason.None, Offer(it)));
+        Assert.Equal(DropReason.OverBudget, Offer(BatchQueue.MaxBatches + 1));
+        Assert.Equal(DropReason.OverBudget, _liar.Send(3, MessageType.HotStuffBatch, Forge.BatchOfBoot(0, 2, 2)));
+        Assert.Equal(DropReason.None, _liar.Send(3, MessageType.HotStuffBatch, Forge.BatchOfBoot(0, 2, 1)));
+    }
+
+    [Fact]
     public void Bft_D01_A_withheld_block_gets_no_vote_and_is_fetched_from_its_voters()
     {
         Draft draft = Forge.Child(Forger.Genesis, null, Forge.Batch(0, 1, 7));

@@ -90,7 +90,9 @@ internal sealed class BatchPool
         }
 
         // An origin must not be able to fill the leader's queue with gaps and then accuse it of censorship.
-        bool unblocks = header.Follows(committed) && queue.Following(committed).IsEmpty;
+        // The first batch of a later boot gets in too, because it withdraws those that fill the queue.
+        ReadOnlySpan<byte> next = queue.Following(committed);
+        bool unblocks = header.Follows(committed) && (next.IsEmpty || new BatchHeader(next).Sequence < header.Sequence);
         return unblocks || queue.HasSpace(batch.Length) ? Admit(queue, batch) : DropReason.OverBudget;
     }
 

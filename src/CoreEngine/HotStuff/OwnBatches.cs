@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Runtime.InteropServices;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
@@ -37,8 +38,9 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
 
     internal bool IsEmpty => _open.Count == 0;
 
-    /// <summary>The batch that holds up the others, unless it is being withdrawn.</summary>
-    internal OwnBatch? Oldest => _submitted > 0 && _withdrawal is null ? _open[0] : null;
+    /// <summary>The signed batches that can be withdrawn: none while a withdrawal is pending.</summary>
+    internal ReadOnlySpan<OwnBatch> Withdrawable =>
+        _withdrawal is null ? CollectionsMarshal.AsSpan(_open)[.._submitted] : [];
 
     internal bool HasWaiters => _open.Exists(static batch => batch.Waiters.Count > 0);
 

@@ -72,7 +72,7 @@ internal sealed class RejectedCommands(
     /// <summary>An overdue batch is withdrawn too, because 0.2.0 and faulty members reject in silence.</summary>
     internal void WithdrawIfBlocked()
     {
-        if (batches.Oldest is not { Commands: > 0 } batch || !links.HasQuorum)
+        if (batches.Withdrawable.IsEmpty || !links.HasQuorum)
         {
             return;
         }
@@ -85,13 +85,26 @@ internal sealed class RejectedCommands(
         }
 
         var cause = new Blockade(absent, ring.Faults);
-        bool isBlocked = batch.IsBlocked(cause);
-        if ((isBlocked || batch.Deadline <= shard.Now) && batches.TryWithdraw(consensus.Core, cause))
+        if (FindObstacle(cause) is { } batch && batches.TryWithdraw(consensus.Core, cause))
         {
-            Log(isBlocked
+            Log(batch.IsBlocked(cause)
                 ? $"withdrawing a command that replicas {NamesOf(batch.Rejectors)} reject"
                 : "withdrawing commands that did not commit within ProposalTimeout. If no replica was down or slow");
         }
+    }
+
+    /// <summary>A batch holds up earlier ones too, because a leader that accepts it puts them into one block.</summary>
+    private OwnBatch? FindObstacle(Blockade cause)
+    {
+        foreach (OwnBatch batch in batches.Withdrawable)
+        {
+            if (batch.Commands > 0 && (batch.IsBlocked(cause) || batch.Deadline <= shard.Now))
+            {
+                return batch;
+            }
+        }
+
+        return null;
     }
 
     private static bool Contains(ulong members, int member) => ((members >> member) & 1) != 0;

@@ -45,8 +45,10 @@ internal sealed class Forger(Cluster cluster, KeyRing? ring = null)
     internal SignedStatement Sign(int member, SignatureDomain domain, in Statement statement) =>
         As(member).Sign(domain, statement);
 
-    internal byte[] Batch(int origin, int counter, params byte[] body) =>
-        Bytes(list => BatchHeader.Write(list, As(origin), (1UL << BatchHeader.CounterBits) + (ulong)counter, body));
+    internal byte[] Batch(int origin, int counter, params byte[] body) => BatchOfBoot(origin, 1, counter, body);
+
+    internal byte[] BatchOfBoot(int origin, ulong boot, int counter, params byte[] body) =>
+        Bytes(list => BatchHeader.Write(list, As(origin), (boot << BatchHeader.CounterBits) + (ulong)counter, body));
 
     /// <summary>A new, distinct child of a certified block: in the next view, or directly after a TC.</summary>
     internal Draft Child(Certificate qc, Certificate? tc = null, params byte[][] batches)

@@ -31,6 +31,37 @@ public sealed class LivenessTests
     }
 
     [Fact]
+    public void ARejectedCommandIsWithdrawnWhileAnEarlierBatchIsOpen()
+    {
+        using ByzantineWorld world = Bft.Start();
+        Reject(world, 3, 4);
+        List<string> log = [];
+        world.Trace.Writer = log.Add;
+        world[3].Outgoing = world[4].Outgoing =
+            static frame => frame.Type is MessageType.HotStuffVote or MessageType.HotStuffTimeout ? null : frame;
+        world[2].Outgoing = frame =>
+        {
+            if (frame.Type == MessageType.HotStuffBatch)
+            {
+                world[2].Endpoint.Send(frame with { Header = frame.Header with { To = 3 } });
+                world[2].Endpoint.Send(frame with { Header = frame.Header with { To = 4 } });
+            }
+
+            return frame;
+        };
+        Task<Receipt> earlier = world.Clients.WriteAsync(world[2]);
+        world.RunFor(Bft.Millisecond);
+        Task<Receipt> disputed = world.Clients.WriteAsync(world[2], NewKind);
+        world.RunFor(100 * Bft.Millisecond);
+
+        Assert.False(earlier.IsCompleted);
+        Assert.Contains(log, static line => line.Contains("that replicas 3, 4 reject", StringComparison.Ordinal));
+        world[2].Outgoing = world[3].Outgoing = world[4].Outgoing = null;
+        Assert.Equal(Outcome.Committed, world.Await(earlier).Outcome);
+        Assert.Equal(Outcome.Refused, world.Await(disputed).Outcome);
+    }
+
+    [Fact]
     public void OneRejectionAndOneReplicaDownLeaveTheOutcomeUnknown()
     {
         using ByzantineWorld world = Bft.Start();

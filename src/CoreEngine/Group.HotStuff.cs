@@ -45,7 +45,7 @@ public sealed partial class Group
     [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
     public Task<MembershipOutcome> ReconfigureAsync(
         IReadOnlyList<Member> members, CancellationToken cancellationToken = default) =>
-        MembershipCalls.ApproveAsync(_runtime, members, cancellationToken);
+        MembershipCalls.ApproveAsync(_runtime, members, mayWithdraw: true, cancellationToken);
 
     /// <summary>Approves the list that results from applying a change to a HotStuff group's current members. An
     /// approval that has not taken effect within the proposal timeout is withdrawn.</summary>
@@ -58,6 +58,9 @@ public sealed partial class Group
     public Task<MembershipOutcome> ReconfigureAsync(
         MembershipChange change, CancellationToken cancellationToken = default) =>
         MembershipCalls.ApproveAsync(_runtime, change, cancellationToken);
+
+    internal Task<MembershipOutcome> ApproveAsync(Member[] members, bool mayWithdraw, CancellationToken token) =>
+        MembershipCalls.ApproveAsync(_runtime, members, mayWithdraw, token);
 
     /// <summary>Votes to let a HotStuff group's members sign checkpoints although the previous members never endorsed
     /// them, because their keys are lost. It takes effect once every member has voted. From then on, verifiers and

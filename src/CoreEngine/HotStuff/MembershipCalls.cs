@@ -15,8 +15,9 @@ internal static class MembershipCalls
 {
     private static readonly Refusal Unsupported = new(RefusalCode.NotSupportedByProtocol);
 
+    /// <param name="mayWithdraw">Whether a list of the current members withdraws this replica's approval.</param>
     internal static Task<MembershipOutcome> ApproveAsync(
-        GroupRuntime group, IReadOnlyList<Member> members, CancellationToken token)
+        GroupRuntime group, IReadOnlyList<Member> members, bool mayWithdraw, CancellationToken token)
     {
         ArgumentNullException.ThrowIfNull(members);
         if (group.Driver is not HotStuffDriver driver)
@@ -25,7 +26,7 @@ internal static class MembershipCalls
         }
 
         Roster basis = driver.Ledger.State.Roster;
-        var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, null);
+        var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, null, mayWithdraw);
         WarnOfPriorities(group, members);
         return PostAsync(group, done => driver.Reconfigurations.Start(request, done), token);
     }
@@ -55,7 +56,7 @@ internal static class MembershipCalls
 
         uint[] replaced = [.. change.Remove, .. change.Set.Select(static member => member.Replica)];
         Member[] members = [.. basis.ToMembers().ExceptBy(replaced, static member => member.Replica), .. change.Set];
-        var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, change);
+        var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, change, MayWithdraw: true);
         WarnOfPriorities(group, members);
         return PostAsync(group, done => driver.Reconfigurations.Start(request, done), token);
     }

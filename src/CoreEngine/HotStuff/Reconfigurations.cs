@@ -9,7 +9,8 @@ namespace CoreEngine.HotStuff;
 /// <summary>A call that asks this replica to approve a membership.</summary>
 /// <param name="Basis">The members when the call was made.</param>
 /// <param name="Change">The call's options. Null for a complete list, whose approval outlasts the call.</param>
-internal sealed record ApprovalRequest(Roster Wanted, Roster Basis, MembershipChange? Change);
+/// <param name="MayWithdraw">If false, a list that changes nothing leaves this replica's approval alone.</param>
+internal sealed record ApprovalRequest(Roster Wanted, Roster Basis, MembershipChange? Change, bool MayWithdraw);
 
 /// <summary>Approves a new membership once it is safe, and reports the outcome after the signers' handover.</summary>
 internal sealed class Reconfigurations(EngineLoop loop, GroupRuntime group, HotStuffDriver driver)
@@ -32,7 +33,16 @@ internal sealed class Reconfigurations(EngineLoop loop, GroupRuntime group, HotS
     /// <summary>A member has one approval at a time, so a call ends the previous one.</summary>
     internal void Start(ApprovalRequest request, TaskCompletionSource<MembershipOutcome> caller)
     {
-        if (Readiness?.Wanted.IsSameAs(request.Wanted.WithAddressesOf(State.Roster)) != true)
+        Roster wanted = request.Wanted.WithAddressesOf(State.Roster);
+        if (!request.MayWithdraw && wanted.IsSameAs(State.Roster) && State.Ring.IndexOf(Shard.Replica) >= 0)
+        {
+            var inEffect = new MembershipOutcome(Outcome.Committed, State.EpochIndex, default);
+            group.Checkpoints!.Handover.Defer(
+                () => Answer(caller, inEffect), _ => Answer(caller, new(Outcome.Unknown, 0, default)));
+            return;
+        }
+
+        if (Readiness?.Wanted.IsSameAs(wanted) != true)
         {
             EndReadiness();
         }
@@ -179,10 +189,13 @@ internal sealed class Reconfigurations(EngineLoop loop, GroupRuntime group, HotS
 
     private void Complete(Call call, MembershipOutcome outcome)
     {
-        // Group.Members is published at the end of this turn, and the caller must see the change there.
-        loop.Requests.Add(() => call.Caller.TrySetResult(outcome), () => call.Caller.TrySetResult(outcome));
+        Answer(call.Caller, outcome);
         _call = null;
     }
+
+    /// <summary>Group.Members is published at the end of this turn, and the caller must see the change there.</summary>
+    private void Answer(TaskCompletionSource<MembershipOutcome> caller, MembershipOutcome outcome) =>
+        loop.Requests.Add(() => caller.TrySetResult(outcome), () => caller.TrySetResult(outcome));
 
     private sealed record Call(ApprovalRequest Request, TaskCompletionSource<MembershipOutcome> Caller)
     {

@@ -31,9 +31,10 @@ internal static class ReplicaApprovals
             warning += " Warning: fewer than four members tolerate no fault. Add members until there are four.";
         }
 
+        bool isEmpty = set.Count + remove.Count == 0;
         MembershipOutcome[] outcomes = await Task.WhenAll(groups.Select(
-            group => group.ReconfigureAsync(Apply(group, set, remove), cancellationToken))).ConfigureAwait(false);
-        if (set.Count == 0 && remove.Count == 0 && outcomes.All(static it => it.Outcome != Outcome.Refused))
+            group => group.ApproveAsync(Apply(group, set, remove), isEmpty, cancellationToken))).ConfigureAwait(false);
+        if (isEmpty && outcomes.All(static it => it.Outcome != Outcome.Refused))
         {
             return outcomes.All(static it => it.Outcome == Outcome.Committed)
                 ? new(Outcome.Committed, "Done. This member has no pending approval.")

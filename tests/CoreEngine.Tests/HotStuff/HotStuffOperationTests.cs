@@ -115,6 +115,28 @@ public class HotStuffOperationTests
         Assert.EndsWith("Replica 44 was not a member.", typo.Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_command_that_changes_nothing_leaves_an_approval_standing()
+    {
+        await using var cluster = new SignedCluster();
+        await cluster.StartAsync(1, 2, 3, 4);
+        await cluster.RetryAsync(
+            async () =>
+            {
+                Task<ReplicaChangeResult> call = cluster.Engine(1).ApproveReplicasAsync([], [4]);
+                await cluster.UntilAsync(() => call.IsCompleted || cluster[1].PendingApprovals.Count == 1);
+                return cluster[1].PendingApprovals.Count;
+            },
+            static approvals => approvals == 1);
+
+        await ApproveAsync(cluster, 1, [], [44]);
+        await ApproveAsync(cluster, 1, [new() { Replica = 2, Key = cluster.Keys(2).Member }], []);
+        Assert.Equal(1u, Assert.Single(cluster[1].PendingApprovals).Replica);
+
+        await ApproveAsync(cluster, 1, [], []);
+        Assert.Empty(cluster[1].PendingApprovals);
+    }
+
     private static Task<ReplicaChangeResult> ApproveAsync(
         SignedCluster cluster, uint at, Member[] set, uint[] remove, Outcome until = Outcome.Committed) =>
         cluster.RetryAsync(

@@ -59,21 +59,23 @@ public sealed class CommitProof
     }
 
     /// <summary>Verifies a replica's answer: that this command was applied and gave this reply.</summary>
-    /// <remarks>It accepts a proof from any group that has these keys. A lying replica can run the command in another
-    /// group, so compare <see cref="VerifiedCommit.Cluster"/> and <see cref="VerifiedCommit.Group"/>.</remarks>
     /// <param name="keys">As for <see cref="TryVerify"/>.</param>
+    /// <param name="cluster">The expected <see cref="Engine.Cluster"/>, since keys can serve several.</param>
+    /// <param name="group">The expected <see cref="Group.Number"/>.</param>
     /// <param name="command">What the client sent. Make it unique, or an older proof can stand for it.</param>
     /// <param name="reply">What the replica answered.</param>
     /// <param name="commit">What was proven.</param>
     /// <param name="error">Why the answer cannot be trusted.</param>
     public bool TryVerifyReply(
         TrustedKeys keys,
+        ClusterId cluster,
+        uint group,
         ReadOnlySpan<byte> command,
         ReadOnlySpan<byte> reply,
         [NotNullWhen(true)] out VerifiedCommit? commit,
         [NotNullWhen(false)] out string? error)
     {
-        if (TryVerifyOutcome(keys, command, out commit, out error))
+        if (TryVerifyOutcome(keys, cluster, group, command, out commit, out error))
         {
             VerifiedOutcome outcome = commit.Outcome!;
             error = outcome.Status != CommandStatus.Applied ? $"The command has no reply. Its outcome is {outcome}."
@@ -87,6 +89,8 @@ public sealed class CommitProof
 
     /// <summary>Does what <see cref="TryVerifyReply"/> does, for a typed state machine.</summary>
     /// <param name="keys">As for <see cref="TryVerify"/>.</param>
+    /// <param name="cluster">The expected <see cref="Engine.Cluster"/>, since keys can serve several.</param>
+    /// <param name="group">The expected <see cref="Group.Number"/>.</param>
     /// <param name="command">What the client sent.</param>
     /// <param name="commands">The machine's command serializer, such as <see cref="Serializers.Json"/>.</param>
     /// <param name="reply">What the replica answered.</param>
@@ -95,22 +99,29 @@ public sealed class CommitProof
     /// <param name="error">Why the answer cannot be trusted.</param>
     public bool TryVerifyTypedReply<TCommand, TReply>(
         TrustedKeys keys,
+        ClusterId cluster,
+        uint group,
         TCommand command,
         ISerializer<TCommand> commands,
         TReply reply,
         ISerializer<TReply> replies,
         [NotNullWhen(true)] out VerifiedCommit? commit,
         [NotNullWhen(false)] out string? error) =>
-        TryVerifyReply(keys, Serialize(command, commands), Serialize(reply, replies), out commit, out error);
+        TryVerifyReply(
+            keys, cluster, group, Serialize(command, commands), Serialize(reply, replies), out commit, out error);
 
     /// <summary>Verifies that the proof covers this command and its outcome, <b>which may be a refusal or a
     /// rejection</b>. Read it from <see cref="VerifiedCommit.Outcome"/>.</summary>
     /// <param name="keys">As for <see cref="TryVerify"/>.</param>
+    /// <param name="cluster">The expected <see cref="Engine.Cluster"/>, since keys can serve several.</param>
+    /// <param name="group">The expected <see cref="Group.Number"/>.</param>
     /// <param name="command">What the client sent.</param>
     /// <param name="commit">What was proven.</param>
     /// <param name="error">Why the proof is invalid.</param>
     public bool TryVerifyOutcome(
         TrustedKeys keys,
+        ClusterId cluster,
+        uint group,
         ReadOnlySpan<byte> command,
         [NotNullWhen(true)] out VerifiedCommit? commit,
         [NotNullWhen(false)] out string? error)
@@ -118,6 +129,8 @@ public sealed class CommitProof
         if (TryVerifySignatures(keys, out commit, out error))
         {
             error = commit.Outcome is null ? "The proof does not cover the outcome. Use Group.GetOutcomeProofAsync."
+                : commit.Cluster != cluster ? $"The proof is from cluster {commit.Cluster}, not {cluster}."
+                : commit.Group != group ? $"The proof is from group {commit.Group}, not {group}."
                 : !commit.Command.Span.SequenceEqual(command) ? "The proof is for another command."
                 : null;
             commit = error is null ? commit : null;

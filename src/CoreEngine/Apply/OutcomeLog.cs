@@ -16,6 +16,9 @@ internal sealed class OutcomeLog(GroupContext group, SessionStage sessions)
     /// <summary>When the newer of the two pages has this size, the older one is reused.</summary>
     internal const int PageBytesMax = 4 * 1024 * 1024;
 
+    /// <summary>The pages are released when nothing has been added to them for this long.</summary>
+    internal const long IdleNsMax = 300_000_000_000;
+
     private readonly bool _isTyped = group.Machine is IReleasedMachine;
     private Page _older = new();
     private Page _newer = new();
@@ -23,6 +26,10 @@ internal sealed class OutcomeLog(GroupContext group, SessionStage sessions)
     /// <summary>The known entries are those from <see cref="_first"/> up to, but not including, this one.</summary>
     private ulong _next;
     private ulong _first;
+
+    internal long ReleaseAtNs { get; private set; } = long.MaxValue;
+
+    internal int Bytes => _older.Size + _newer.Size;
 
     /// <summary>The outcome of a command that ran and has no reply. It takes no space in a page.</summary>
     private static ReadOnlySpan<byte> Plain => [(byte)CommandStatus.Applied, 0, 0, 0];
@@ -35,8 +42,7 @@ internal sealed class OutcomeLog(GroupContext group, SessionStage sessions)
         if (first != _next)
         {
             // A restart or a snapshot has left a gap.
-            _older.Clear();
-            _newer.Clear();
+            Release();
             _first = first;
         }
 
@@ -52,6 +58,16 @@ internal sealed class OutcomeLog(GroupContext group, SessionStage sessions)
             {
                 AddReply(index, 0, replies.Take(index), replies.IsTooLarge(index));
             }
+        }
+    }
+
+    /// <summary>Forgets all outcomes and frees their memory.</summary>
+    internal void Release()
+    {
+        if (ReleaseAtNs != long.MaxValue)
+        {
+            (_older, _newer) = (new(), new());
+            (_first, ReleaseAtNs) = (_next, long.MaxValue);
         }
     }
 
@@ -98,6 +114,7 @@ internal sealed class OutcomeLog(GroupContext group, SessionStage sessions)
             _first = _older.Indexes[0];
         }
 
+        ReleaseAtNs = group.Shard.Now + IdleNsMax;
         _newer.Indexes.Add(index);
         _newer.Starts.Add(_newer.Bytes.Length);
         _newer.Bytes.Varint((ulong)status);

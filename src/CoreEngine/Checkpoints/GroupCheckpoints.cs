@@ -129,6 +129,7 @@ internal sealed class GroupCheckpoints
         Proofs.Stop(refusal);
         Outcomes.Stop(refusal);
         Handover.Stop(refusal);
+        _voter.Outcomes.Release();
     }
 
     /// <summary>A snapshot from a backup has no certificate, so a new HotStuff member could not download it.</summary>
@@ -158,6 +159,11 @@ internal sealed class GroupCheckpoints
         _threshold.Follow(_ledger.Signers.Ring, certified);
         Proofs.Step(certified);
         Outcomes.Step();
+        if (_outbox.HasReached(_voter.Outcomes.ReleaseAtNs))
+        {
+            _voter.Outcomes.Release();
+        }
+
         Handover.ReleaseWaiters();
         if (!MayPropose)
         {

@@ -1,5 +1,5 @@
-/// <summary>Trusts no replica. It has only an address and the members' public keys, which serve one group.</summary>
-sealed class Client(HttpClient http, TrustedKeys keys)
+/// <summary>Trusts no replica. It has only an address, the members' public keys and the group's identity.</summary>
+sealed class Client(HttpClient http, TrustedKeys keys, ClusterId cluster, uint group)
 {
     private static readonly ISerializer<Deposit> Commands = Serializers.Json<Deposit>(BankJson.Default);
     private static readonly ISerializer<long> Replies = Serializers.Json<long>(BankJson.Default);
@@ -15,7 +15,8 @@ sealed class Client(HttpClient http, TrustedKeys keys)
 
         Answer answer = (await response.Content.ReadFromJsonAsync<Answer>())!;
         CommitProof proof = CommitProof.Parse(answer.Proof);
-        return proof.TryVerifyTypedReply(keys, deposit, Commands, answer.Balance, Replies, out _, out string? error)
+        return proof.TryVerifyTypedReply(
+            keys, cluster, group, deposit, Commands, answer.Balance, Replies, out _, out string? error)
             ? $"balance {answer.Balance}, verified"
             : $"balance {answer.Balance}, NOT TRUSTED: {error}";
     }

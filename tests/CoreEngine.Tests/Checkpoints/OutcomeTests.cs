@@ -24,38 +24,42 @@ public sealed class OutcomeTests
     {
         await using SignedCluster cluster = Create(isByzantine);
         await cluster.StartAsync(1, 2, 3, 4);
-        TrustedKeys keys = cluster.Keys(1).Trusted;
+        (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
         Receipt paid = await CommitAsync(cluster, "pay 1"u8.ToArray());
         _ = await CommitAsync(cluster, "pay 1"u8.ToArray());
         Receipt refused = await cluster.RetryAsync(
             () => cluster[2].ProposeAsync("pay 99"u8, Key), receipt => receipt.RefusedAt.Index != 0);
 
         CommitProof proof = await ProveAsync(cluster, 3, paid.Coordinate);
-        Assert.True(proof.TryVerifyReply(keys, "pay 1"u8, "pay 1"u8, out _, out string? error), error);
+        Assert.True(proof.TryVerifyReply(keys, id, 1, "pay 1"u8, "pay 1"u8, out _, out string? error), error);
         Assert.True(proof.TryVerify(keys, out _, out _));
-        Assert.False(proof.TryVerifyReply(keys, "pay 1"u8, "pay 2"u8, out _, out _));
-        Assert.False(proof.TryVerifyReply(keys, "pay 2"u8, "pay 1"u8, out _, out _));
+        Assert.False(proof.TryVerifyReply(keys, id, 1, "pay 1"u8, "pay 2"u8, out _, out _));
+        Assert.False(proof.TryVerifyReply(keys, id, 1, "pay 2"u8, "pay 1"u8, out _, out _));
+        Assert.False(proof.TryVerifyReply(keys, id, 2, "pay 1"u8, "pay 1"u8, out _, out error));
+        Assert.Equal("The proof is from group 1, not 2.", error);
+        Assert.False(proof.TryVerifyOutcome(keys, id with { Low = ~id.Low }, 1, "pay 1"u8, out _, out error));
+        Assert.StartsWith($"The proof is from cluster {id},", error, StringComparison.Ordinal);
 
         var plain = new CommitProof(proof.Content with { Outcome = null });
         Assert.True(plain.TryVerify(keys, out VerifiedCommit? commit, out _));
         Assert.Null(commit.Outcome);
-        Assert.False(plain.TryVerifyReply(keys, "pay 1"u8, "pay 1"u8, out _, out _));
+        Assert.False(plain.TryVerifyReply(keys, id, 1, "pay 1"u8, "pay 1"u8, out _, out _));
 
         CommitProof denial = await ProveAsync(cluster, 2, refused.RefusedAt);
-        Assert.True(denial.TryVerifyOutcome(keys, "pay 99"u8, out commit, out error), error);
+        Assert.True(denial.TryVerifyOutcome(keys, id, 1, "pay 99"u8, out commit, out error), error);
         Assert.Equal("Refused (RepeatDiffers)", commit.Outcome!.ToString());
         Assert.False(denial.TryVerify(keys, out _, out _));
-        Assert.False(denial.TryVerifyReply(keys, "pay 99"u8, [], out _, out _));
+        Assert.False(denial.TryVerifyReply(keys, id, 1, "pay 99"u8, [], out _, out _));
         Assert.False(new CommitProof(denial.Content with { Outcome = proof.Content.Outcome })
-            .TryVerifyOutcome(keys, "pay 99"u8, out _, out _));
+            .TryVerifyOutcome(keys, id, 1, "pay 99"u8, out _, out _));
         ProofResult none = await SettleAsync(cluster, () => cluster[2].GetProofAsync(refused.RefusedAt));
         Assert.Equal(RefusalCode.NoSuchCommand, none.Refusal.Code);
 
         CommitProof repeat = await FirstAfterAsync(cluster, paid.Coordinate);
-        Assert.True(repeat.TryVerifyReply(keys, "pay 1"u8, "pay 1"u8, out commit, out error), error);
+        Assert.True(repeat.TryVerifyReply(keys, id, 1, "pay 1"u8, "pay 1"u8, out commit, out error), error);
         Assert.Equal(paid.Coordinate.Index, commit.Outcome!.RepeatOf);
         Assert.False(repeat.TryVerify(keys, out _, out _));
-        AssertOutcomeIsCovered(proof, keys);
+        AssertOutcomeIsCovered(proof, keys, id);
     }
 
     [Fact]
@@ -63,17 +67,17 @@ public sealed class OutcomeTests
     {
         await using var cluster = new SignedCluster { Machine = static () => new Doubler() };
         await cluster.StartAsync(1, 2, 3, 4);
-        TrustedKeys keys = cluster.Keys(1).Trusted;
+        (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
         ISerializer<long> json = Serializers.Json<long>(KeyedSumJson.Default);
 
         CommitProof applied = await RunAsync(21, CommandStatus.Applied);
-        Assert.True(applied.TryVerifyTypedReply(keys, 21, json, 42, json, out _, out string? error), error);
-        Assert.False(applied.TryVerifyTypedReply(keys, 21, json, 43, json, out _, out _));
+        Assert.True(applied.TryVerifyTypedReply(keys, id, 1, 21, json, 42, json, out _, out string? error), error);
+        Assert.False(applied.TryVerifyTypedReply(keys, id, 1, 21, json, 43, json, out _, out _));
 
         CommitProof rejected = await RunAsync(-1, CommandStatus.Rejected);
-        Assert.True(rejected.TryVerifyOutcome(keys, "-1"u8, out VerifiedCommit? commit, out error), error);
+        Assert.True(rejected.TryVerifyOutcome(keys, id, 1, "-1"u8, out VerifiedCommit? commit, out error), error);
         Assert.Equal("Rejected (negative)", commit.Outcome!.ToString());
-        Assert.False(rejected.TryVerifyReply(keys, "-1"u8, "negative"u8, out _, out _));
+        Assert.False(rejected.TryVerifyReply(keys, id, 1, "-1"u8, "negative"u8, out _, out _));
         Assert.False(rejected.TryVerify(keys, out _, out error));
         Assert.Contains("Rejected (negative)", error, StringComparison.Ordinal);
 
@@ -95,7 +99,8 @@ public sealed class OutcomeTests
         Receipt receipt = await CommitAsync(cluster, [1], hasKey: false);
 
         CommitProof proof = await ProveAsync(cluster, 1, receipt.Coordinate);
-        Assert.True(proof.TryVerifyReply(cluster.Keys(1).Trusted, [1], [0], out _, out string? error), error);
+        (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
+        Assert.True(proof.TryVerifyReply(keys, id, 1, [1], [0], out _, out string? error), error);
         ProofResult own = await SettleAsync(cluster, () => cluster[4].GetOutcomeProofAsync(receipt.Coordinate));
         Assert.Equal(RefusalCode.OutcomesDiffer, own.Refusal.Code);
         Assert.InRange(own.Refusal.Second, 1UL, 3UL);
@@ -107,7 +112,7 @@ public sealed class OutcomeTests
     {
         await using var cluster = new SignedCluster { Machine = () => new Replier(Limits.ReplyBytesMax / 2) };
         await cluster.StartAsync(1, 2, 3, 4);
-        TrustedKeys keys = cluster.Keys(1).Trusted;
+        (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
         Receipt first = await CommitAsync(cluster, [1], hasKey: false);
         Receipt[] later = await Task.WhenAll(Enumerable.Range(0, 2 * OutcomeLog.PageBytesMax / Limits.ReplyBytesMax)
             .Select(_ => CommitAsync(cluster, [2], hasKey: false)));
@@ -116,10 +121,16 @@ public sealed class OutcomeTests
         ProofResult old = await SettleAsync(cluster, () => cluster[1].GetOutcomeProofAsync(first.Coordinate));
         Assert.Equal(RefusalCode.OutcomeUnavailable, old.Refusal.Code);
         CommitProof kept = await ProveAsync(cluster, 1, later.MaxBy(receipt => receipt.Coordinate.Index).Coordinate);
-        Assert.True(kept.TryVerifyReply(keys, [2], new byte[Limits.ReplyBytesMax], out _, out string? error), error);
+        byte[] reply = new byte[Limits.ReplyBytesMax];
+        Assert.True(kept.TryVerifyReply(keys, id, 1, [2], reply, out _, out string? error), error);
         CommitProof lost = await ProveAsync(cluster, 1, oversized.Coordinate);
-        Assert.True(lost.TryVerifyOutcome(keys, [3], out VerifiedCommit? commit, out error), error);
+        Assert.True(lost.TryVerifyOutcome(keys, id, 1, [3], out VerifiedCommit? commit, out error), error);
         Assert.Equal(CommandStatus.ReplyLost, commit.Outcome!.Status);
+
+        OutcomeLog log = cluster[1].Runtime.Applier.History!.Outcomes;
+        Assert.InRange(log.Bytes, OutcomeLog.PageBytesMax, 3 * OutcomeLog.PageBytesMax);
+        await cluster.StopAsync(1);
+        Assert.Equal(0, log.Bytes);
     }
 
     [Fact]
@@ -133,6 +144,7 @@ public sealed class OutcomeTests
         await cluster.StopAsync(1, 2, 3, 4);
         await cluster.StartAsync(1, 2, 3, 4);
         MemberKey rotated = cluster.Keys(3).AddSigner(cluster.NewKey());
+        (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
 
         await cluster.RetryAsync(
             async () =>
@@ -140,7 +152,7 @@ public sealed class OutcomeTests
                 _ = await cluster[3].ProposeAsync([3]);
                 return await ProveAsync(cluster, 1, after.Coordinate);
             },
-            proof => proof.TryVerifyReply(cluster.Keys(1).Trusted, [2], [2], out VerifiedCommit? commit, out _)
+            proof => proof.TryVerifyReply(keys, id, 1, [2], [2], out VerifiedCommit? commit, out _)
                 && commit.Members.Contains(rotated));
         ProofResult old = await SettleAsync(cluster, () => cluster[1].GetOutcomeProofAsync(before.Coordinate));
         Assert.Equal(RefusalCode.OutcomeUnavailable, old.Refusal.Code);
@@ -192,6 +204,9 @@ public sealed class OutcomeTests
         Assert.Equal(new Refusal(RefusalCode.OutcomesDiffer, 5, 1), tally.Obstacle);
     }
 
+    private static (TrustedKeys Keys, ClusterId Id) TrustOf(SignedCluster cluster) =>
+        (cluster.Keys(1).Trusted, cluster.Engine(1).Cluster);
+
     private static SignedCluster Create(bool isByzantine)
     {
         int machines = 0;
@@ -229,7 +244,7 @@ public sealed class OutcomeTests
         }
     }
 
-    private static void AssertOutcomeIsCovered(CommitProof proof, TrustedKeys keys)
+    private static void AssertOutcomeIsCovered(CommitProof proof, TrustedKeys keys, ClusterId id)
     {
         byte[] bytes = proof.ToBytes();
         for (int i = (proof.Content with { Outcome = null }).ToBytes().Length; i < bytes.Length; i++)
@@ -237,7 +252,7 @@ public sealed class OutcomeTests
             bytes[i] ^= 1;
             Assert.False(
                 InclusionProof.Read(bytes) is { } changed
-                && new CommitProof(changed).TryVerifyOutcome(keys, "pay 1"u8, out _, out _),
+                && new CommitProof(changed).TryVerifyOutcome(keys, id, 1, "pay 1"u8, out _, out _),
                 $"byte {i} is not covered");
             bytes[i] ^= 1;
         }

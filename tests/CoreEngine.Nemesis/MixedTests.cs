@@ -3,6 +3,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Nemesis.Machine;
 using CoreEngine.Nemesis.Mixed;
 using Xunit;
 using Xunit.Abstractions;
@@ -20,6 +21,14 @@ public sealed class MixedTests(ITestOutputHelper notes)
     public async Task Nemesis_mixed_faults_on_HotStuff_with_an_equivocating_member() =>
         notes.WriteLine(await RunAsync(hotStuff: true, seconds: 60));
 
-    private Task<string> RunAsync(bool hotStuff, int seconds) =>
-        MixedRun.RunAsync(1, hotStuff, false, TimeSpan.FromSeconds(seconds), notes.WriteLine, CancellationToken.None);
+    [NeedsFact(Need.PowerCut)]
+    [Trait("Category", "Long")]
+    public async Task Nemesis_on_HotStuff_with_full_disks_pauses_restarts_and_key_changes() =>
+        notes.WriteLine(await RunAsync(
+            hotStuff: true,
+            seconds: 0,
+            ["all disks full", "SIGSTOP of the leader", "rolling restart", "key rotation"]));
+
+    private Task<string> RunAsync(bool hotStuff, int seconds, string[]? only = null) => MixedRun.RunAsync(
+        1, hotStuff, false, TimeSpan.FromSeconds(seconds), notes.WriteLine, only, CancellationToken.None);
 }

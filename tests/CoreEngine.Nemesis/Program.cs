@@ -118,7 +118,7 @@ internal static class Program
             try
             {
                 TimeSpan part = left < Episode ? left : Episode;
-                Say("  " + await MixedRun.RunAsync(seed + (ulong)episodes, hotStuff, fabric, part, Say, stop));
+                Say("  " + await MixedRun.RunAsync(seed + (ulong)episodes, hotStuff, fabric, part, Say, null, stop));
             }
             catch (Exception error) when (error is ClusterException or TimeoutException or IOException)
             {

@@ -24,11 +24,18 @@ internal static class MixedRun
     /// <param name="fabric">Uses the fabric transport with TLS, outside loopback.</param>
     /// <param name="length">No fault begins after this.</param>
     /// <param name="say">Told every fault and how long it took to come back from it.</param>
+    /// <param name="only">The names of the faults to run, once each, however long that takes.</param>
     /// <param name="stop">Ends the run early; what there is is judged all the same.</param>
     /// <returns>The verdict, when all was well.</returns>
     /// <exception cref="ClusterException">Names what was not.</exception>
     internal static async Task<string> RunAsync(
-        ulong seed, bool hotStuff, bool fabric, TimeSpan length, Action<string> say, CancellationToken stop)
+        ulong seed,
+        bool hotStuff,
+        bool fabric,
+        TimeSpan length,
+        Action<string> say,
+        string[]? only,
+        CancellationToken stop)
     {
         if (fabric && Needs.Missing(Need.Network | Need.Fabric) is { } reason)
         {
@@ -64,9 +71,11 @@ internal static class MixedRun
         var prng = new Prng(seed);
         var menu = new FaultMenu(stage, network, disks, prng);
         Fault[] faults = [.. menu.Permitted().Where(fault => !isOnRing || !fault.Need.HasFlag(Need.Trace))];
+        faults = only?.Select(name => faults.Single(fault => fault.Name == name)).ToArray() ?? faults;
         int done = 0;
         for (long start = Stopwatch.GetTimestamp();
-            Stopwatch.GetElapsedTime(start) < length && !stop.IsCancellationRequested;
+            (only is null ? Stopwatch.GetElapsedTime(start) < length : done < only.Length)
+                && !stop.IsCancellationRequested;
             done++)
         {
             // Every kind once before any comes twice: the order alone is drawn.

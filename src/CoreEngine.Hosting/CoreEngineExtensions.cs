@@ -56,6 +56,7 @@ public static class CoreEngineExtensions
             .AddSingleton(static provider =>
                 new BackupService(provider, provider.GetService<TimeProvider>() ?? TimeProvider.System))
             .AddHostedService(static provider => provider.GetRequiredService<BackupService>())
+            .AddScoped(static provider => new ConsistencyContext(provider.GetRequiredService<Engine>().Cluster))
             .AddHealthChecks()
             .Add(new("coreengine-live", static provider => new LivenessCheck(provider), null, ["live"]))
             .Add(new("coreengine-ready", static provider => new ReadinessCheck(provider), null, ["ready"]));
@@ -88,6 +89,19 @@ public static class CoreEngineExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         return builder.ConfigureServices(services => services.UseInMemoryCoreEngine(restoreFrom));
+    }
+
+    /// <summary>Fills each request's <see cref="ConsistencyContext"/> from its <c>CoreEngine-Token</c> header, and
+    /// returns the new token in the same header. A request with an invalid token gets status 400.</summary>
+    /// <remarks>Call it after <c>UseExceptionHandler</c> and <c>UseCors</c>.</remarks>
+    /// <exception cref="InvalidOperationException"><see cref="AddCoreEngine"/> was not called.</exception>
+    public static IApplicationBuilder UseCoreEngineConsistency(this IApplicationBuilder app)
+    {
+        ArgumentNullException.ThrowIfNull(app);
+        _ = app.ApplicationServices.GetService<EngineService>()
+            ?? throw new InvalidOperationException("Call services.AddCoreEngine before UseCoreEngineConsistency.");
+        ILogger logger = app.ApplicationServices.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
+        return app.Use(next => new ConsistencyMiddleware(next, logger).InvokeAsync);
     }
 
     /// <summary>Serves the endpoint through which <c>coreengine admin</c> and <c>coreengine backup</c> reach this

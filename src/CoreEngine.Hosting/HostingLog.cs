@@ -26,6 +26,10 @@ internal static partial class HostingLog
         + "restore it, stop every replica and move its directory away. Otherwise remove RestoreFrom.")]
     internal static partial void RestoreSkipped(this ILogger logger, string backup, string directory);
 
+    [LoggerMessage(5010, LogLevel.Warning, "{Endpoint} observed a result after its response had started, so the "
+        + "client's CoreEngine-Token lacks it. Observe results before writing the body. This is logged once.")]
+    internal static partial void TokenSentEarly(this ILogger logger, string? endpoint);
+
     [LoggerMessage(5020, LogLevel.Information, "Running the admin command {Command} for {Caller}.")]
     internal static partial void AdminCommand(this ILogger logger, string command, string caller);
 

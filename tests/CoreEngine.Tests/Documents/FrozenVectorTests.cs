@@ -29,7 +29,7 @@ public sealed class FrozenVectorTests
 
         foreach ((FrozenVector frozen, VersionVector copy) in taken)
         {
-            Assert.Equal(copy, frozen.Thaw());
+            Assert.Equal(new DocumentToken(1, copy), new DocumentToken(1, frozen));
             Assert.All(taken, other => Assert.Equal(other.Copy.Includes(copy), frozen.IsCoveredBy(other.Copy)));
         }
     }

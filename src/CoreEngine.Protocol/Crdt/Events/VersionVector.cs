@@ -89,10 +89,9 @@ internal sealed class VersionVector : IEquatable<VersionVector>
 
     /// <summary>Writes <c>varint count</c>, then for each known actor <c>varint gap to the actor before | varint
     /// sequence</c>: equal vectors are equal bytes.</summary>
-    /// <remarks>A tag is written for the highest actor ID, which is never assigned, so 0.2.0 can parse it.</remarks>
-    internal void Write(ByteBuffer target, ulong tag = 0)
+    internal void Write(ByteBuffer target)
     {
-        int count = tag == 0 ? 0 : 1;
+        int count = 0;
         foreach (ulong sequence in Sequences)
         {
             count += sequence > 0 ? 1 : 0;
@@ -109,22 +108,12 @@ internal sealed class VersionVector : IEquatable<VersionVector>
                 next = actor + 1;
             }
         }
-
-        if (tag != 0)
-        {
-            target.Varint((ulong)(CrdtLimits.ActorsMax - next));
-            target.Varint(tag);
-        }
     }
 
     /// <summary>Reads what <see cref="Write"/> wrote.</summary>
     /// <returns>False if the bytes are malformed; the vector must then be discarded.</returns>
-    internal bool TryRead(scoped ref ByteReader source) => TryRead(ref source, isTagged: false, out _);
-
-    /// <inheritdoc cref="TryRead(ref ByteReader)"/>
-    internal bool TryRead(scoped ref ByteReader source, bool isTagged, out ulong tag)
+    internal bool TryRead(scoped ref ByteReader source)
     {
-        tag = 0;
         Clear();
         if (!source.TryCount(CrdtLimits.ActorsMax + 1, 2, out int count))
         {
@@ -144,12 +133,6 @@ internal sealed class VersionVector : IEquatable<VersionVector>
             if (next > CrdtLimits.ActorsMax)
             {
                 return false;
-            }
-
-            if (isTagged && next == CrdtLimits.ActorsMax)
-            {
-                tag = sequence;
-                return i == count - 1;
             }
 
             this[(int)next] = sequence;

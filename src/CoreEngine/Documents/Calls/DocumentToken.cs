@@ -1,5 +1,8 @@
 using System;
+using System.Buffers;
 using System.Buffers.Text;
+using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Documents;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
@@ -61,8 +64,7 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
             throw new ArgumentException("Cannot join tokens of different documents. Keep one for each.", nameof(other));
         }
 
-        VersionVector joined = ToVector();
-        joined.Join(other.ToVector());
+        var joined = new FrozenVector(LatestDots(other));
         return new DocumentToken(Document, joined) { History = ulong.Min(History, other.History) };
     }
 
@@ -71,35 +73,16 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
     {
         token = default;
         byte[] bytes = new byte[Base64Url.GetMaxDecodedLength(text.Length)];
-        if (!Base64Url.IsValid(text) || !Base64Url.TryDecodeFromChars(text, bytes, out int length))
-        {
-            return false;
-        }
-
-        var reader = new ByteReader(bytes.AsSpan(0, length));
-        var vector = new VersionVector();
-        if (!reader.TryVarint(out ulong document) || document is 0 or > uint.MaxValue
-            || !vector.TryRead(ref reader, isTagged: true, out ulong history) || !reader.IsAtEnd)
-        {
-            return false;
-        }
-
-        token = new DocumentToken((uint)document, vector) { History = history };
-        return true;
+        return Base64Url.DecodeFromChars(text, bytes, out _, out int length) == OperationStatus.Done
+            && TryRead(bytes.AsSpan(0, length), out token);
     }
 
     /// <summary>Returns text that is safe in an HTTP header or a URL.</summary>
-    public override string ToString()
-    {
-        var bytes = new ByteBuffer(64);
-        bytes.Varint(Document);
-        ToVector().Write(bytes, History);
-        return Base64Url.EncodeToString(bytes.Written);
-    }
+    public override string ToString() => Base64Url.EncodeToString(ToBytes());
 
     /// <inheritdoc/>
     public bool Equals(DocumentToken other) =>
-        (Document, History) == (other.Document, other.History) && ToVector().Equals(other.ToVector());
+        (Document, History) == (other.Document, other.History) && LatestDots().SequenceEqual(other.LatestDots());
 
     /// <inheritdoc/>
     public override bool Equals(object? obj) => obj is DocumentToken other && Equals(other);
@@ -117,14 +100,72 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
     internal bool IsCoveredBy(VersionVector vector) =>
         _dot.IsValid ? vector.Covers(_dot.Value) : _vector.IsCoveredBy(vector);
 
-    private VersionVector ToVector()
+    /// <summary>The document's ID, then the dots as <see cref="VersionVector.Write"/> writes them. The history is the
+    /// sequence of the highest actor ID, which is never assigned, so that 0.2.0 can parse the token.</summary>
+    internal ReadOnlySpan<byte> ToBytes()
     {
-        VersionVector vector = _vector.Thaw();
-        if (_dot.IsValid)
+        Dot[] dots = History == 0 ? LatestDots() : [.. LatestDots(), new Dot(CrdtLimits.ActorsMax, History)];
+        var bytes = new ByteBuffer(64);
+        bytes.Varint(Document);
+        bytes.Varint((ulong)dots.Length);
+        int next = 0;
+        foreach (Dot dot in dots)
         {
-            vector[_dot.Actor] = _dot.Sequence;
+            bytes.Varint((ulong)(dot.Actor - next));
+            bytes.Varint(dot.Sequence);
+            next = dot.Actor + 1;
         }
 
-        return vector;
+        return bytes.Written;
+    }
+
+    internal static bool TryRead(ReadOnlySpan<byte> bytes, out DocumentToken token)
+    {
+        token = default;
+        var reader = new ByteReader(bytes);
+        if (!reader.TryVarint(out ulong document) || document is 0 or > uint.MaxValue
+            || !reader.TryCount(CrdtLimits.ActorsMax + 1, bytesEach: 2, out int count))
+        {
+            return false;
+        }
+
+        var dots = new Dot[count];
+        for (int i = 0, next = 0; i < count; i++)
+        {
+            if (!TryReadDot(ref reader, next, out dots[i]))
+            {
+                return false;
+            }
+
+            next = dots[i].Actor + 1;
+        }
+
+        if (reader.IsAtEnd)
+        {
+            token = dots is [.. var events, { Actor: CrdtLimits.ActorsMax } history]
+                ? new((uint)document, new FrozenVector(events)) { History = history.Sequence }
+                : new((uint)document, new FrozenVector(dots));
+        }
+
+        return token.IsValid;
+    }
+
+    private static bool TryReadDot(ref ByteReader reader, int next, out Dot dot)
+    {
+        dot = reader.TryVarint(out ulong gap) && gap < (ulong)(CrdtLimits.ActorsMax + 1 - next)
+            && reader.TryVarint(out ulong sequence) && sequence is > 0 and <= Dot.SequenceMax
+            ? new Dot(next + (int)gap, sequence)
+            : default;
+        return dot.IsValid;
+    }
+
+    /// <summary>Each actor's latest dot in this token and another, in the order of actors.</summary>
+    private Dot[] LatestDots(in DocumentToken other = default)
+    {
+        List<Dot> dots = [_dot, other._dot];
+        _vector.AddTo(dots);
+        other._vector.AddTo(dots);
+        dots.Sort();
+        return [.. dots.Where((dot, i) => dot.IsValid && (i == dots.Count - 1 || dots[i + 1].Actor != dot.Actor))];
     }
 }

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using CoreEngine.Model;
@@ -12,13 +13,18 @@ internal readonly struct FrozenVector
 {
     private const int NewerMax = 6;
 
-    private readonly VersionVector? _older;
+    /// <summary>A <see cref="VersionVector"/>, or an array of dots for a parsed or joined token. A vector is dense, so
+    /// a few untrusted bytes that name a high actor ID would take 512 KiB.</summary>
+    private readonly object? _older;
 
     /// <summary>Unused elements are 0.</summary>
     private readonly Dots _newer;
 
     /// <param name="vector">Must never change again.</param>
     internal FrozenVector(VersionVector vector) => _older = vector;
+
+    /// <param name="dots">Must never change again.</param>
+    internal FrozenVector(Dot[] dots) => _older = dots;
 
     private FrozenVector(VersionVector older, in Dots newer) => (_older, _newer) = (older, newer);
 
@@ -39,7 +45,12 @@ internal readonly struct FrozenVector
 
     internal bool IsCoveredBy(VersionVector vector)
     {
-        bool isCovered = _older is null || vector.Includes(_older);
+        bool isCovered = _older is not VersionVector older || vector.Includes(older);
+        foreach (Dot dot in _older as Dot[] ?? [])
+        {
+            isCovered &= vector.Covers(dot.Value);
+        }
+
         foreach (ulong dot in _newer)
         {
             isCovered &= dot == 0 || vector.Covers(dot);
@@ -48,18 +59,26 @@ internal readonly struct FrozenVector
         return isCovered;
     }
 
-    internal VersionVector Thaw()
+    /// <summary>Adds the dots in no order. An actor can have two.</summary>
+    internal void AddTo(List<Dot> dots)
     {
-        VersionVector vector = _older is null ? new() : new(_older);
+        dots.AddRange(_older as Dot[] ?? []);
+        ReadOnlySpan<ulong> sequences = _older is VersionVector older ? older.Sequences : [];
+        for (int actor = 0; actor < sequences.Length; actor++)
+        {
+            if (sequences[actor] != 0)
+            {
+                dots.Add(new Dot(actor, sequences[actor]));
+            }
+        }
+
         foreach (ulong dot in _newer)
         {
             if (dot != 0)
             {
-                vector[new Dot(dot).Actor] = new Dot(dot).Sequence;
+                dots.Add(new Dot(dot));
             }
         }
-
-        return vector;
     }
 
     private static bool TryDiff(VersionVector older, VersionVector current, out Dots newer)

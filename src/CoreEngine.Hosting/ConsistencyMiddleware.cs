@@ -1,0 +1,60 @@
+using System.Collections.Generic;
+using System.Threading;
+using System.Threading.Tasks;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Primitives;
+using Microsoft.Net.Http.Headers;
+
+namespace CoreEngine.Hosting;
+
+/// <summary>Carries a request's <see cref="ConsistencyContext"/> in a header.</summary>
+internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger)
+{
+    private const string Header = "CoreEngine-Token";
+
+    private bool _hasWarned;
+
+    internal async Task InvokeAsync(HttpContext http)
+    {
+        // An error handler runs the pipeline again, perhaps in a new scope that lacks the request's results.
+        if (!http.Items.TryAdd(typeof(ConsistencyMiddleware), null))
+        {
+            await next(http).ConfigureAwait(false);
+            return;
+        }
+
+        ConsistencyContext context = http.RequestServices.GetRequiredService<ConsistencyContext>();
+        StringValues given = http.Request.Headers[Header];
+        long? sentResults = null;
+        http.Response.OnStarting(() =>
+        {
+            sentResults = context.Results;
+            if (context.IsUsed || given.Count > 0)
+            {
+                http.Response.Headers[Header] = context.ToString();
+                http.Response.Headers.Append(HeaderNames.Vary, Header);
+            }
+
+            return Task.CompletedTask;
+        });
+
+        string? problem = given.Count > 1 ? "it is repeated; join several tokens with periods"
+            : StringValues.IsNullOrEmpty(given) ? null
+            : context.Join(given.ToString());
+        if (problem is not null)
+        {
+            string detail = $"The {Header} header is invalid: {problem}. Retry with the empty token in this response.";
+            await Results.Text(detail, statusCode: StatusCodes.Status400BadRequest).ExecuteAsync(http)
+                .ConfigureAwait(false);
+            return;
+        }
+
+        await next(http).ConfigureAwait(false);
+        if (sentResults < context.Results && !Interlocked.Exchange(ref _hasWarned, true))
+        {
+            logger.TokenSentEarly(http.GetEndpoint()?.DisplayName);
+        }
+    }
+}

@@ -1,0 +1,276 @@
+using System;
+using System.ComponentModel;
+using System.Threading;
+using CoreEngine.Model;
+using CoreEngine.Model.Guarantees;
+
+namespace CoreEngine;
+
+/// <summary>One client's positions in groups, documents and stores, for read-your-writes and monotonic reads on any
+/// replica. <see cref="ToString"/> carries them to the client's next request.</summary>
+/// <remarks>Use one context for each request. Pass every result to <c>Observe</c>, and read at the level that
+/// <c>For</c> returns. It is thread-safe. The text is not signed, and holds no guarantee.</remarks>
+/// <param name="cluster">The engine's <see cref="Engine.Cluster"/>.</param>
+public sealed class ConsistencyContext(ClusterId cluster)
+{
+    /// <summary>The most that holds across objects. Others can see writes to two objects in either order.</summary>
+    private static readonly Guarantee AcrossObjects = new(
+        Scope.Range,
+        Order.PerObject | Order.ReadYourWrites | Order.MonotonicReads,
+        Visibility.Fractured,
+        Guarantee.Top.Recency,
+        Guarantee.Top.Idempotence,
+        Guarantee.Top.Auth);
+
+    private readonly Lock _lock = new();
+    private readonly ClientPositions _positions = new();
+
+    /// <summary>The meet of the results so far; null before the first.</summary>
+    private Guarantee? _guarantee;
+
+    /// <summary>The object of the first result.</summary>
+    private PositionKey _first;
+
+    /// <summary>What every result observed in this request guarantees. It is <see cref="Guarantee.Bottom"/> before the
+    /// first result and after a failed one. Results of two groups, documents or stores are not atomic together and
+    /// have no common order.</summary>
+    public Guarantee Guarantee
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _guarantee ?? Guarantee.Bottom;
+            }
+        }
+    }
+
+    /// <summary>Whether a response depends on this context.</summary>
+    internal bool IsUsed { get; private set; }
+
+    /// <summary>How many results were observed.</summary>
+    internal long Results { get; private set; }
+
+    /// <summary>Creates a context from the text that <see cref="TryJoin"/> accepts.</summary>
+    /// <param name="text">Untrusted text.</param>
+    /// <param name="cluster">The engine's <see cref="Engine.Cluster"/>.</param>
+    /// <param name="context">An empty context if the text is refused.</param>
+    public static bool TryParse(ReadOnlySpan<char> text, ClusterId cluster, out ConsistencyContext context)
+    {
+        context = new ConsistencyContext(cluster);
+        return context.TryJoin(text);
+    }
+
+    /// <summary>Adds the positions in another context's text, or in several texts separated by periods.</summary>
+    /// <returns>False, with nothing added, if the text is malformed, too long or from another cluster.</returns>
+    public bool TryJoin(ReadOnlySpan<char> text) => Join(text) is null;
+
+    /// <summary>The level that includes what the client has written to or read from a group: AtLeast its position,
+    /// Local without one, or Linearizable if the position may have been dropped.</summary>
+    /// <remarks>A position from before a restore is refused with NoHistory and left out of the text, so that the
+    /// client's next request succeeds.</remarks>
+    /// <exception cref="ArgumentException">The group belongs to another cluster.</exception>
+    public Read For(Group group)
+    {
+        ArgumentNullException.ThrowIfNull(group);
+        VerifyCluster(group.Runtime.Context.Shard.Log.Identity.Cluster, nameof(group));
+        lock (_lock)
+        {
+            return Find(new(PositionKind.Group, group.Number), group.History) is { } known ? Read.AtLeast(known.Log)
+                : _positions.HasDropped(PositionKind.Group) ? Read.Linearizable
+                : Read.Local;
+        }
+    }
+
+    /// <inheritdoc cref="For(Group)"/>
+    public Read For<TMachine>(IGroup<TMachine> group)
+    {
+        ArgumentNullException.ThrowIfNull(group);
+        return For(group.Group);
+    }
+
+    /// <summary>The level that includes what the client has written to or read from a document: AtLeast its position,
+    /// or Local without one.</summary>
+    /// <remarks>A position from before a restore is refused with AnotherHistory and left out of the text.</remarks>
+    /// <exception cref="ArgumentException">The document belongs to another cluster.</exception>
+    public DocumentRead For(Document document)
+    {
+        ArgumentNullException.ThrowIfNull(document);
+        VerifyCluster(document.Identity.Cluster, nameof(document));
+        lock (_lock)
+        {
+            return Find(new(PositionKind.Document, document.Number), document.Replication.History) is { } known
+                ? DocumentRead.AtLeast(known.Document)
+                : DocumentRead.Local;
+        }
+    }
+
+    /// <summary>Records a result and returns it. Only a committed write has a position.</summary>
+    public Receipt Observe(in Receipt result)
+    {
+        // A repeat has the position of its first execution, which can be older than a dropped one.
+        Record(new(PositionKind.Group, result.Token), result.Guarantee, isCurrent: !result.IsRepeat);
+        return result;
+    }
+
+    /// <inheritdoc cref="Observe(in Receipt)"/>
+    public CommandResult<TReply> Observe<TReply>(in CommandResult<TReply> result)
+    {
+        _ = Observe(result.Receipt);
+        return result;
+    }
+
+    /// <summary>Records a result and returns it.</summary>
+    public ReadResult Observe(in ReadResult result)
+    {
+        Observe(result.Token, result.Guarantee);
+        return result;
+    }
+
+    /// <inheritdoc cref="Observe(in ReadResult)"/>
+    public QueryResult<T> Observe<T>(in QueryResult<T> result)
+    {
+        _ = Observe(result.Point);
+        return result;
+    }
+
+    /// <inheritdoc cref="Observe(in ReadResult)"/>
+    public Reading<T> Observe<T>(in Reading<T> result)
+    {
+        Observe(result.Token, result.Guarantee);
+        return result;
+    }
+
+    /// <inheritdoc cref="Observe(in ReadResult)"/>
+    public DocumentReceipt Observe(in DocumentReceipt result)
+    {
+        Observe(result.Token, result.Guarantee);
+        return result;
+    }
+
+    /// <summary>Records the position and guarantee of a group's result in this request.</summary>
+    public void Observe(in SessionToken token, in Guarantee given) => Record(
+        new(PositionKind.Group, token),
+        given,
+        isCurrent: given.Recency.Kind == RecencyKind.Fresh && given.Scope >= Scope.Range);
+
+    /// <summary>Records the position and guarantee of a document's result in this request.</summary>
+    public void Observe(in DocumentToken token, in Guarantee given)
+    {
+        var position = new ClientPosition(token);
+        lock (_lock)
+        {
+            // A change follows what its replica has, which need not include what the client did at another one.
+            position.IsReached = given.Order.HasFlag(Order.ReadYourWrites)
+                || _positions.Find(position.Key) is not { IsReached: false };
+            bool isOrdered = position.IsReached && !_positions.HasDropped(PositionKind.Document);
+            Combine(position.Key, isOrdered ? given : Unordered(given));
+            _positions.Add(position);
+        }
+    }
+
+    /// <summary>For the sharded store: records the position and guarantee of a result.</summary>
+    /// <param name="position">The ID and a term of the store's map group, with a store timestamp as the index.</param>
+    /// <param name="given">The result's guarantee.</param>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public void ObserveStore(in SessionToken position, in Guarantee given)
+    {
+        lock (_lock)
+        {
+            var seen = new ClientPosition(PositionKind.Store, position);
+            bool isOrdered = !_positions.HasDropped(PositionKind.Store);
+            Combine(seen.Key, isOrdered ? given : Unordered(given));
+            _positions.Add(seen);
+        }
+    }
+
+    /// <summary>For the sharded store: gets the client's position, which is untrusted.</summary>
+    /// <param name="store">The ID of the store's map group.</param>
+    /// <param name="history">That group's history. A position from an earlier one is returned, so that the store can
+    /// refuse it, and is left out of the text.</param>
+    /// <param name="position">The latest position given to <see cref="ObserveStore"/>.</param>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public bool TryGetStorePosition(uint store, ulong history, out SessionToken position)
+    {
+        lock (_lock)
+        {
+            position = Find(new(PositionKind.Store, store), history)?.Log ?? default;
+            return position.IsValid;
+        }
+    }
+
+    /// <summary>Returns at most 16 positions in at most 1,024 characters that are safe in a header or a URL. The text
+    /// records whether positions were dropped to fit.</summary>
+    public override string ToString()
+    {
+        lock (_lock)
+        {
+            return _positions.ToText(cluster);
+        }
+    }
+
+    /// <returns>Why the text was refused, or null.</returns>
+    internal string? Join(ReadOnlySpan<char> text)
+    {
+        var parsed = new ClientPositions();
+        string? problem = parsed.JoinText(text, cluster);
+        if (problem is null)
+        {
+            lock (_lock)
+            {
+                _positions.Join(parsed);
+            }
+        }
+
+        return problem;
+    }
+
+    private static Guarantee Unordered(in Guarantee given) =>
+        new(given.Scope, Order.None, given.Visibility, given.Recency, given.Idempotence, given.Auth);
+
+    private void VerifyCluster(ClusterId actual, string parameter)
+    {
+        if (actual != cluster)
+        {
+            throw new ArgumentException($"This context is for cluster {cluster}. Use another for {actual}.", parameter);
+        }
+    }
+
+    private ClientPosition? Find(PositionKey key, ulong history)
+    {
+        IsUsed = true;
+        ClientPosition? position = _positions.Find(key);
+        position?.IsLost = position.History < history;
+        return position;
+    }
+
+    /// <param name="position">The result's position in a group.</param>
+    /// <param name="given">The result's guarantee.</param>
+    /// <param name="isCurrent">The position includes everything committed before the request.</param>
+    private void Record(ClientPosition position, in Guarantee given, bool isCurrent)
+    {
+        lock (_lock)
+        {
+            Combine(position.Key, given);
+            if (isCurrent || _positions.Knows(position.Key))
+            {
+                _positions.Add(position);
+            }
+        }
+    }
+
+    private void Combine(PositionKey key, in Guarantee given)
+    {
+        IsUsed = true;
+        Results++;
+        if (_guarantee is not { } earlier)
+        {
+            (_guarantee, _first) = (given, key);
+            return;
+        }
+
+        // A result without a position, such as a read of an empty log, can belong to any object.
+        Guarantee met = earlier.Meet(given);
+        _guarantee = key == _first && key.Id != 0 ? met : met.Meet(AcrossObjects);
+    }
+}

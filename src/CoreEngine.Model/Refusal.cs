@@ -9,8 +9,8 @@ public enum RefusalCode : byte
     /// <summary>Not refused.</summary>
     None = 0,
 
-    /// <summary>No leader is known, and none appeared in two election timeouts. Second argument: an initial member
-    /// that bootstrap is waiting for, or 0.</summary>
+    /// <summary>No leader is known, and none appeared in two election timeouts or by a read's deadline. Second
+    /// argument: an initial member that bootstrap is waiting for, or 0.</summary>
     NoLeader,
 
     /// <summary>This replica does not lead, and forwarding is off. Argument: the leader, or 0.</summary>
@@ -35,7 +35,7 @@ public enum RefusalCode : byte
     Closing,
 
     /// <summary>
-    /// No quorum confirmed the leader's authority in time. Argument: election timeout in milliseconds.
+    /// No quorum confirmed the leader's authority in time. Argument: the timeout in milliseconds.
     /// </summary>
     NoQuorum,
 
@@ -68,8 +68,8 @@ public enum RefusalCode : byte
     /// <summary>The requested index was not applied in time. Arguments: the applied and requested indexes.</summary>
     NotReached = 58,
 
-    /// <summary>The requested version is no longer kept or is from another history. Arguments: its index and the oldest
-    /// available index, or 0.</summary>
+    /// <summary>The requested version is no longer kept or is from another group or history. Arguments: its index and
+    /// the oldest available index, or 0.</summary>
     NoHistory = 59,
 
     /// <summary>The session has expired, was closed or never existed. Argument: the session ID.</summary>

@@ -19,7 +19,7 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "an authority certificate of the current term",
             "who may append",
             "single writer",
-            "no leader was elected within two election timeouts; retry, or restore a majority of replicas"),
+            "no leader was elected in time; retry, or restore a majority of replicas"),
         RefusalCode.NotLeader => new(
             "an authority certificate for this replica",
             "whether an entry appended here would survive",
@@ -176,7 +176,8 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "what the state was there",
             "repeatable reads",
             "the state at index {0} is unavailable: it is no longer kept (oldest kept: {1}; 0 means none), or it is "
-                + "from before a restore, format or forced recovery; discard the token, and read linearizably"),
+                + "from another group or from before a restore, format or forced recovery; discard the token, and "
+                + "read linearizably"),
         _ => OfSnapshots(code),
     };
 

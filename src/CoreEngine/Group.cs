@@ -298,11 +298,6 @@ public sealed partial class Group
             return ValueTask.FromCanceled<ReadResult>(cancellationToken);
         }
 
-        if (Validate(level) is { } error)
-        {
-            return ValueTask.FromException<ReadResult>(error);
-        }
-
         var source = QuerySource<IStateMachine, bool, bool>.Rent(static (_, argument) => argument, true, level);
         var result = new ValueTask<ReadResult>(source, source.Await(cancellationToken));
         Submit(source);
@@ -331,11 +326,6 @@ public sealed partial class Group
             throw new ArgumentException(
                 $"the machine is a {_runtime.Machine.GetType().Name}, the query expects a {typeof(TMachine).Name}",
                 nameof(query));
-        }
-
-        if (Validate(level) is { } error)
-        {
-            throw error;
         }
 
         cancellationToken.ThrowIfCancellationRequested();
@@ -432,12 +422,6 @@ public sealed partial class Group
         refusal = TrimBoundary.Validate(index, Frontiers.Trimmed);
         return refusal.Code == RefusalCode.None;
     }
-
-    private ArgumentException? Validate(in Read level) => level.Group == 0 || level.Group == Number
-        ? null
-        : new ArgumentException(
-            $"the token or coordinate belongs to group {level.Group}, but this is group {Number}",
-            nameof(level));
 
     private void Submit(IReadRequest read)
     {

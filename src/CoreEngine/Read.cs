@@ -1,4 +1,5 @@
 using System;
+using System.Runtime.InteropServices;
 using CoreEngine.Model;
 using CoreEngine.Model.Guarantees;
 
@@ -16,10 +17,10 @@ public enum ReadLevel : byte
     /// <summary>See <see cref="Read.Lease"/>.</summary>
     Lease = 2,
 
-    /// <summary>See <see cref="Read.Stale"/>.</summary>
+    /// <summary>See <see cref="Read.Stale(TimeSpan)"/>.</summary>
     Stale = 3,
 
-    /// <summary>See <see cref="Read.StaleEntries"/>.</summary>
+    /// <summary>See <see cref="Read.StaleEntries"/> and <see cref="Read.Stale(TimeSpan, int)"/>.</summary>
     StaleEntries = 4,
 
     /// <summary>See <see cref="Read.AtLeast"/>.</summary>
@@ -30,8 +31,10 @@ public enum ReadLevel : byte
 }
 
 /// <summary>How fresh a read must be. <c>default</c> is <see cref="Linearizable"/>.</summary>
-/// <remarks>A read that cannot meet its level is refused, never downgraded. <see cref="Lease"/> works only on the
-/// leader; the other levels also work on followers.</remarks>
+/// <remarks>A read that cannot meet its level is refused, unless it names a fallback with <see cref="OrStale"/> or
+/// <see cref="OrLocal"/>. <see cref="Lease"/> works only on the leader; the other levels also work on
+/// followers.</remarks>
+[StructLayout(LayoutKind.Auto)]
 public readonly record struct Read
 {
     private Read(ReadLevel level, ulong amount)
@@ -70,6 +73,13 @@ public readonly record struct Read
     /// <summary>The timeout; 0 uses the engine's default.</summary>
     internal long TimeoutNs { get; init; }
 
+    /// <summary>The level's bound on the age; 0 if it has none.</summary>
+    internal ulong MaxAgeNs { get; init; }
+
+    /// <summary>The fallback's bound on the age: 0 without a fallback, <see cref="Recency.AnyAge"/> for a local
+    /// one.</summary>
+    internal ulong FallbackAgeNs { get; init; }
+
     /// <summary>The key passed to <see cref="ForKey"/>.</summary>
     internal ulong Key { get; init; }
 
@@ -81,9 +91,20 @@ public readonly record struct Read
     /// <exception cref="ArgumentOutOfRangeException">The bound is not positive, or longer than a year.</exception>
     public static Read Stale(TimeSpan bound)
     {
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(bound, TimeSpan.Zero);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(bound, TimeSpan.FromDays(366));
-        return new(ReadLevel.Stale, (ulong)bound.Ticks * 100);
+        ulong ageNs = AgeNsOf(bound, nameof(bound));
+        return new(ReadLevel.Stale, ageNs) { MaxAgeNs = ageNs };
+    }
+
+    /// <summary>A state that was current at most <paramref name="bound"/> ago, and that also lacks at most
+    /// <paramref name="entries"/> of the entries committed before the call.</summary>
+    /// <remarks>Only a quorum knows how many entries are committed, so this costs a shared round trip, like
+    /// <see cref="StaleEntries"/>, which is its <see cref="Level"/>.</remarks>
+    /// <exception cref="ArgumentOutOfRangeException">The time is not positive or longer than a year, or the count is
+    /// negative.</exception>
+    public static Read Stale(TimeSpan bound, int entries)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(entries);
+        return StaleEntries(entries) with { MaxAgeNs = AgeNsOf(bound, nameof(bound)) };
     }
 
     /// <summary>Reads a state that lacks at most the given number of entries committed before the call.</summary>
@@ -96,6 +117,7 @@ public readonly record struct Read
     }
 
     /// <summary>Waits until this replica includes the write or read that produced the token.</summary>
+    /// <remarks>A token of another group or history is refused with <see cref="RefusalCode.NoHistory"/>.</remarks>
     /// <exception cref="ArgumentException">The token is <c>default</c>.</exception>
     public static Read AtLeast(in SessionToken token)
     {
@@ -118,7 +140,9 @@ public readonly record struct Read
     public static Read AsOf(in LineCoordinate place) =>
         new(ReadLevel.AsOf, place.Index) { Group = place.Group, Term = place.LeaderEpoch };
 
-    /// <summary>Sets the timeout of an AtLeast, AsOf or Stale read. The default is two election timeouts.</summary>
+    /// <summary>Limits the wait for the level. At the deadline the read falls back or is refused.</summary>
+    /// <remarks>AtLeast and AsOf wait two election timeouts by default. The other levels may be refused before the
+    /// deadline, when the protocol gives up. A call that is running in the state machine is not interrupted.</remarks>
     /// <exception cref="ArgumentOutOfRangeException">The time is not positive, or longer than a day.</exception>
     public Read Within(TimeSpan patience)
     {
@@ -127,15 +151,36 @@ public readonly record struct Read
         return this with { TimeoutNs = patience.Ticks * 100 };
     }
 
+    /// <summary>At the deadline or on a transient refusal, reads the local state if it is known to be at most
+    /// <paramref name="maxAge"/> old, and sets <see cref="ReadResult.IsDegraded"/>. Otherwise the refusal
+    /// stands.</summary>
+    /// <remarks>It replaces an earlier fallback. While such reads arrive, the replica keeps its age known as for
+    /// <see cref="Stale(TimeSpan)"/>.</remarks>
+    /// <exception cref="ArgumentOutOfRangeException">The age is not positive, or longer than a year.</exception>
+    public Read OrStale(TimeSpan maxAge) => this with { FallbackAgeNs = AgeNsOf(maxAge, nameof(maxAge)) };
+
+    /// <summary>At the deadline or on a transient refusal, reads as <see cref="Local"/> does, and sets
+    /// <see cref="ReadResult.IsDegraded"/>. It replaces an earlier fallback.</summary>
+    public Read OrLocal() => this with { FallbackAgeNs = Recency.AnyAge };
+
     /// <summary>Restricts a Linearizable or Lease read to one key, so that a new leader can serve it if no undecided
     /// entry touches that key. It requires an <see cref="IKeyedMachine"/>.</summary>
     /// <param name="key">The state machine's identifier for the key, such as a hash.</param>
     public Read ForKey(ulong key) => this with { Key = key, HasKey = true };
 
-    /// <summary>Formats the level and its bound.</summary>
-    public override string ToString() => Level switch
+    /// <summary>Formats the level, its bounds, its deadline and its fallback.</summary>
+    public override string ToString()
     {
-        ReadLevel.Stale => $"Stale({TimeSpan.FromTicks((long)(Amount / 100))})",
+        string deadline = TimeoutNs == 0 ? "" : $".Within({SpanOf((ulong)TimeoutNs)})";
+        return FallbackAgeNs == 0 ? $"{LevelText}{deadline}"
+            : FallbackAgeNs == Recency.AnyAge ? $"{LevelText}{deadline}.OrLocal()"
+            : $"{LevelText}{deadline}.OrStale({SpanOf(FallbackAgeNs)})";
+    }
+
+    private string LevelText => Level switch
+    {
+        ReadLevel.Stale => $"Stale({SpanOf(MaxAgeNs)})",
+        ReadLevel.StaleEntries when MaxAgeNs != 0 => $"Stale({SpanOf(MaxAgeNs)}, {Amount} entries)",
         ReadLevel.StaleEntries => $"Stale({Amount} entries)",
         ReadLevel.AtLeast => $"AtLeast(t{Term}/i{Amount})",
         ReadLevel.AsOf => $"AsOf({Amount})",
@@ -147,10 +192,19 @@ public readonly record struct Read
     {
         ReadLevel.Linearizable => Guarantee.LinearizableRead,
         ReadLevel.Lease => Guarantee.LeaseRead,
-        ReadLevel.StaleEntries => Guarantee.StaleRead((uint)Amount, Recency.AnyAge),
+        ReadLevel.StaleEntries => Guarantee.StaleRead((uint)Amount, MaxAgeNs == 0 ? Recency.AnyAge : MaxAgeNs),
         ReadLevel.Stale => Guarantee.StaleRead(Recency.AnyVersions, Amount),
         ReadLevel.AtLeast => Guarantee.SessionRead,
         ReadLevel.AsOf => Guarantee.HistoryRead,
         _ => Guarantee.LocalRead,
     };
+
+    private static TimeSpan SpanOf(ulong nanoseconds) => TimeSpan.FromTicks((long)(nanoseconds / 100));
+
+    private static ulong AgeNsOf(TimeSpan age, string name)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(age, TimeSpan.Zero, name);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(age, TimeSpan.FromDays(366), name);
+        return (ulong)age.Ticks * 100;
+    }
 }

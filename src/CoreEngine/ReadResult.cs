@@ -8,8 +8,18 @@ namespace CoreEngine;
 /// <summary>The position and freshness of a read.</summary>
 public readonly record struct ReadResult
 {
+    // A read is refused or degraded, never both, so one field holds either reason. The flags share a word.
+    private readonly Refusal _reason;
+    private readonly TimeSpan _age;
+    private readonly bool _hasAge;
+    private readonly bool _isDegraded;
+
     /// <summary>Whether the read succeeded. If not, see <see cref="Refusal"/>.</summary>
-    public bool IsGranted => Refusal.Code == RefusalCode.None;
+    public bool IsGranted => _reason.Code == RefusalCode.None || _isDegraded;
+
+    /// <summary>Whether the read was granted at its fallback level. <see cref="Age"/> and <see cref="Guarantee"/>
+    /// describe what was served.</summary>
+    public bool IsDegraded => _isDegraded;
 
     /// <summary>The last log index included in the state that was read.</summary>
     public ulong Index { get; init; }
@@ -28,15 +38,31 @@ public readonly record struct ReadResult
     public ReadCertificate Certificate { get; init; }
 
     /// <summary>The maximum staleness: zero for a fresh read, or null if unknown.</summary>
-    public TimeSpan? Age { get; init; }
+    public TimeSpan? Age
+    {
+        get => _hasAge ? _age : null;
+        init => (_age, _hasAge) = (value.GetValueOrDefault(), value.HasValue);
+    }
 
-    /// <summary>The guarantee provided, which is at least the one requested.</summary>
+    /// <summary>The guarantee provided: at least the one requested, unless the read is degraded. A refused read has
+    /// <see cref="Guarantee.Bottom"/>.</summary>
     public Guarantee Guarantee { get; init; }
 
     /// <summary>The reason, if the read was refused.</summary>
-    public Refusal Refusal { get; init; }
+    public Refusal Refusal
+    {
+        get => _isDegraded ? default : _reason;
+        init => (_reason, _isDegraded) = value == default && _isDegraded ? (_reason, true) : (value, false);
+    }
 
-    internal static ReadResult Refused(in Refusal refusal) => new() { Refusal = refusal, Guarantee = Guarantee.Floor };
+    /// <summary>If the read is degraded, the refusal that it would have got without a fallback.</summary>
+    public Refusal DegradedBy
+    {
+        get => _isDegraded ? _reason : default;
+        init => (_reason, _isDegraded) = value == default ? (Refusal, false) : (value, true);
+    }
+
+    internal static ReadResult Refused(in Refusal refusal) => new() { Refusal = refusal, Guarantee = Guarantee.Bottom };
 }
 
 /// <summary>A query's value and its freshness.</summary>

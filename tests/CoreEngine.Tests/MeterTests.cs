@@ -57,6 +57,7 @@ public sealed class MeterTests
         "coreengine.quorum.silence.duration",
         "coreengine.read.duration",
         "coreengine.read.rounds",
+        "coreengine.reads.degraded",
         "coreengine.refusals",
         "coreengine.retries",
         "coreengine.ring.fallback",

@@ -2,6 +2,7 @@ using System.Collections.Generic;
 using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.Model;
+using CoreEngine.Model.Certificates;
 using CoreEngine.Reads;
 
 namespace CoreEngine.Apply;
@@ -20,7 +21,7 @@ internal sealed class QueryBatch(GroupContext group, ReadScheduler reads)
         foreach (ReadyRead read in Items)
         {
             Volatile.Write(ref _running, _running + 1);
-            if (read.Point.IsGranted && read.Request.Level.Level == ReadLevel.AsOf)
+            if (read.Point.Certificate.Proof == ReadProof.History)
             {
                 VersionedReads.Run(group, read);
             }

@@ -37,7 +37,7 @@ internal sealed class GroupWork(EngineLoop loop)
 
     /// <summary>Whether callers have queued work that the group can start now.</summary>
     internal bool HasWork(GroupRuntime group) =>
-        (group.Reads.Inbox.HasQueued && group.Reads.HasSpace) || MayTakeProposals(group) || group.Driver.HasWork;
+        group.Reads.CanDrain || MayTakeProposals(group) || group.Driver.HasWork;
 
     /// <summary>Whether the group has work left at the end of a turn, and must stay active.</summary>
     internal bool HasUnfinished(GroupRuntime group) => group.Fault is null

@@ -21,9 +21,14 @@ internal sealed class IndexedReads
     /// <summary>When the next read times out. Monotonic nanoseconds.</summary>
     internal long DeadlineNs { get; private set; } = long.MaxValue;
 
-    /// <summary>The read's entry is in another history, so waiting would not help.</summary>
+    /// <summary>The read's entry is in another group or history, so waiting would not help.</summary>
     internal static bool IsLost(GroupContext group, in Read read)
     {
+        if (read.Group != 0 && read.Group != group.Id)
+        {
+            return true;
+        }
+
         (LogSuffix log, ulong applied) = (group.Suffix, group.Frontiers.Applied);
         return read.Term != 0 && applied >= log.BaseIndex && (
             read.Amount > applied ? HistoryTerms.IdOf(read.Term) < HistoryTerms.IdOf(log.TermAt(applied))
@@ -67,7 +72,9 @@ internal sealed class IndexedReads
             }
             else if (deadlineNs <= nowNs)
             {
-                Refusal refusal = group.HasLeft ? group.Removal : new(RefusalCode.NotReached, applied, wanted);
+                Refusal refusal = group.HasLeft ? group.Removal
+                    : IsLost(group, request.Level) ? new(RefusalCode.NoHistory, wanted)
+                    : new(RefusalCode.NotReached, applied, wanted);
                 ready.Add(new ReadyRead(request, ReadResult.Refused(refusal)));
             }
             else
@@ -96,7 +103,7 @@ internal sealed class IndexedReads
     }
 
     /// <summary>Builds the result once the index is applied. Refuses it if the entry has another term.</summary>
-    private static ReadResult ResultOf(GroupContext group, in Read read, ulong applied)
+    internal static ReadResult ResultOf(GroupContext group, in Read read, ulong applied)
     {
         ulong target = read.Amount;
         bool isKnown = target > group.Frontiers.Values.Trimmed;

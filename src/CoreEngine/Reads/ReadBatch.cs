@@ -1,6 +1,10 @@
 using System.Diagnostics.CodeAnalysis;
+using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Model.Guarantees;
+using CoreEngine.Protocol;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Reads;
 
@@ -56,6 +60,12 @@ internal sealed class ReadBatch
     /// <summary>How far the applied index may lag the read index; the minimum over the batch.</summary>
     internal ulong Slack { get; set; }
 
+    /// <summary>The slack applies only while the state is at most this old; the minimum over the batch.</summary>
+    internal ulong SlackAgeNs { get; set; }
+
+    /// <summary>No later than the earliest deadline of its reads. Monotonic nanoseconds.</summary>
+    internal long DeadlineNs { get; set; } = long.MaxValue;
+
     internal ReadCertificate Proof { get; set; }
 
     internal Refusal Refusal { get; set; }
@@ -66,6 +76,17 @@ internal sealed class ReadBatch
     internal int Count { get; private set; }
 
     internal bool IsGranted => Refusal.Code == RefusalCode.None;
+
+    /// <summary>What it requests from the core.</summary>
+    internal ReadKind Kind => Class switch
+    {
+        ReadClass.Lease => ReadKind.Lease,
+        ReadClass.Key => ReadKind.Key,
+        _ => ReadKind.Barrier,
+    };
+
+    /// <summary>All its reads have timed out, and the core owes it no result.</summary>
+    internal bool IsAbandoned => Count == 0 && Class != ReadClass.Refresh && (HasResult || !IsRequested);
 
     internal void Reset(ulong id, ReadClass kind, long nowNs)
     {
@@ -78,6 +99,8 @@ internal sealed class ReadBatch
         RequestedNs = nowNs;
         Index = 0;
         Slack = ulong.MaxValue;
+        SlackAgeNs = Recency.AnyAge;
+        DeadlineNs = long.MaxValue;
         Proof = default;
         Refusal = default;
         IsPerKey = false;
@@ -96,6 +119,36 @@ internal sealed class ReadBatch
 
         _last = request;
         Count++;
+        DeadlineNs = long.Min(DeadlineNs, request.DeadlineNs);
+    }
+
+    /// <summary>Adds a new read, and tightens the slack to its bounds.</summary>
+    internal void Add(IReadRequest request, in Read read)
+    {
+        if (Class == ReadClass.Entries)
+        {
+            Slack = ulong.Min(Slack, read.Amount);
+            SlackAgeNs = read.MaxAgeNs == 0 ? SlackAgeNs : ulong.Min(SlackAgeNs, read.MaxAgeNs);
+        }
+
+        Add(request);
+    }
+
+    /// <summary>The refusal for a read that times out now: it names what the batch is waiting for.</summary>
+    internal Refusal Overdue(GroupContext group, long timeoutNs) =>
+        group.HasLeft ? group.Removal
+        : HasResult ? new Refusal(RefusalCode.NotReached, group.Frontiers.Applied, Index)
+        : group.Core.Status.Leader == 0 ? BootstrapWait.Annotate(group, new Refusal(RefusalCode.NoLeader))
+        : new Refusal(RefusalCode.NoQuorum, (ulong)timeoutNs / 1_000_000);
+
+    /// <summary>Refuses all its reads.</summary>
+    internal void Refuse(IStateMachine machine, in ReadResult point, Completions completions)
+    {
+        while (TryTake(out IReadRequest? request))
+        {
+            request.Run(machine, point);
+            completions.Add(request);
+        }
     }
 
     /// <summary>Removes the oldest read.</summary>
@@ -109,6 +162,7 @@ internal sealed class ReadBatch
 
         (_first, request.Next) = (request.Next, null);
         _last = _first is null ? null : _last;
+        DeadlineNs = _first is null ? long.MaxValue : DeadlineNs;
         Count--;
         return true;
     }

@@ -64,7 +64,7 @@ internal static class ReadProofs
     }
 
     /// <summary>A read of a state that was current <paramref name="ageNs"/> ago.</summary>
-    internal static ReadResult Stale(GroupContext group, in ReadCertificate proof, long ageNs)
+    internal static ReadResult Stale(GroupContext group, in ReadCertificate proof, long ageNs, uint entries)
     {
         ulong applied = group.Frontiers.Applied;
         return new ReadResult
@@ -78,7 +78,7 @@ internal static class ReadProofs
                 Stamp = TimestampAt(group, proof.Index),
             },
             Age = Span(ageNs),
-            Guarantee = Guarantee.StaleRead(Recency.AnyVersions, (ulong)ageNs),
+            Guarantee = Guarantee.StaleRead(entries, (ulong)ageNs),
         };
     }
 
@@ -87,13 +87,13 @@ internal static class ReadProofs
     {
         Certificate = point.Certificate with { AgeNs = ageNs },
         Age = Span(ageNs),
-        Guarantee = Guarantee.StaleRead(Recency.AnyVersions, (ulong)ageNs),
+        Guarantee = Guarantee.StaleRead(point.Guarantee.Recency.VersionsMax, (ulong)ageNs),
     };
 
     /// <summary>Refuses a read because the state is too old. An age of 0 means unknown.</summary>
-    internal static ReadResult TooOld(long ageNs, in Read read) => ReadResult.Refused(
-        new Refusal(RefusalCode.NotFresh, (ulong)ageNs / 1_000_000, read.Amount / 1_000_000));
+    internal static Refusal TooOld(long ageNs, ulong maxAgeNs) =>
+        new(RefusalCode.NotFresh, (ulong)ageNs / 1_000_000, maxAgeNs / 1_000_000);
 
-    // Rounded up, so that the age is never understated.
-    private static TimeSpan Span(long ageNs) => TimeSpan.FromTicks((ageNs / 100) + 1);
+    /// <summary>Rounds up, so that the age is never understated.</summary>
+    internal static TimeSpan Span(long ageNs) => TimeSpan.FromTicks((ageNs / 100) + 1);
 }

@@ -16,6 +16,9 @@ internal interface IReadRequest : IResumable
     /// <summary>The next read of its <see cref="ReadBatch"/>.</summary>
     IReadRequest? Next { get; set; }
 
+    /// <summary>When <see cref="Read.Within"/> ends its wait, or long.MaxValue. Monotonic nanoseconds.</summary>
+    long DeadlineNs { get; set; }
+
     /// <summary>Sets the monitor that receives the result. Called before the read is queued.</summary>
     void Observe(CallMonitor? monitor, string group);
 
@@ -60,6 +63,8 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
     public Read Level { get; private set; }
 
     public IReadRequest? Next { get; set; }
+
+    public long DeadlineNs { get; set; }
 
     internal static QuerySource<TMachine, TArgument, TResult> Rent(
         Func<TMachine, TArgument, TResult> query, TArgument argument, Read level)

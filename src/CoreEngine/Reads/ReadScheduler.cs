@@ -1,8 +1,10 @@
 using System;
 using System.Collections.Generic;
+using System.Runtime.InteropServices;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Model.Guarantees;
 using CoreEngine.Protocol;
 using CoreEngine.Threading;
 
@@ -25,6 +27,9 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     private readonly List<(IReadRequest Request, Refusal Refusal)> _now = [];
     private readonly long _heartbeatNs = ShardContext.Nanoseconds(shard.Options.Heartbeat);
     private IndexedReads? _indexed;
+
+    /// <summary>The reads that found every batch in use. They wait here, where their deadlines are seen.</summary>
+    private ReadBatch? _backlog;
     private ulong _nextId;
     private long _refreshUntil = long.MinValue;
     private long _refreshAt = long.MaxValue;
@@ -33,17 +38,20 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     internal ReadInbox Inbox { get; } = new();
 
     /// <summary>Nothing can become ready, so an idle group needs no memory for queries.</summary>
-    internal bool IsEmpty => _batches.Count == 0 && _indexed is null && _now.Count == 0;
+    internal bool IsEmpty => _batches.Count == 0 && _indexed is null && _now.Count == 0 && Backlogged == 0;
 
     /// <summary>Whether any read is waiting.</summary>
-    internal bool IsWaiting => _batches.Count - (_isRefreshing ? 1 : 0) > 0 || _indexed?.Count > 0 || _now.Count > 0;
+    internal bool IsWaiting =>
+        _batches.Count - (_isRefreshing ? 1 : 0) > 0 || _indexed?.Count > 0 || _now.Count > 0 || Backlogged > 0;
 
-    /// <summary>False while reads must stay in the queue. The loop must not poll for them, or it would spin.</summary>
-    internal bool HasSpace => _batches.Count < BatchesMax && _now.Count < ImmediateMax;
+    /// <summary>Whether <see cref="Drain"/> can take reads. The loop must not poll for others, or it would
+    /// spin.</summary>
+    internal bool CanDrain => (Inbox.HasQueued || (Backlogged > 0 && HasFreeBatch)) && _now.Count < ImmediateMax;
 
     /// <summary>When the next turn is needed. Monotonic nanoseconds.</summary>
     internal long Deadline => long.Min(
-        _indexed?.DeadlineNs ?? long.MaxValue, long.Min(ApplyDeadlineNs, _isRefreshing ? long.MaxValue : _refreshAt));
+        long.Min(_indexed?.DeadlineNs ?? long.MaxValue, CallerDeadlineNs),
+        long.Min(ApplyDeadlineNs, _isRefreshing ? long.MaxValue : _refreshAt));
 
     /// <summary>Whether a batch is waiting for a leader, which each turn must check for.</summary>
     internal bool IsHeld
@@ -63,7 +71,11 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     }
 
     // Created on first use: most groups of a large shard serve no reads.
-    private FreshnessTracker Freshness => field ??= new(group.Options.Lease?.Clock ?? ClockBound.Default);
+    private StaleReads Stale => field ??= new(group);
+
+    private bool HasFreeBatch => _batches.Count < BatchesMax;
+
+    private int Backlogged => _backlog?.Count ?? 0;
 
     private Stack<ReadBatch> FreeBatches => field ??= new();
 
@@ -88,17 +100,45 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
     }
 
+    /// <summary>The earliest deadline that a caller has set for a read in a batch or in the backlog.</summary>
+    private long CallerDeadlineNs
+    {
+        get
+        {
+            long deadlineNs = _backlog?.DeadlineNs ?? long.MaxValue;
+            foreach (ReadBatch batch in _batches)
+            {
+                deadlineNs = long.Min(deadlineNs, batch.DeadlineNs);
+            }
+
+            return deadlineNs;
+        }
+    }
+
     /// <summary>Dequeues reads into batches. Returns true if there were any.</summary>
     internal bool Drain()
     {
-        if (!Inbox.HasQueued || !HasSpace)
+        if (!CanDrain)
         {
             return false;
         }
 
+        bool mayBatch = HasFreeBatch;
+        while (mayBatch && _backlog is not null && _backlog.TryTake(out IReadRequest? waiting))
+        {
+            Classify(waiting, waiting.Level, mayBatch);
+        }
+
         while (Inbox.TryDequeue(out IReadRequest? request))
         {
-            Classify(request!);
+            Read read = request!.Level;
+            request.DeadlineNs = read.TimeoutNs == 0 ? long.MaxValue : shard.Now + read.TimeoutNs;
+            if (read.Level == ReadLevel.Stale || read.FallbackAgeNs is not (0 or Recency.AnyAge))
+            {
+                KeepAgeKnown();
+            }
+
+            Classify(request, read, mayBatch);
         }
 
         // Only reads dequeued in the same turn share a batch: a later one may need a later round.
@@ -119,7 +159,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
                 batch.IsRequested = true;
                 batch.RequestedTerm = group.Core.Status.Term;
                 batch.RequestedNs = shard.Now;
-                group.Core.Read(batch.Id, group.Outputs, KindOf(batch.Class));
+                group.Core.Read(batch.Id, group.Outputs, batch.Kind);
             }
         }
     }
@@ -145,7 +185,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             }
             else if (batch.IsGranted && outcome.Proof.Proof == ReadProof.QuorumBarrier)
             {
-                Freshness.Record(outcome.Proof, batch.RequestedNs);
+                Stale.Freshness.Record(outcome.Proof, batch.RequestedNs);
             }
 
             if (batch.Class == ReadClass.Refresh)
@@ -162,9 +202,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     {
         foreach ((IReadRequest request, Refusal refusal) in _now)
         {
-            ready.Add(refusal.Code != RefusalCode.None ? new ReadyRead(request, ReadResult.Refused(refusal))
-                : request.Level.Level == ReadLevel.Stale ? CompleteStale(request)
-                : new ReadyRead(request, ReadProofs.Local(group, AgeOf(shard.Now))));
+            ready.Add(refusal == default ? Immediate(request) : new ReadyRead(request, ReadResult.Refused(refusal)));
         }
 
         _now.Clear();
@@ -185,8 +223,22 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             if (isDue)
             {
                 MoveTo(ready, batch);
+            }
+
+            Expire(batch, ready);
+            if (batch.IsAbandoned)
+            {
                 _batches.RemoveAt(i);
                 FreeBatches.Push(batch);
+            }
+        }
+
+        Expire(_backlog, ready);
+        foreach (ref ReadyRead read in CollectionsMarshal.AsSpan(ready))
+        {
+            if (!read.Point.IsGranted)
+            {
+                read = Stale.FallBack(read.Request, read.Point.Refusal, shard.Now);
             }
         }
 
@@ -199,25 +251,22 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     /// </summary>
     internal void CheckAgain(in ReadyRead read)
     {
-        if (!read.Point.IsGranted)
-        {
-            return;
-        }
-
+        ReadResult point;
         switch (read.Point.Certificate.Proof)
         {
             case ReadProof.Lease when !group.HoldsLease(shard.FreshNow()):
-                read.Request.Run(group.Machine, LeaseLost());
+                point = Stale.FallBack(read.Request, LeaseLost().Refusal, shard.FreshNow()).Point;
                 break;
             case ReadProof.ClosedTimestamp:
-                long ageNs = Freshness.AgeNs(read.CurrentNs, shard.FreshNow());
-                bool isFresh = (ulong)ageNs <= read.Request.Level.Amount;
-                read.Request.Relabel(
-                    isFresh ? ReadProofs.Aged(read.Point, ageNs) : ReadProofs.TooOld(ageNs, read.Request.Level));
+                point = Stale.Recheck(read, shard.FreshNow());
                 break;
             default:
-                break;
+                shard.Counters.ReadsDegraded += read.Point.IsDegraded ? 1 : 0;
+                return;
         }
+
+        read.Request.Relabel(point);
+        shard.Counters.ReadsDegraded += point.IsDegraded ? 1 : 0;
     }
 
     /// <summary>The group stopped or stalled: every read that waits here or in the queue is refused.</summary>
@@ -226,13 +275,10 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         var point = ReadResult.Refused(refusal);
         foreach (ReadBatch batch in _batches)
         {
-            while (batch.TryTake(out IReadRequest? request))
-            {
-                request.Run(group.Machine, point);
-                completions.Add(request);
-            }
+            batch.Refuse(group.Machine, point, completions);
         }
 
+        _backlog?.Refuse(group.Machine, point, completions);
         foreach ((IReadRequest request, _) in _now)
         {
             request.Run(group.Machine, point);
@@ -251,13 +297,6 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             completions.Add(request);
         }
     }
-
-    private static ReadKind KindOf(ReadClass kind) => kind switch
-    {
-        ReadClass.Lease => ReadKind.Lease,
-        ReadClass.Key => ReadKind.Key,
-        _ => ReadKind.Barrier,
-    };
 
     private bool HasLeaderFor(ReadBatch batch) =>
         group.Core.Status is { Leader: not 0 } status && status.Term != batch.RequestedTerm;
@@ -281,39 +320,49 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     private ReadResult LeaseLost() =>
         ReadResult.Refused(new Refusal(RefusalCode.LeaseNotHeld, group.Core.Status.Leader));
 
-    private static ulong SlackOf(ReadBatch batch, ulong applied) =>
-        batch.Class == ReadClass.Entries ? ulong.Min(batch.Slack, ulong.MaxValue - applied) : 0;
+    private ulong SlackOf(ReadBatch batch, ulong applied) =>
+        batch.Class == ReadClass.Entries
+        && (batch.SlackAgeNs == Recency.AnyAge || Stale.IsWithin(batch.SlackAgeNs, shard.Now))
+            ? ulong.Min(batch.Slack, ulong.MaxValue - applied)
+            : 0;
 
-    private void Classify(IReadRequest request)
+    private void Classify(IReadRequest request, in Read read, bool mayBatch)
     {
-        Read read = request.Level;
-        switch (read.Level)
+        if (read.Level is ReadLevel.AtLeast or ReadLevel.AsOf)
         {
-            case ReadLevel.Local:
-                _now.Add((request, default));
-                break;
-            case ReadLevel.AtLeast or ReadLevel.AsOf when IndexedReads.IsLost(group, read):
-                _now.Add((request, new Refusal(RefusalCode.NoHistory, read.Amount)));
-                break;
-            case ReadLevel.AtLeast or ReadLevel.AsOf:
-                long timeoutNs = read.TimeoutNs != 0 ? read.TimeoutNs : shard.LeaderlessTimeoutNs;
-                if (!(_indexed ??= new()).TryAdd(request, shard.Now + timeoutNs))
-                {
-                    _now.Add((request, new Refusal(RefusalCode.QueueFull, (ulong)_indexed.Count)));
-                }
+            AddIndexed(request, read);
+        }
+        else if (read.Level == ReadLevel.Local
+            || (read.Level == ReadLevel.Stale && Stale.IsWithin(read.MaxAgeNs, shard.Now)))
+        {
+            _now.Add((request, default));
+        }
+        else if (mayBatch)
+        {
+            Open(ClassOf(read), shard.Now).Add(request, read);
+        }
+        else if (Backlogged < ReadInbox.Capacity)
+        {
+            (_backlog ??= new()).Add(request);
+        }
+        else
+        {
+            _now.Add((request, new Refusal(RefusalCode.QueueFull, ReadInbox.Capacity)));
+        }
+    }
 
-                break;
-            case ReadLevel.Stale:
-                ClassifyStale(request);
-                break;
-            case ReadLevel.StaleEntries:
-                ReadBatch lax = Open(ReadClass.Entries, shard.Now);
-                lax.Slack = ulong.Min(lax.Slack, read.Amount);
-                lax.Add(request);
-                break;
-            default:
-                Open(ClassOf(read), shard.Now).Add(request);
-                break;
+    private void AddIndexed(IReadRequest request, in Read read)
+    {
+        long deadlineNs = read.TimeoutNs != 0 ? request.DeadlineNs : shard.Now + shard.LeaderlessTimeoutNs;
+        if (IndexedReads.IsLost(group, read))
+        {
+            _now.Add((request, new Refusal(RefusalCode.NoHistory, read.Amount)));
+        }
+        else if (!(_indexed ??= new()).TryAdd(request, deadlineNs))
+        {
+            // Tokens from the future must not crowd out those that need no wait.
+            bool isReached = read.Amount <= group.Frontiers.Applied;
+            _now.Add((request, isReached ? default : new Refusal(RefusalCode.QueueFull, (ulong)_indexed.Count)));
         }
     }
 
@@ -321,12 +370,14 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     private ReadClass ClassOf(in Read read)
     {
         bool isPerKey = read.HasKey && group.Machine is IKeyedMachine;
-        return read.Level != ReadLevel.Lease ? isPerKey ? ReadClass.Key : ReadClass.Barrier
+        return read.Level == ReadLevel.Stale ? ReadClass.Stale
+            : read.Level == ReadLevel.StaleEntries ? ReadClass.Entries
+            : read.Level != ReadLevel.Lease ? isPerKey ? ReadClass.Key : ReadClass.Barrier
             : isPerKey && group.Core.Status.Role == Role.Leader && !group.HoldsLease(shard.Now) ? ReadClass.Key
             : ReadClass.Lease;
     }
 
-    private void ClassifyStale(IReadRequest request)
+    private void KeepAgeKnown()
     {
         if (_refreshUntil < shard.Now)
         {
@@ -334,39 +385,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
 
         _refreshUntil = shard.Now + (RefreshHeartbeats * _heartbeatNs);
-        if (TryStale(request, out _))
-        {
-            _now.Add((request, default));
-        }
-        else
-        {
-            Open(ReadClass.Stale, shard.Now).Add(request);
-        }
     }
-
-    /// <summary>Serves a bounded-staleness read if the state is known to be recent enough.</summary>
-    private bool TryStale(IReadRequest request, out ReadyRead ready)
-    {
-        ready = default;
-        if (!Freshness.TryFind(group.Frontiers.Applied, out ReadCertificate proof, out long currentNs))
-        {
-            return false;
-        }
-
-        long ageNs = Freshness.AgeNs(currentNs, shard.Now);
-        if ((ulong)ageNs > request.Level.Amount)
-        {
-            return false;
-        }
-
-        ready = new ReadyRead(request, ReadProofs.Stale(group, proof, ageNs), currentNs);
-        return true;
-    }
-
-    private TimeSpan? AgeOf(long nowNs) =>
-        Freshness.TryFind(group.Frontiers.Applied, out _, out long currentNs)
-            ? TimeSpan.FromTicks((Freshness.AgeNs(currentNs, nowNs) / 100) + 1)
-            : null;
 
     /// <summary>Refreshes the state's known age once per heartbeat while bounded-staleness reads arrive.</summary>
     private void RefreshIfDue()
@@ -377,7 +396,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
 
         _refreshAt = shard.Now < _refreshUntil ? shard.Now + _heartbeatNs : long.MaxValue;
-        if (_refreshAt != long.MaxValue && group.Core.Status.Leader != 0 && HasSpace)
+        if (_refreshAt != long.MaxValue && group.Core.Status.Leader != 0 && HasFreeBatch)
         {
             _isRefreshing = true;
             _ = Make(ReadClass.Refresh, shard.Now);
@@ -389,25 +408,46 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         ulong applied = group.Frontiers.Applied;
         while (batch.TryTake(out IReadRequest? request))
         {
-            ready.Add(batch.Class == ReadClass.Stale ? CompleteStale(request)
+            // A bounded-staleness read is decided by the state's age, even if its barrier failed.
+            Read read = request.Level;
+            ready.Add(batch.Class == ReadClass.Stale ? Immediate(request)
                 : !batch.IsGranted ? new ReadyRead(request, ReadResult.Refused(batch.Refusal))
+                : read.MaxAgeNs != 0 ? Stale.ByAge(request, read.MaxAgeNs, shard.Now, (uint)read.Amount)
                 : batch.Class == ReadClass.Lease && !group.HoldsLease(shard.Now)
                     ? new ReadyRead(request, LeaseLost())
-                    : new ReadyRead(request, ReadProofs.Granted(group, batch, request.Level, applied)));
+                    : new ReadyRead(request, ReadProofs.Granted(group, batch, read, applied)));
         }
     }
 
-    /// <summary>Grants or refuses a bounded-staleness read by the state's age, even if its barrier failed.</summary>
-    private ReadyRead CompleteStale(IReadRequest request)
+    /// <summary>Decides a read that needs no read index.</summary>
+    private ReadyRead Immediate(IReadRequest request) => request.Level.Level switch
     {
-        if (TryStale(request, out ReadyRead ready))
+        ReadLevel.Local => new(request, Stale.Local(shard.Now)),
+        ReadLevel.Stale => Stale.ByAge(request, request.Level.MaxAgeNs, shard.Now),
+        _ => new(request, IndexedReads.ResultOf(group, request.Level, group.Frontiers.Applied)),
+    };
+
+    /// <summary>Ends the reads of a batch whose own deadline has passed. The others keep waiting.</summary>
+    private void Expire(ReadBatch? batch, List<ReadyRead> ready)
+    {
+        if (batch is null || shard.Now < batch.DeadlineNs)
         {
-            return ready;
+            return;
         }
 
-        bool isKnown = Freshness.TryFind(group.Frontiers.Applied, out _, out long currentNs);
-        long ageNs = isKnown ? Freshness.AgeNs(currentNs, shard.Now) : 0;
-        return new ReadyRead(request, ReadProofs.TooOld(ageNs, request.Level));
+        batch.DeadlineNs = long.MaxValue;
+        for (int left = batch.Count; left > 0 && batch.TryTake(out IReadRequest? request); left--)
+        {
+            if (shard.Now < request.DeadlineNs)
+            {
+                batch.Add(request);
+                continue;
+            }
+
+            ready.Add(request.Level.Level == ReadLevel.Stale
+                ? Immediate(request)
+                : new ReadyRead(request, ReadResult.Refused(batch.Overdue(group, request.Level.TimeoutNs))));
+        }
     }
 
     /// <summary>Defers reads whose key an undecided entry may touch until the leader's no-op commits.</summary>

@@ -92,6 +92,22 @@ public static class TypedGroup
         Group group, Func<TMachine, TResult> query, Read level, CancellationToken cancellationToken)
         where TMachine : IStateMachine
     {
+        // The wait below has no deadline, so a read with one begins it only once a quorum has answered.
+        if (level.TimeoutNs != 0 || level.FallbackAgeNs != 0)
+        {
+            ReadResult probe = await group.ReadAsync(level, cancellationToken).ConfigureAwait(false);
+            if (!probe.IsGranted)
+            {
+                return new(probe, default);
+            }
+
+            if (probe.IsDegraded)
+            {
+                Read atOnce = level.Within(TimeSpan.FromTicks(1));
+                return await Query(group, query, atOnce, cancellationToken).ConfigureAwait(false);
+            }
+        }
+
         var opened = new TaskCompletionSource<Refusal>(TaskCreationOptions.RunContinuationsAsynchronously);
         group.Runtime.Releases!.Defer(opened.SetResult);
         Refusal refusal = await opened.Task.WaitAsync(cancellationToken).ConfigureAwait(false);

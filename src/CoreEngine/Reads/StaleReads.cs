@@ -1,0 +1,70 @@
+using CoreEngine.Context;
+using CoreEngine.Model;
+using CoreEngine.Model.Certificates;
+using CoreEngine.Model.Guarantees;
+
+namespace CoreEngine.Reads;
+
+/// <summary>Decides the reads that depend on the state's age: bounded staleness and fallbacks.</summary>
+/// <remarks>Shard's thread only. Times are monotonic nanoseconds.</remarks>
+internal sealed class StaleReads(GroupContext group)
+{
+    internal FreshnessTracker Freshness { get; } = new(group.Options.Lease?.Clock ?? ClockBound.Default);
+
+    /// <summary>Whether the state's age is known, and within a bound.</summary>
+    internal bool IsWithin(ulong maxAgeNs, long nowNs) =>
+        Freshness.TryFind(group.Frontiers.Applied, out _, out long currentNs)
+        && (ulong)Freshness.AgeNs(currentNs, nowNs) <= maxAgeNs;
+
+    /// <summary>The result of a local read, with the age if it is known.</summary>
+    internal ReadResult Local(long nowNs) => ReadProofs.Local(
+        group,
+        Freshness.TryFind(group.Frontiers.Applied, out _, out long currentNs)
+            ? ReadProofs.Span(Freshness.AgeNs(currentNs, nowNs))
+            : null);
+
+    /// <summary>Grants or refuses a read by the state's age.</summary>
+    /// <param name="entries">A bound on the lag that the caller has established, for the label.</param>
+    internal ReadyRead ByAge(IReadRequest request, ulong maxAgeNs, long nowNs, uint entries = Recency.AnyVersions)
+    {
+        bool isKnown = Freshness.TryFind(group.Frontiers.Applied, out ReadCertificate proof, out long currentNs);
+        long ageNs = isKnown ? Freshness.AgeNs(currentNs, nowNs) : 0;
+        return isKnown && (ulong)ageNs <= maxAgeNs
+            ? new ReadyRead(request, ReadProofs.Stale(group, proof, ageNs, entries), currentNs)
+            : new ReadyRead(request, ReadResult.Refused(ReadProofs.TooOld(ageNs, maxAgeNs)));
+    }
+
+    /// <summary>Serves a refused read at its fallback level, if it can. Otherwise the refusal stands.</summary>
+    internal ReadyRead FallBack(IReadRequest request, in Refusal refusal, long nowNs)
+    {
+        ulong maxAgeNs = request.Level.FallbackAgeNs;
+
+        // A removed replica never catches up, whatever its refusal says.
+        if (maxAgeNs != 0 && refusal.IsTransient && !group.HasLeft)
+        {
+            ReadyRead served = maxAgeNs == Recency.AnyAge
+                ? new ReadyRead(request, Local(nowNs))
+                : ByAge(request, maxAgeNs, nowNs);
+            if (served.Point.IsGranted)
+            {
+                return served with { Point = served.Point with { DegradedBy = refusal } };
+            }
+        }
+
+        return new ReadyRead(request, ReadResult.Refused(refusal));
+    }
+
+    /// <summary>Updates the age of a read that has run. If it is now too old, it falls back or is refused.</summary>
+    internal ReadResult Recheck(in ReadyRead read, long nowNs)
+    {
+        long ageNs = Freshness.AgeNs(read.CurrentNs, nowNs);
+        ulong maxAgeNs = read.Point.IsDegraded ? read.Request.Level.FallbackAgeNs : read.Request.Level.MaxAgeNs;
+        if ((ulong)ageNs <= maxAgeNs)
+        {
+            return ReadProofs.Aged(read.Point, ageNs);
+        }
+
+        Refusal refusal = read.Point.IsDegraded ? read.Point.DegradedBy : ReadProofs.TooOld(ageNs, maxAgeNs);
+        return FallBack(read.Request, refusal, nowNs).Point;
+    }
+}

@@ -1,0 +1,221 @@
+using System;
+using System.Buffers;
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Security.Cryptography;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using Microsoft.Extensions.Hosting;
+
+namespace CoreEngine.Hosting.Caching;
+
+/// <summary>Reads and writes the cache's group with retries, and advances its time while it is idle.</summary>
+internal sealed class CacheClient(Group group, CacheMachine machine, CacheOptions options) : BackgroundService
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan TermCheckInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan TickInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>At most one for each write that was ever in flight at once.</summary>
+    private readonly ConcurrentQueue<Writer> _idleWriters = new();
+
+    /// <summary>The renewals in flight, which all readers of a key share.</summary>
+    private readonly ConcurrentDictionary<string, Lazy<Task<Exception?>>> _renewals = new();
+
+    /// <summary>Log time minus the local clock, as of the last write. Its latency makes this slightly high.</summary>
+    private long _skew;
+
+    private static long WallTime => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+
+    /// <summary>Estimates the timestamp that a command would get now.</summary>
+    private long LogTime => long.Max(WallTime + Volatile.Read(ref _skew), machine.ExtrapolatedTime);
+
+    /// <summary>Finds an entry, and makes sure that a sliding one lives for another period.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="select">Makes the result, so that callers need no task of their own.</param>
+    /// <param name="token">Stops the wait.</param>
+    internal async Task<T> ReadAsync<T>(string key, Func<CacheEntry?, T> select, CancellationToken token)
+    {
+        long start = Stopwatch.GetTimestamp();
+        int renewals = 0;
+        long usedAt = LogTime;
+        while (true)
+        {
+            (ReadResult point, CacheEntry? entry) = await group.QueryAsync(
+                static (CacheMachine cache, string key) => cache.Find(new CacheKey(key)), key, options.Read, token)
+                .ConfigureAwait(false);
+            if (!point.IsGranted)
+            {
+                await PauseAsync(point.Refusal, start, token).ConfigureAwait(false);
+                continue;
+            }
+
+            // The first renewal may have begun long before this call. The second cannot have.
+            if (entry is null || renewals == 2 || (entry.Deadline > usedAt && !entry.NeedsRenewal(usedAt)))
+            {
+                return select(entry);
+            }
+
+            // Only the log decides whether the entry has expired, and a renewal advances its time.
+            Task<Exception?> renewal = _renewals.GetOrAdd(key, NewRenewal).Value;
+            if (options.Read.Level != ReadLevel.Linearizable || point.Age != TimeSpan.Zero)
+            {
+                // The application chose reads that do not wait for a quorum. The next one repeats a failed renewal.
+                return select(entry.Deadline > usedAt ? entry : null);
+            }
+
+            if (await renewal.WaitAsync(token).ConfigureAwait(false) is { } error)
+            {
+                throw error is TimeoutException
+                    ? new TimeoutException(error.Message, error)
+                    : new InvalidOperationException(error.Message, error);
+            }
+
+            renewals++;
+            usedAt = long.Min(usedAt, LogTime);
+        }
+    }
+
+    /// <summary>Commits a command, after the leading parts of a large value. It takes effect at most once.</summary>
+    /// <returns>The command's log time.</returns>
+    internal async Task<long> WriteAsync(CacheCommand command, ReadOnlySequence<byte> value, CancellationToken token)
+    {
+        token.ThrowIfCancellationRequested();
+        long start = Stopwatch.GetTimestamp();
+        Writer writer = _idleWriters.TryDequeue(out Writer? idle) ? idle : new Writer();
+        command = command with { Writer = writer.Id, SizeLimit = options.SizeLimit };
+        try
+        {
+            while (value.Length > CacheCommand.PartBytes)
+            {
+                command = command with { Part = (byte)(command.Part + 1) };
+                var part = command with { Operation = CacheOperation.Part, Key = "", Sequence = writer.Next() };
+                await CommitAsync(part, value.Slice(0, CacheCommand.PartBytes), start, token).ConfigureAwait(false);
+                value = value.Slice(CacheCommand.PartBytes);
+            }
+
+            command = command with { Sequence = writer.Next() };
+            return await CommitAsync(command, value, start, token).ConfigureAwait(false);
+        }
+        finally
+        {
+            _idleWriters.Enqueue(writer);
+        }
+    }
+
+    /// <summary>The leader commits ticks while entries are due, so that they are freed without other writes.</summary>
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using var timer = new PeriodicTimer(TickInterval);
+        while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
+        {
+            try
+            {
+                long time = long.Max(WallTime, LogTime);
+                while (machine.NextDeadline <= time && group.Status.Leader == group.Replica)
+                {
+                    time = await WriteAsync(new(CacheOperation.Tick, ""), default, stoppingToken).ConfigureAwait(false);
+                }
+            }
+            catch (Exception error) when (error is TimeoutException or InvalidOperationException)
+            {
+                // The group reports its own outage, and the next tick tries again.
+            }
+        }
+    }
+
+    private Lazy<Task<Exception?>> NewRenewal(string key) => new(() => RenewAsync(key));
+
+    /// <summary>Returns its failure, because no reader may be waiting for it.</summary>
+    private async Task<Exception?> RenewAsync(string key)
+    {
+        try
+        {
+            await WriteAsync(new(CacheOperation.Renew, key), default, CancellationToken.None).ConfigureAwait(false);
+            return null;
+        }
+        catch (Exception error) when (error is TimeoutException or InvalidOperationException)
+        {
+            return error;
+        }
+        finally
+        {
+            _renewals.TryRemove(key, out _);
+        }
+    }
+
+    private async Task<long> CommitAsync(
+        CacheCommand command, ReadOnlySequence<byte> value, long start, CancellationToken token)
+    {
+        Refusal cause = default;
+        while (true)
+        {
+            long sentAt = WallTime;
+            ulong term = group.Status.Term;
+            Task<Receipt> proposal = Propose(command, value);
+
+            // A proposal that was sent to a failed leader can stay undecided for longer than the timeout.
+            do
+            {
+                Task wait = ((Task)proposal).WaitAsync(TermCheckInterval, token);
+                await wait.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                token.ThrowIfCancellationRequested();
+            }
+            while (!proposal.IsCompleted && !IsLate(start) && group.Status.Term == term);
+
+            if (proposal.IsCompleted)
+            {
+                Receipt receipt = await proposal.ConfigureAwait(false);
+                if (receipt.Outcome == Outcome.Committed)
+                {
+                    long time = CacheMachine.TimeOf(receipt.Stamp);
+                    Volatile.Write(ref _skew, time - sentAt);
+                    return time;
+                }
+
+                cause = receipt.Refusal;
+            }
+
+            await PauseAsync(cause, start, token).ConfigureAwait(false);
+        }
+    }
+
+    private Task<Receipt> Propose(in CacheCommand command, in ReadOnlySequence<byte> value)
+    {
+        int length = command.ValueOffset + (int)value.Length;
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(length);
+        command.Write(value, buffer);
+
+        // With a weaker default for the group, a write could return before reads see it.
+        Task<Receipt> proposal = group.ProposeAsync(buffer.AsSpan(0, length), Durability.QuorumDurable).AsTask();
+        ArrayPool<byte>.Shared.Return(buffer);
+        return proposal;
+    }
+
+    private bool IsLate(long start) => Stopwatch.GetElapsedTime(start) >= options.Timeout;
+
+    /// <summary>Waits before the next attempt, or throws if there is none.</summary>
+    private Task PauseAsync(Refusal cause, long start, CancellationToken token)
+    {
+        token.ThrowIfCancellationRequested();
+        if (cause.Code != RefusalCode.None && !cause.IsTransient)
+        {
+            throw new InvalidOperationException($"The cache '{group.Name}' is unavailable. {cause}");
+        }
+
+        return !IsLate(start) ? Task.Delay(RetryDelay, token) : throw new TimeoutException(
+            $"The cache '{group.Name}' did not answer within {options.Timeout}; a write may still take effect. "
+            + (cause.Code == RefusalCode.None ? $"No quorum confirmed it. {group.ExplainProgress()}" : $"{cause}"));
+    }
+
+    /// <summary>Has one command in flight at a time, so its latest sequence is enough to recognize repeats.</summary>
+    private sealed class Writer
+    {
+        private ulong _sequence;
+
+        internal ulong Id { get; } = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+
+        internal ulong Next() => ++_sequence;
+    }
+}

@@ -1,0 +1,66 @@
+using System;
+using System.Buffers.Binary;
+using System.Numerics;
+
+namespace CoreEngine.Hosting.Caching;
+
+/// <summary>An application's key if <paramref name="Part"/> is 0, otherwise a part of a writer's large value.</summary>
+internal readonly record struct CacheKey(string Text, byte Part = 0)
+{
+    internal const int LengthMax = 4096;
+
+    /// <summary>Writes UTF-16 code units. An encoder would map all unpaired surrogates to one character.</summary>
+    internal static void WriteText(string text, Span<byte> target)
+    {
+        for (int i = 0; i < text.Length; i++)
+        {
+            BinaryPrimitives.WriteUInt16LittleEndian(target[(i * sizeof(char))..], text[i]);
+        }
+    }
+
+    internal static string ReadText(ReadOnlySpan<byte> source) =>
+        string.Create(source.Length / sizeof(char), source, static (text, bytes) =>
+        {
+            for (int i = 0; i < text.Length; i++)
+            {
+                text[i] = (char)BinaryPrimitives.ReadUInt16LittleEndian(bytes[(i * sizeof(char))..]);
+            }
+        });
+}
+
+/// <summary>An immutable entry, which readers and snapshots use on any thread. Times are Unix milliseconds of log
+/// time.</summary>
+/// <param name="Key">The key.</param>
+/// <param name="Value">Never changed or handed to the application.</param>
+/// <param name="Absolute">The absolute expiration, or <see cref="Never"/>.</param>
+/// <param name="Sliding">The sliding expiration, or 0.</param>
+/// <param name="Deadline">When it expires unless it is renewed. At most <paramref name="Absolute"/>.</param>
+/// <param name="Order">Rises with each write or renewal. Only the relative order is replicated.</param>
+internal sealed record CacheEntry(CacheKey Key, byte[] Value, long Absolute, long Sliding, long Deadline, long Order)
+{
+    internal const long Never = long.MaxValue;
+    internal const int ValueBytesMax = 4 * 1024 * 1024;
+    private const int OverheadBytes = 256;
+    private const long GraceMsMin = 50;
+
+    internal long Size => OverheadBytes + (Key.Text.Length * sizeof(char)) + Value.Length;
+
+    /// <summary>Grants a tenth more than the sliding expiration, so that reads in that time need no write.</summary>
+    internal static long DeadlineAt(long now, long absolute, long sliding) =>
+        sliding == 0 ? absolute : long.Min(absolute, now + sliding + long.Max(sliding / 10, GraceMsMin));
+
+    /// <summary>Whether a use at this time is owed a later deadline.</summary>
+    internal bool NeedsRenewal(long now) => Sliding != 0 && Deadline < long.Min(Absolute, now + Sliding);
+
+    /// <summary>The entry's term in the state's digest.</summary>
+    internal uint Hash()
+    {
+        uint hash = BitOperations.Crc32C((uint)Value.Length, (ulong)Deadline);
+        foreach (char unit in Key.Text)
+        {
+            hash = BitOperations.Crc32C(hash, unit);
+        }
+
+        return hash;
+    }
+}

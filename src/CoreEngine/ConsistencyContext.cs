@@ -51,15 +51,7 @@ public sealed class ConsistencyContext(ClusterId cluster)
     /// <summary>How many results were observed.</summary>
     internal long Results { get; private set; }
 
-    /// <summary>Creates a context from the text that <see cref="TryJoin"/> accepts.</summary>
-    /// <param name="text">Untrusted text.</param>
-    /// <param name="cluster">The engine's <see cref="Engine.Cluster"/>.</param>
-    /// <param name="context">An empty context if the text is refused.</param>
-    public static bool TryParse(ReadOnlySpan<char> text, ClusterId cluster, out ConsistencyContext context)
-    {
-        context = new ConsistencyContext(cluster);
-        return context.TryJoin(text);
-    }
+    // There is no static TryParse: minimal APIs would refuse to inject a type that has one.
 
     /// <summary>Adds the positions in another context's text, or in several texts separated by periods.</summary>
     /// <returns>False, with nothing added, if the text is malformed, too long or from another cluster.</returns>

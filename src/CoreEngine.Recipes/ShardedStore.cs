@@ -31,7 +31,8 @@ public sealed partial class ShardedStore : IAsyncDisposable
         _replica = replica;
         _router = new StoreRouter(replica, settings.MapGroup, settings.MapReplicas, settings.Options.Logger);
         _map = new MapClient(replica, _router, settings);
-        _client = new StoreClient(_router, settings.Options.Timeout);
+        TimeSpan? waitedOut = settings.Options.ExternalConsistency ? settings.Options.MaxClockError : null;
+        _client = new StoreClient(_router, settings.Options.Timeout, waitedOut);
 
         // Registered while any of its groups is open, so that a backup never copies them one by one.
         _registration = engine.Register(new StoreOwner(

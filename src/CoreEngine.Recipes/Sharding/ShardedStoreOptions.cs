@@ -32,6 +32,14 @@ public sealed record ShardedStoreOptions
     /// <see cref="EngineOptions.ProposalTimeout"/>. The default is 10 seconds.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
 
+    /// <summary>Whether a commit waits out <see cref="MaxClockError"/> before it returns, so that a snapshot opened
+    /// afterwards on any replica includes it. The wait is about twice that bound. The default is false.</summary>
+    public bool ExternalConsistency { get; init; }
+
+    /// <summary>How far any replica's wall clock can be from true time: positive and at most 250 ms. The store cannot
+    /// verify it. <see cref="ExternalConsistency"/> requires it, and nothing else uses it.</summary>
+    public TimeSpan? MaxClockError { get; init; }
+
     /// <summary>About how many bytes a move pauses and copies at a time, from 1 KiB to 64 MiB. Larger slices move
     /// faster and pause their keys for longer. Slices grow beyond it while keys are added faster than they move.
     /// The default is 256 KiB.</summary>

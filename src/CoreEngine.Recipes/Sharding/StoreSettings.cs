@@ -46,6 +46,14 @@ internal sealed record StoreSettings
             nameof(options.Timeout),
             "must be positive and at most a day");
         Require(
+            options.MaxClockError is not { } error || (error > TimeSpan.Zero && error <= StoreLimits.ClockSkewMax / 2),
+            nameof(options.MaxClockError),
+            $"must be positive and at most {StoreLimits.ClockSkewMax.TotalMilliseconds / 2} ms");
+        Require(
+            !options.ExternalConsistency || options.MaxClockError.HasValue,
+            nameof(options.ExternalConsistency),
+            $"requires {nameof(options.MaxClockError)}; set it to the error that your time service guarantees");
+        Require(
             options.ReplicasPerGroup is null or (> 0 and <= Placement.MaxReplicas)
                 && (exists || isRestored || !(options.ReplicasPerGroup > replicas.Count)),
             nameof(options.ReplicasPerGroup),

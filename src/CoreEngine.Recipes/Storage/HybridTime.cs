@@ -21,5 +21,7 @@ internal static class HybridTime
 
     internal static ulong Of(TimeSpan duration) => (ulong)duration.TotalMilliseconds << CounterBits;
 
+    internal static long MillisecondsOf(ulong timestamp) => (long)(timestamp >> CounterBits);
+
     internal static ulong Before(ulong timestamp, TimeSpan duration) => timestamp - ulong.Min(timestamp, Of(duration));
 }

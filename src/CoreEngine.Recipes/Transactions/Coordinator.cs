@@ -38,7 +38,7 @@ internal sealed class Coordinator
 
     private int _timesBlocked;
 
-    /// <summary>The highest prepare timestamp.</summary>
+    /// <summary>The lowest commit timestamp, which every prepare raises.</summary>
     private ulong _least;
 
     /// <summary>Whether a commit with this ID may have been applied, or may still be, without this one knowing.
@@ -69,6 +69,9 @@ internal sealed class Coordinator
 
         (_client, _call, _checks, _writes, _isInDoubt) = (client, call, checks, writes, isIdSupplied);
         _history = id.History;
+
+        // A leader that pauses stamps an entry with an old time, which could precede a commit that was waited out.
+        _least = client.CommitWait is null ? 0 : id.Value.Timestamp;
 
         // 0.2.0 would take the flipped hash for other writes, but it cannot read an ID that has a history.
         _hasPrivateLocks = !isIdSupplied && _history != 0 && source is { IsIdKnown: true };
@@ -317,6 +320,6 @@ internal sealed class Coordinator
         _client.Clock.Observe(decision.CommitTimestampOf(decision.Owner));
         return decision.Status != StoreStatus.Ok && reason is { } own
             ? TransactionResult.Refused(Id, own)
-            : TransactionResult.Of(Id, decision);
+            : TransactionResult.Of(Id, decision, _source?.IsSerializable ?? true);
     }
 }

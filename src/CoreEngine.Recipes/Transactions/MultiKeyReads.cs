@@ -26,13 +26,13 @@ internal static class MultiKeyReads
 
     internal static KeyRange CoverOf(StoreKey[] sorted) => new(sorted[0], sorted[^1].Successor());
 
-    /// <summary>Returns the keys that have a value. A transaction sees each page first, and may replace it.</summary>
+    /// <summary>Returns the keys that have a value. The caller sees each page first, and may replace it.</summary>
     /// <exception cref="StoreException">A read was refused.</exception>
     internal static async ValueTask<Dictionary<StoreKey, byte[]>> ReadManyAsync(
         this StoreClient client,
         IEnumerable<StoreKey> keys,
         ulong timestamp,
-        Func<StoreCall, StoreKey[], ReadPage, ValueTask<ReadPage>>? accept,
+        Func<StoreCall, StoreKey[], ReadPage, ValueTask<ReadPage>> accept,
         CancellationToken cancellationToken)
     {
         var found = new Dictionary<StoreKey, byte[]>();
@@ -46,7 +46,7 @@ internal static class MultiKeyReads
             rest.Clear();
             foreach ((StoreKey[] batch, ReadPage read) in batches.Zip(pages))
             {
-                ReadPage page = accept is null ? read : await accept(call, batch, read).ConfigureAwait(false);
+                ReadPage page = await accept(call, batch, read).ConfigureAwait(false);
                 rest.AddRange(batch.Where(key => !page.Range.Contains(key)));
                 foreach ((StoreKey key, byte[] value) in page.Pairs)
                 {

@@ -32,7 +32,7 @@ internal sealed class SingleKeyCall
         StoreClient client, StoreKey key, bool hasValue, ReadOnlySpan<byte> value, CancellationToken cancellationToken)
     {
         TransactionId id = client.NewId(key);
-        if (client.Contended.Contains(key))
+        if (client.CommitWait is not null || client.Contended.Contains(key))
         {
             var write = new KeyWrite(key, hasValue ? value.ToArray() : null);
             return client.WriteAsync(client.NewCall(cancellationToken), id, write, first: null);
@@ -90,7 +90,7 @@ internal sealed class SingleKeyCall
             Return();
             client.Clock.ObserveGroup(clock);
             client.Clock.Observe(timestamp);
-            return TransactionResult.Committed(id, timestamp, [entry]);
+            return TransactionResult.Committed(id, timestamp, [entry], isSerializable: true);
         }
 
         var write = new KeyWrite(id.Anchor, Write.CopyValue());

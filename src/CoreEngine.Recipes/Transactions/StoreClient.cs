@@ -19,8 +19,10 @@ internal sealed class StoreClient
 
     /// <param name="router">Reaches the groups.</param>
     /// <param name="timeout">How long one read or commit retries.</param>
-    internal StoreClient(IStoreRouter router, TimeSpan timeout)
+    /// <param name="maxClockError">The bound that commits wait out, or null if they do not wait.</param>
+    internal StoreClient(IStoreRouter router, TimeSpan timeout, TimeSpan? maxClockError = null)
     {
+        CommitWait = maxClockError is { } error ? new CommitWait(router.Time, error, timeout) : null;
         (_router, _timeout) = (router, timeout);
         Clock = new ClientClock(router.Time);
         Contended = new ContendedKeys(router.Time);
@@ -34,6 +36,8 @@ internal sealed class StoreClient
     internal LockResolver Resolver { get; }
 
     internal ContendedKeys Contended { get; }
+
+    internal CommitWait? CommitWait { get; }
 
     internal StoreCall NewCall(CancellationToken cancellationToken) => new(_router, Clock, _timeout, cancellationToken);
 
@@ -175,11 +179,21 @@ internal sealed class StoreClient
         Clock.Observe(decision?.CommitTimestampOf(decision.Owner) ?? 0);
         TransactionResult result = decision is null
             ? TransactionResult.Unknown(id, call.RefusalOf(reply))
-            : TransactionResult.Of(id, decision);
+            : TransactionResult.Of(id, decision, isSerializable: false);
+        result = await AcknowledgeAsync(result, cancellationToken).ConfigureAwait(false);
         return await call.HasLeftAsync(id.History).ConfigureAwait(false) ? result.InOtherHistory() : result;
     }
 
-    internal StoreSnapshot OpenSnapshot(ulong? timestamp = null) => new(this, SnapshotTimestamp(timestamp), null);
+    /// <summary>Waits a commit out, if the store is externally consistent.</summary>
+    internal async ValueTask<TransactionResult> AcknowledgeAsync(
+        TransactionResult result, CancellationToken cancellationToken) =>
+        CommitWait is { } wait && result.IsCommitted
+        && await wait.TryWaitOutAsync(result.Timestamp, cancellationToken).ConfigureAwait(false)
+            ? result with { IsWaitedOut = true }
+            : result;
+
+    internal StoreSnapshot OpenSnapshot(ulong? timestamp = null) =>
+        new(this, SnapshotTimestamp(timestamp), null, isOfNow: timestamp is null);
 
     /// <exception cref="StoreException">A group refused the pin.</exception>
     internal async ValueTask<StoreSnapshot> PinSnapshotAsync(
@@ -208,7 +222,7 @@ internal sealed class StoreClient
             throw;
         }
 
-        return new StoreSnapshot(this, unpin.Timestamp, unpin);
+        return new StoreSnapshot(this, unpin.Timestamp, unpin, isOfNow: timestamp is null);
     }
 
     /// <summary>Sweeps the store periodically until the token is cancelled.</summary>
@@ -261,7 +275,7 @@ internal sealed class StoreClient
                 .RunAsync(first).ConfigureAwait(false);
             if (result is not { Outcome: Outcome.Refused, Refusal.Code: StoreRefusalCode.Expired } || call.IsOver)
             {
-                return result;
+                return await AcknowledgeAsync(result, call.Cancellation).ConfigureAwait(false);
             }
         }
     }

@@ -4,6 +4,7 @@ using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Model.Guarantees;
 using CoreEngine.Recipes.Storage;
 
 namespace CoreEngine.Recipes.Transactions;
@@ -16,8 +17,19 @@ public sealed class StoreSnapshot : IAsyncDisposable
     private readonly StoreClient _client;
     private StoreRequest? _unpin;
 
-    internal StoreSnapshot(StoreClient client, ulong timestamp, StoreRequest? unpin) =>
+    /// <summary>Null unless the snapshot is externally consistent.</summary>
+    private volatile CommitWait? _wait;
+
+    internal StoreSnapshot(StoreClient client, ulong timestamp, StoreRequest? unpin, bool isOfNow)
+    {
         (_client, Timestamp, _unpin) = (client, timestamp, unpin);
+        _wait = isOfNow && client.CommitWait?.IsBeyondBound(client.Clock.Groups) == false ? client.CommitWait : null;
+    }
+
+    /// <summary>What the reads so far guarantee. With <see cref="Sharding.ShardedStoreOptions.ExternalConsistency"/>,
+    /// a snapshot of now has real-time order, and loses it when it meets a clock beyond the declared bound.</summary>
+    public Guarantee Guarantee =>
+        _wait is null ? StoreGuarantees.AtTimestamp(Scope.Global, Visibility.Serializable) : StoreGuarantees.External;
 
     /// <summary>The snapshot has exactly the transactions that commit at or before this timestamp.</summary>
     public ulong Timestamp { get; }
@@ -27,8 +39,7 @@ public sealed class StoreSnapshot : IAsyncDisposable
     /// <exception cref="StoreException">The read was refused.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<byte[]?> GetAsync(StoreKey key, CancellationToken cancellationToken = default) =>
-        (await _client.ReadAsync(_client.NewCall(cancellationToken), KeyRange.Of(key), Timestamp, 1)
-            .ConfigureAwait(false)).FirstValue;
+        (await ReadAsync(KeyRange.Of(key), 1, cancellationToken).ConfigureAwait(false)).FirstValue;
 
     /// <summary>Reads up to 4,096 keys, with one request to each range of the map that has some of them.</summary>
     /// <returns>The value of each key, or null if it has none, in the order of the keys.</returns>
@@ -37,8 +48,9 @@ public sealed class StoreSnapshot : IAsyncDisposable
         IReadOnlyList<StoreKey> keys, CancellationToken cancellationToken = default)
     {
         StoreKey[] all = MultiKeyReads.Copy(keys);
-        Dictionary<StoreKey, byte[]> found =
-            await _client.ReadManyAsync(all, Timestamp, null, cancellationToken).ConfigureAwait(false);
+        Dictionary<StoreKey, byte[]> found = await _client
+            .ReadManyAsync(all, Timestamp, (call, _, page) => AcceptAsync(call, page), cancellationToken)
+            .ConfigureAwait(false);
         return [.. all.Select(key => found.GetValueOrDefault(key))];
     }
 
@@ -56,8 +68,7 @@ public sealed class StoreSnapshot : IAsyncDisposable
         ArgumentOutOfRangeException.ThrowIfNegative(limit);
         for (KeyRange? rest = range; limit > 0 && rest is { IsEmpty: false } next;)
         {
-            ReadPage page = await _client.ReadAsync(_client.NewCall(cancellationToken), next, Timestamp, limit)
-                .ConfigureAwait(false);
+            ReadPage page = await ReadAsync(next, limit, cancellationToken).ConfigureAwait(false);
             foreach (KeyValuePair<StoreKey, byte[]> item in page.Pairs)
             {
                 yield return item;
@@ -76,5 +87,25 @@ public sealed class StoreSnapshot : IAsyncDisposable
         {
             await _client.NewCall(CancellationToken.None).BroadcastAsync(unpin).ConfigureAwait(false);
         }
+    }
+
+    private async ValueTask<ReadPage> ReadAsync(KeyRange range, int limit, CancellationToken cancellationToken)
+    {
+        StoreCall call = _client.NewCall(cancellationToken);
+        ReadPage page = await _client.ReadAsync(call, range, Timestamp, limit).ConfigureAwait(false);
+        return await AcceptAsync(call, page).ConfigureAwait(false);
+    }
+
+    /// <summary>A commit is visible while it is waited out. Its reader waits too, or a later snapshot could miss it.
+    /// </summary>
+    private async ValueTask<ReadPage> AcceptAsync(StoreCall call, ReadPage page)
+    {
+        if (_wait is { } wait && (wait.IsBeyondBound(page.Clock)
+            || !await wait.TryWaitOutAsync(page.ValidFrom, call.Cancellation).ConfigureAwait(false)))
+        {
+            _wait = null;
+        }
+
+        return page;
     }
 }

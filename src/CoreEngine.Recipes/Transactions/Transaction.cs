@@ -54,6 +54,8 @@ public sealed class Transaction
 
     internal Turn Turn { get; }
 
+    internal bool IsSerializable => _options.Isolation == Isolation.Serializable;
+
     /// <summary>The application has the ID, so another coordinator may commit under it.</summary>
     internal bool IsIdKnown { get; private set; }
 
@@ -175,7 +177,7 @@ public sealed class Transaction
 
         if (!_id.IsValid)
         {
-            return new TransactionResult { Outcome = Outcome.Committed, Timestamp = _reads.Timestamp };
+            return new() { Outcome = Outcome.Committed, Timestamp = _reads.Timestamp, IsSerializable = IsSerializable };
         }
 
         StoreCall call = _client.NewCall(cancellationToken);
@@ -200,8 +202,9 @@ public sealed class Transaction
                 : TransactionResult.Unknown(Id, error.Refusal);
         }
 
-        return await new Coordinator(_client, call, _id, checks, writes, _options.Id.HasValue, this).RunAsync()
-            .ConfigureAwait(false);
+        TransactionResult result = await new Coordinator(_client, call, _id, checks, writes, _options.Id.HasValue, this)
+            .RunAsync().ConfigureAwait(false);
+        return await _client.AcknowledgeAsync(result, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Replaces an ID that the application has not seen, so that nobody can ever commit under it.</summary>

@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using CoreEngine.Model;
+using CoreEngine.Model.Guarantees;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
 
@@ -38,6 +39,23 @@ public sealed record TransactionResult
     /// <summary>Whether <see cref="Outcome"/> is Committed.</summary>
     public bool IsCommitted => Outcome == Outcome.Committed;
 
+    /// <summary>What the commit guarantees; <see cref="Guarantee.Bottom"/> unless it committed. The scope is Global
+    /// only if it was waited out for <see cref="ShardedStoreOptions.ExternalConsistency"/>.</summary>
+    public Guarantee Guarantee => this switch
+    {
+        { IsCommitted: false } => Guarantee.Bottom,
+        { IsSerializable: true, IsWaitedOut: true } => StoreGuarantees.External,
+        { IsSerializable: true, Certificate: not null } => StoreGuarantees.Validated,
+        _ => StoreGuarantees.AtTimestamp(
+            IsWaitedOut ? Scope.Global : Scope.Transaction,
+            IsSerializable ? Visibility.Serializable : Visibility.Snapshot),
+    };
+
+    /// <summary>False also if the isolation is not known, because a decision does not record it.</summary>
+    internal bool IsSerializable { get; init; }
+
+    internal bool IsWaitedOut { get; init; }
+
     /// <summary>Formats the outcome with its entry or reason.</summary>
     public override string ToString() => Outcome switch
     {
@@ -52,17 +70,19 @@ public sealed record TransactionResult
     internal static TransactionResult Unknown(TransactionId id, StoreRefusal reason) =>
         new() { Outcome = Outcome.Unknown, Id = id, Refusal = reason };
 
-    internal static TransactionResult Of(TransactionId id, Decision decision) => decision.Status == StoreStatus.Ok
-        ? Committed(id, decision.Timestamp, [.. decision.Prepares, decision.Entry])
-        : Refused(id, Refusals.Of(decision.Status));
+    internal static TransactionResult Of(TransactionId id, Decision decision, bool isSerializable) =>
+        decision.Status == StoreStatus.Ok
+            ? Committed(id, decision.Timestamp, [.. decision.Prepares, decision.Entry], isSerializable)
+            : Refused(id, Refusals.Of(decision.Status));
 
     internal static TransactionResult Committed(
-        TransactionId id, ulong timestamp, IReadOnlyList<EntryCoordinate> entries) => new()
+        TransactionId id, ulong timestamp, IReadOnlyList<EntryCoordinate> entries, bool isSerializable) => new()
         {
             Outcome = Outcome.Committed,
             Id = id,
             Timestamp = timestamp,
             Certificate = new(id, timestamp, entries[^1], entries),
+            IsSerializable = isSerializable,
         };
 
     /// <summary>For an ID of another history: only a commit that this one holds is an answer about it.</summary>

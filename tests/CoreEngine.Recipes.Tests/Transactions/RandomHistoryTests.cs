@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Model.Guarantees;
 using CoreEngine.Recipes.Storage;
 using CoreEngine.Recipes.Tests.Sharding;
 using CoreEngine.Recipes.Transactions;
@@ -31,6 +32,25 @@ public sealed class RandomHistoryTests
         Assert.Equal([TransactionAnomaly.G2Item], found.Distinct());
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Labels_hold_on_random_histories(bool waits)
+    {
+        for (int seed = 0; seed < 2; seed++)
+        {
+            var run = new ListAppendRun(Isolation.Serializable, skewMs: 40, waits);
+            FakeBank.Run(run.RunAsync, seed);
+            Assert.Equal(Judgement.Holds, SerializabilityChecker.Check(run.History).Judgement);
+            List<TimedResult> labelled = run.Commits.FindAll(static it => it.Result.Certificate is not null);
+            Assert.InRange(labelled.Count, 20, int.MaxValue);
+            Assert.All(labelled, it => Assert.Equal(waits, it.Result.Guarantee.Order.HasFlag(Order.RealTime)));
+            bool isReversed = labelled.Exists(first =>
+                labelled.Exists(next => first.End <= next.Start && first.Result.Timestamp >= next.Result.Timestamp));
+            Assert.False(waits && isReversed, $"Seed {seed}: timestamps contradict real time.");
+        }
+    }
+
     private static void AssertSerializable(int first, int count)
     {
         int transactions = 0;
@@ -52,7 +72,9 @@ public sealed class RandomHistoryTests
         return SerializabilityChecker.Check(run.History);
     }
 
-    private sealed class ListAppendRun(Isolation isolation, int skewMs)
+    private sealed record TimedResult(TimeSpan Start, TimeSpan End, TransactionResult Result);
+
+    private sealed class ListAppendRun(Isolation isolation, int skewMs, bool waits = false)
     {
         private static readonly string[] Keys = ["b", "c", "d", "i", "j", "l", "q", "r", "s"];
 
@@ -62,6 +84,8 @@ public sealed class RandomHistoryTests
         private int _element;
 
         internal List<TransactionEvent> History { get; } = [];
+
+        internal List<TimedResult> Commits { get; } = [];
 
         private FakeCluster Cluster => _bank.Cluster;
 
@@ -83,7 +107,7 @@ public sealed class RandomHistoryTests
             Assert.Equal((0, 0), (bank.Locks, bank.Unfinished));
             TransactionStep[] all = [.. Keys.Select(static key => Read(key, null))];
             Record(0, HistoryEventType.Invoke, all);
-            await ExecuteAsync(last.Store.Begin(), all);
+            await ExecuteAsync(last.Store.Begin(new() { Isolation = isolation }), all);
             Record(0, HistoryEventType.Ok, all);
             await CheckOutcomesAsync(last, [.. all.SelectMany(static step => step.List!)]);
         }
@@ -134,6 +158,8 @@ public sealed class RandomHistoryTests
             {
                 FakeUser user = await _bank.NewUserAsync();
                 user.Process.Clock.Offset = Skew();
+                TimeSpan? bound = waits ? TimeSpan.FromMilliseconds(skewMs) : null;
+                user = user with { Store = new StoreClient(user.Process.Router, TimeSpan.FromSeconds(10), bound) };
                 int process = ++_processes;
                 while (left-- > 0 && await TransactAsync(user, process))
                 {
@@ -172,6 +198,7 @@ public sealed class RandomHistoryTests
         /// others.</summary>
         private async Task<Outcome> ExecuteAsync(Transaction transaction, TransactionStep[] steps)
         {
+            TimeSpan start = _bank.Now;
             try
             {
                 for (int i = 0; i < steps.Length; i++)
@@ -199,7 +226,11 @@ public sealed class RandomHistoryTests
                 return Outcome.Refused;
             }
 
-            return (await transaction.CommitAsync()).Outcome;
+            TransactionResult result = await transaction.CommitAsync();
+            Visibility chosen = isolation == Isolation.Snapshot ? Visibility.Snapshot : Visibility.Serializable;
+            Assert.Equal(result.IsCommitted ? chosen : Visibility.Fractured, result.Guarantee.Visibility);
+            Commits.Add(new(start, _bank.Now, result));
+            return result.Outcome;
         }
 
         private TransactionStep RandomStep()

@@ -72,6 +72,10 @@ public enum RefusalCode : byte
     /// the oldest available index, or 0.</summary>
     NoHistory = 59,
 
+    /// <summary>A sharded store could not read a key in time: it is locked or moving, or its group did not
+    /// answer.</summary>
+    KeyUnavailable = 195,
+
     /// <summary>The session has expired, was closed or never existed. Argument: the session ID.</summary>
     SessionExpired = 60,
 

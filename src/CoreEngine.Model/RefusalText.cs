@@ -171,6 +171,11 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "what the state will be there",
             "read your writes",
             "this replica has applied {0}, the read needs {1}; wait longer, or use another replica"),
+        RefusalCode.KeyUnavailable => new(
+            "an answer from the key's group, and the outcome of any transaction that locks the key",
+            "the key's latest value",
+            "the freshness that the read asked for",
+            "the key is locked or moving, or no replica of its group answered in time; retry, or allow more time"),
         RefusalCode.NoHistory => new(
             "a version of the state at the requested index",
             "what the state was there",

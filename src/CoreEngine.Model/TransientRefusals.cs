@@ -11,7 +11,7 @@ internal static class TransientRefusals
     [
         NoLeader, NotLeader, NoQuorum, NoAnchor, Superseded, DiskStalled, LogDamaged, TooFewReachable,
         QueueFull, UncommittedFull, LinkFull, LogFull, SessionsFull, StateMachineBusy,
-        LeaseNotHeld, NotFresh, NotReached, NoCheckpointQuorum, MemberUnreachable, MemberLags,
+        LeaseNotHeld, NotFresh, NotReached, KeyUnavailable, NoCheckpointQuorum, MemberUnreachable, MemberLags,
         ChangeInProgress, LearnerLags, TransferInProgress, TransferTargetSilent, TransferTimedOut, LeadershipMoved,
         NoActorNumber, Behind, OrderContended, RightsExpired,
         FeedSnapshotLost, TooManyFeedConsumers,

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Storage;
@@ -11,6 +12,7 @@ namespace CoreEngine.Recipes;
 public sealed partial class ShardedStore
 {
     private readonly StoreClient _client;
+    private readonly LevelReads _levels;
 
     /// <summary>Reads a key linearizably.</summary>
     /// <returns>The value, or null if there is none.</returns>
@@ -19,9 +21,39 @@ public sealed partial class ShardedStore
     public ValueTask<byte[]?> GetAsync(StoreKey key, CancellationToken cancellationToken = default) =>
         _client.GetAsync(key, cancellationToken);
 
+    /// <summary>Reads a key at a level. A replica that hosts the key's group serves Local and Stale reads and the
+    /// fallbacks from its own copy. Everything else is read linearizably.</summary>
+    /// <returns>The value or null, with its age and guarantee; or the refusal. It has no index or token.</returns>
+    /// <exception cref="ArgumentException">The level is AtLeast or AsOf.</exception>
+    /// <exception cref="StoreException">The key is too long.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    [OverloadResolutionPriority(-1)]
+    public ValueTask<QueryResult<byte[]>> GetAsync(
+        StoreKey key, Read level, CancellationToken cancellationToken = default) =>
+        _levels.GetAsync(key, level, cancellationToken);
+
+    /// <summary>Reads a key so that it includes what the context's client has written and read, from this replica's
+    /// copy if possible, and records the result in the context.</summary>
+    /// <returns>The value or null; or the refusal, which is NoHistory for a position from before a restore.</returns>
+    /// <exception cref="StoreException">The key is too long.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    [OverloadResolutionPriority(-1)]
+    public ValueTask<QueryResult<byte[]>> GetAsync(
+        StoreKey key, ConsistencyContext context, CancellationToken cancellationToken = default) =>
+        _levels.GetAsync(key, context, cancellationToken);
+
+    /// <summary>Records a result of this store in a context, so that reads with it include the commit.</summary>
+    /// <returns>The result.</returns>
+    public TransactionResult Observe(ConsistencyContext context, TransactionResult result)
+    {
+        ArgumentNullException.ThrowIfNull(result);
+        _levels.Observe(context, result.Timestamp, result.Guarantee);
+        return result;
+    }
+
     /// <summary>Reads up to 4,096 keys of any length from one snapshot, as a transaction without writes does.</summary>
     /// <returns>The value of each key, or null if it has none, in the order of the keys.</returns>
-    /// <inheritdoc cref="GetAsync" path="/exception"/>
+    /// <inheritdoc cref="GetAsync(StoreKey, CancellationToken)" path="/exception"/>
     public ValueTask<IReadOnlyList<byte[]?>> GetManyAsync(
         IReadOnlyList<StoreKey> keys, CancellationToken cancellationToken = default) =>
         _client.GetManyAsync(keys, cancellationToken);
@@ -31,7 +63,7 @@ public sealed partial class ShardedStore
     /// <param name="range">The keys.</param>
     /// <param name="limit">The most keys to return; at least 1.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
-    /// <inheritdoc cref="GetAsync" path="/exception"/>
+    /// <inheritdoc cref="GetAsync(StoreKey, CancellationToken)" path="/exception"/>
     public ValueTask<ScanPage> ScanAsync(KeyRange range, int limit, CancellationToken cancellationToken = default) =>
         _client.ScanAsync(range, limit, cancellationToken);
 

@@ -33,6 +33,7 @@ public sealed partial class ShardedStore : IAsyncDisposable
         _map = new MapClient(replica, _router, settings);
         TimeSpan? waitedOut = settings.Options.ExternalConsistency ? settings.Options.MaxClockError : null;
         _client = new StoreClient(_router, settings.Options.Timeout, waitedOut);
+        _levels = new LevelReads(replica, _router, _client, settings.Options.Timeout);
 
         // Registered while any of its groups is open, so that a backup never copies them one by one.
         _registration = engine.Register(new StoreOwner(

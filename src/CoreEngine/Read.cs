@@ -61,6 +61,14 @@ public readonly record struct Read
     /// <summary>The kind.</summary>
     public ReadLevel Level { get; }
 
+    /// <summary>The time given to <see cref="Within"/>, or null.</summary>
+    public TimeSpan? Timeout => TimeoutNs == 0 ? null : SpanOf((ulong)TimeoutNs);
+
+    /// <summary>The age given to <see cref="OrStale"/>, <see cref="TimeSpan.MaxValue"/> after <see cref="OrLocal"/>, or
+    /// null without a fallback.</summary>
+    public TimeSpan? FallbackAge =>
+        FallbackAgeNs == 0 ? null : FallbackAgeNs == Recency.AnyAge ? TimeSpan.MaxValue : SpanOf(FallbackAgeNs);
+
     /// <summary>Nanoseconds, entries or an index, by kind.</summary>
     internal ulong Amount { get; }
 

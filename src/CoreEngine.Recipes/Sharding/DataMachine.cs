@@ -62,7 +62,12 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
     internal static ISnapshot Unplaced(ISnapshot storage) =>
         new Snapshot(storage, Encode(new DataMachine(Placement.None).State));
 
-    public bool Owns(StoreKey key) => _state.Owned[_state.Owned.IndexOf(key)] != 0;
+    /// <summary>Any thread may call it.</summary>
+    public bool Owns(StoreKey key)
+    {
+        RangeTable<uint> owned = _state.Owned;
+        return owned[owned.IndexOf(key)] != 0;
+    }
 
     public bool Owns(KeyRange range) => _state.Owned.ValueOf(range) > 0;
 
@@ -120,6 +125,13 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
             DataOperation.Peek => Peek(ref reader, reply),
             _ => GroupOutcome.Refused,
         };
+    }
+
+    /// <returns>Null unless the group owns the key.</returns>
+    internal KeyState? Find(StoreKey key)
+    {
+        Store.Counters.Reads++;
+        return Owns(key) ? KeyState.Of(Store.State, key) : null;
     }
 
     public ISnapshot Capture() => new Snapshot(Store.Capture(), Encode(_state));

@@ -72,6 +72,16 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     public ValueTask<GroupReply> CallAsync(uint replica, GroupCall call, CancellationToken cancellationToken) =>
         replica == Replica ? ServeAsync(call, cancellationToken) : CallPeerAsync(replica, call, cancellationToken);
 
+    public ValueTask<QueryResult<KeyState?>> ReadHostedAsync(
+        uint hint, StoreKey key, Read level, CancellationToken cancellationToken)
+    {
+        HostedGroup? owner = _groups.TryGetValue(hint, out var routed) && routed.Owns(key) ? routed : FindOwner(key);
+        return owner is not null && (owner.HasCaughtUp || level.Level == ReadLevel.Local)
+            ? owner.Group.QueryAsync(
+                static (DataMachine data, StoreKey wanted) => data.Find(wanted), key, level, cancellationToken)
+            : default;
+    }
+
     public async Task OpenAsync(Placement group)
     {
         if (_failedAt.Remove(group.Group, out long failed) && Time.GetElapsedTime(failed) < OpenRetryDelay)
@@ -221,6 +231,10 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
             ? reply with { Coordinate = new(group.Number, point.Certificate.ConfigEpoch, point.Term, point.Index) }
             : reply with { Outcome = GroupOutcome.Refused, Refusal = point.Refusal };
     }
+
+    /// <summary>Needs no routes. If a source has yet to apply a move, its target has the later transfer.</summary>
+    private HostedGroup? FindOwner(StoreKey key) => _groups.Select(static pair => pair.Value)
+        .Where(open => open.Owns(key)).MaxBy(static open => ((DataMachine)open.Machine).State.Transfer.Version);
 
     private void RequireIds(IReadOnlyList<StoredGroup> stored, string mapName)
     {

@@ -1,6 +1,7 @@
 using System;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Recipes.Storage;
 
 namespace CoreEngine.Recipes.Sharding;
 
@@ -19,6 +20,8 @@ internal sealed class HostedGroup(Group group, IStoreMachine machine)
     /// <summary>Whether this replica has caught up since it opened the group. Until then a call would wait for the log
     /// to be replayed, so it is better sent to a peer.</summary>
     internal bool HasCaughtUp => _hasCaughtUp;
+
+    internal bool Owns(StoreKey key) => machine is DataMachine data && data.Owns(key);
 
     /// <summary>Repeats a linearizable read until it is granted or the group stops.</summary>
     /// <param name="caughtUp">Brings this replica's calls back from the peers.</param>

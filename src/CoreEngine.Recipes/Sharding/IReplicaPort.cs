@@ -3,6 +3,7 @@ using System.Buffers;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Recipes.Storage;
 
 namespace CoreEngine.Recipes.Sharding;
 
@@ -66,6 +67,11 @@ internal interface IReplicaPort
     /// <summary>Makes one attempt at a replica, which may be this one. It ends within a bounded time, and throws only
     /// when cancelled.</summary>
     ValueTask<GroupReply> CallAsync(uint replica, GroupCall call, CancellationToken cancellationToken);
+
+    /// <summary>Reads a key from a group on this replica that owns it as far as the replica has applied. The value is
+    /// null if there is no such group. <paramref name="hint"/> is the group to try first.</summary>
+    ValueTask<QueryResult<KeyState?>> ReadHostedAsync(
+        uint hint, StoreKey key, Read level, CancellationToken cancellationToken);
 
     /// <summary>Opens a data group on this replica. A failure is logged, and the group stays out of
     /// <see cref="Hosted"/>.</summary>

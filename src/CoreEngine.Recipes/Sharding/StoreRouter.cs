@@ -25,7 +25,7 @@ internal sealed class StoreRouter(
     private volatile GroupHosts _mapHosts = new(mapReplicas, port.Replica);
     private volatile CachedMap? _map;
     private volatile bool _isClosed;
-    private ulong _history;
+    private ulong _mapTerm;
     private int _isReading;
     private int _isSurveying;
 
@@ -33,7 +33,10 @@ internal sealed class StoreRouter(
 
     public bool IsClosed => _isClosed || port.IsDisposed;
 
-    public ulong History => Volatile.Read(ref _history);
+    public ulong History => new LineCoordinate(mapGroup, 0, MapTerm, 0).History;
+
+    /// <summary>The term of the map's group when it was last read; 0 before that.</summary>
+    internal ulong MapTerm => Volatile.Read(ref _mapTerm);
 
     internal RouteCache Routes { get; } = new(port.Replica);
 
@@ -138,7 +141,7 @@ internal sealed class StoreRouter(
             return null;
         }
 
-        Volatile.Write(ref _history, reply.Coordinate.History);
+        Volatile.Write(ref _mapTerm, reply.Coordinate.LeaderEpoch);
         if (!reply.Payload.IsEmpty)
         {
             _map = new CachedMap(map, ShardingWire.Hash(reply.Payload.Span));

@@ -3,7 +3,9 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Model.Guarantees;
 using CoreEngine.Recipes.Sharding;
+using CoreEngine.Recipes.Storage;
 using Xunit;
 
 namespace CoreEngine.Recipes.Tests.Sharding;
@@ -13,6 +15,8 @@ namespace CoreEngine.Recipes.Tests.Sharding;
 internal sealed class FakeProcess : IReplicaPort
 {
     private readonly FakeCluster _cluster;
+    private DataMachine[] _copies = [];
+    private long _copiedAt;
 
     internal FakeProcess(FakeCluster cluster, uint id)
     {
@@ -55,6 +59,32 @@ internal sealed class FakeProcess : IReplicaPort
     /// <summary>The request is copied, because it may be delivered after its buffer was reused.</summary>
     public ValueTask<GroupReply> CallAsync(uint replica, GroupCall call, CancellationToken cancellationToken) =>
         new(_cluster.SendAsync(new FakeCall(this, replica, call with { Request = call.Request.ToArray() })));
+
+    /// <summary>Gives the process copies of all data groups, which then fall behind.</summary>
+    internal void CopyGroups()
+    {
+        _copiedAt = Clock.GetTimestamp();
+        _copies = [.. _cluster.DataGroups.Select(static group =>
+        {
+            var copy = new DataMachine(group.Placement);
+            FakeGroup.Load(copy, FakeGroup.Save(group.Machine));
+            return copy;
+        })];
+    }
+
+    /// <summary>Serves Local reads, and Stale ones of up to 100 ms, from the last <see cref="CopyGroups"/>.</summary>
+    public ValueTask<QueryResult<KeyState?>> ReadHostedAsync(
+        uint hint, StoreKey key, Read level, CancellationToken cancellationToken)
+    {
+        TimeSpan age = Clock.GetElapsedTime(_copiedAt);
+        bool isStale = level.Level == ReadLevel.Stale && age <= TimeSpan.FromMilliseconds(100);
+        Guarantee label =
+            isStale ? Guarantee.StaleRead(Recency.AnyVersions, (ulong)age.Ticks * 100) : Guarantee.LocalRead;
+        return isStale || level.Level == ReadLevel.Local
+            ? new(new QueryResult<KeyState?>(
+                new() { Age = age, Guarantee = label }, Array.Find(_copies, copy => copy.Owns(key))?.Find(key)))
+            : default;
+    }
 
     public Task OpenAsync(Placement group)
     {

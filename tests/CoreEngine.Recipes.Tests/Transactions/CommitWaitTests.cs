@@ -47,8 +47,12 @@ public sealed class CommitWaitTests
         FakeUser reader = await UserAsync(bank, Bound, -Bound);
         Transaction transaction = await BeginTransferAsync(writer);
         using var cancellation = new CancellationTokenSource(TimeSpan.FromMilliseconds(10), writer.Process.Time);
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(
-            () => transaction.CommitAsync(cancellation.Token).AsTask());
+
+        // A cancelled delay continues on the thread pool, so this thread waits there, with virtual time standing still.
+        Task commit = transaction.CommitAsync(cancellation.Token).AsTask();
+        await bank.Cluster.DelayAsync(11);
+        Assert.True(SpinWait.SpinUntil(() => commit.IsCompleted, StoreCluster.Timeout));
+        Assert.True(commit.IsCanceled);
         Assert.Equal(0, bank.Locks);
 
         TransactionResult result = await resolver.Store.ResolveAsync(transaction.Id);

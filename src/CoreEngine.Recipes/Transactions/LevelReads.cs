@@ -1,0 +1,169 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Model.Guarantees;
+using CoreEngine.Recipes.Sharding;
+using CoreEngine.Recipes.Storage;
+
+namespace CoreEngine.Recipes.Transactions;
+
+/// <summary>Reads one key at a level or from a context: from this replica's copy of the key's group if that is enough,
+/// and otherwise linearizably.</summary>
+internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreClient client, TimeSpan timeout)
+{
+    internal async ValueTask<QueryResult<byte[]>> GetAsync(
+        StoreKey key, Read level, CancellationToken cancellationToken = default)
+    {
+        Refusals.ThrowIf(Refusals.IfTooLarge(key));
+        long start = router.Time.GetTimestamp();
+        (ReadResult point, KeyState? found) =
+            await ReadHostedAsync(key, ForGroup(level), cancellationToken).ConfigureAwait(false);
+
+        // An intent's transaction may have been acknowledged at any time, so the value beneath it has no known age.
+        if (found is { } state && (state.IntentAt is null || level.Level == ReadLevel.Local))
+        {
+            return Serve(state, point);
+        }
+
+        Refusal cause = point.IsDegraded ? point.DegradedBy : point.Refusal;
+        TimeSpan left = (level.Timeout ?? timeout) - router.Time.GetElapsedTime(start);
+        if (!point.IsDegraded && left > TimeSpan.Zero)
+        {
+            (QueryResult<byte[]> latest, _) = await ReadLatestAsync(key, left, cancellationToken).ConfigureAwait(false);
+            if (latest.Point.IsGranted)
+            {
+                return latest;
+            }
+
+            cause = cause == default ? latest.Point.Refusal : cause;
+        }
+
+        cause = cause == default ? new Refusal(RefusalCode.KeyUnavailable) : cause;
+        return level.FallbackAge == TimeSpan.MaxValue
+            && await ReadHostedAsync(key, Read.Local, cancellationToken).ConfigureAwait(false) is (var local, { } old)
+                ? Serve(old, local with { DegradedBy = cause })
+                : Refused(cause);
+    }
+
+    /// <remarks>The position is only compared. It never reaches a clock or a request.</remarks>
+    internal async ValueTask<QueryResult<byte[]>> GetAsync(
+        StoreKey key, ConsistencyContext context, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(context);
+        Refusals.ThrowIf(Refusals.IfTooLarge(key));
+        bool hasPosition = context.TryGetStorePosition(router.MapGroup, router.History, out SessionToken position);
+        bool hasHistory = position.LeaderEpoch != 0;
+        if (hasHistory && router.MapTerm == 0)
+        {
+            _ = await router.ReadMapAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        QueryResult<byte[]> result;
+        ulong validFrom = 0;
+        if (hasHistory && position.History < router.History)
+        {
+            result = Refused(new Refusal(RefusalCode.NoHistory, position.Index));
+        }
+        else if ((!hasHistory || position.History == router.History)
+            && await ReadHostedAsync(key, Read.Local, cancellationToken).ConfigureAwait(false) is (var point, { } state)
+            && state.Includes(position.Index))
+        {
+            result = Serve(state, hasPosition ? point with { Guarantee = Guarantee.SessionRead } : point);
+            validFrom = state.ValidFrom;
+        }
+        else
+        {
+            (result, validFrom) = await ReadLatestAsync(key, timeout, cancellationToken).ConfigureAwait(false);
+        }
+
+        Observe(context, validFrom, result.Point.Guarantee);
+        return result;
+    }
+
+    internal void Observe(ConsistencyContext context, ulong timestamp, in Guarantee given)
+    {
+        ArgumentNullException.ThrowIfNull(context);
+
+        // A replica that has not read the map knows no history, and a context keeps only the position of the latest.
+        ulong term = router.MapTerm;
+        if (context.TryGetStorePosition(router.MapGroup, router.History, out SessionToken known)
+            && (term == 0 || known.LeaderEpoch == 0))
+        {
+            (term, timestamp) = (ulong.Max(term, known.LeaderEpoch), ulong.Max(timestamp, known.Index));
+        }
+
+        context.ObserveStore(new SessionToken(router.MapGroup, 0, term, timestamp), given);
+    }
+
+    /// <summary>Data groups have no leases. A bound in entries could hide the entry that gave the key away, and with it
+    /// any number of writes elsewhere; it needs a quorum round anyway. Both are therefore read linearizably.</summary>
+    private static Read ForGroup(Read level)
+    {
+        Read linearizable = level.Timeout is { } within ? Read.Linearizable.Within(within) : Read.Linearizable;
+        return level.Level switch
+        {
+            ReadLevel.AtLeast or ReadLevel.AsOf => throw new ArgumentException(
+                $"{level.Level} names an index in one group's log, but a store's keys move between groups. Read with a "
+                + $"{nameof(ConsistencyContext)}, or from a snapshot at a timestamp.",
+                nameof(level)),
+            ReadLevel.Local or ReadLevel.Stale => level,
+            _ when level.FallbackAge is { } age =>
+                age == TimeSpan.MaxValue ? linearizable.OrLocal() : linearizable.OrStale(age),
+            _ => linearizable,
+        };
+    }
+
+    private static QueryResult<byte[]> Refused(Refusal refusal) => new(new ReadResult { Refusal = refusal }, null);
+
+    private ValueTask<QueryResult<KeyState?>> ReadHostedAsync(
+        StoreKey key, Read level, CancellationToken cancellationToken) =>
+        port.ReadHostedAsync(router.Locate(key).Group, key, level, cancellationToken);
+
+    /// <summary>The result has no log position, which would mean nothing once the key has moved.</summary>
+    private QueryResult<byte[]> Serve(KeyState state, in ReadResult point)
+    {
+        client.Clock.ObserveGroup(state.Clock);
+        client.Clock.Observe(state.ValidFrom);
+        var served = new ReadResult
+        {
+            Age = state.IntentAt is null ? point.Age : null,
+            Guarantee = StoreGuarantees.OfKey(point.Guarantee),
+            DegradedBy = point.DegradedBy,
+        };
+        return new(served, state.Value);
+    }
+
+    /// <summary>Reads linearizably, and does not wait for the attempt that is in flight at the deadline.</summary>
+    private async ValueTask<(QueryResult<byte[]> Result, ulong ValidFrom)> ReadLatestAsync(
+        StoreKey key, TimeSpan left, CancellationToken cancellationToken)
+    {
+        var call = new StoreCall(router, client.Clock, left, cancellationToken);
+        Task<ReadPage?> read = TryReadAsync(call, key);
+        Task bounded = read.WaitAsync(left, router.Time, CancellationToken.None);
+        await bounded.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (read.IsCompleted && await read.ConfigureAwait(false) is { } page)
+        {
+            var point = new ReadResult { Age = TimeSpan.Zero, Guarantee = Guarantee.KeyRead };
+            return (new(point, page.FirstValue), page.ValidFrom);
+        }
+
+        Refusal unexplained = new(router.IsClosed ? RefusalCode.Closing : RefusalCode.KeyUnavailable);
+        return (Refused(call.Cause == default ? unexplained : call.Cause), 0);
+    }
+
+    private async Task<ReadPage?> TryReadAsync(StoreCall call, StoreKey key)
+    {
+        var read = new StoreRequest(StoreOperation.Read) { Range = KeyRange.Of(key), Timestamp = HybridTime.Latest };
+        GroupReply first =
+            await router.QueryAsync(router.Locate(key).Group, read.Encode(), call.Cancellation).ConfigureAwait(false);
+        try
+        {
+            return await client.ReadAsync(call, read.Range, read.Timestamp, 1, first: first).ConfigureAwait(false);
+        }
+        catch (StoreException)
+        {
+            return null;
+        }
+    }
+}

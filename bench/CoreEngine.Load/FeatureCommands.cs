@@ -36,6 +36,11 @@ internal static class FeatureCommands
     [
         Of("reads", "reads per second at every level, 16 B values", ReadRows.RunAsync),
         Of(
+            "fallback",
+            "how long after their deadline fallback reads answer in a partition",
+            FallbackRows.RunAsync,
+            Size("--callers", "reads in flight", 256)),
+        Of(
             "offered",
             "open-loop latency at fixed arrival rates, 16 B",
             OfferedRows.RunAsync,

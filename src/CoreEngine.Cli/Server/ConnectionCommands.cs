@@ -14,7 +14,8 @@ internal static class ConnectionCommands
     private const ulong ResumedSequenceMax = 1UL << 62;
 
     private const string LevelsText =
-        "ERR READLEVEL takes LINEARIZABLE, LEASE, STALE milliseconds, ENTRIES count, OWN or LOCAL";
+        "ERR READLEVEL takes LINEARIZABLE, LEASE, STALE ms [ENTRIES count], ENTRIES count, OWN or LOCAL, "
+        + "then optionally WITHIN ms (at most a day), then ORSTALE ms or ORLOCAL";
 
     private const string SessionText =
         "ERR SESSION takes OPEN [timeout-ms], RESUME number next-sequence, REPEAT sequence, CLOSE, or nothing";
@@ -43,26 +44,33 @@ internal static class ConnectionCommands
             return null;
         }
 
-        bool isNumber = words.Length == 2
-            && uint.TryParse(words[1], NumberStyles.None, CultureInfo.InvariantCulture, out uint _);
-        int amount = isNumber && int.TryParse(words[1], CultureInfo.InvariantCulture, out int number) ? number : -1;
-        Read? level = (words[0].ToUpperInvariant(), words.Length) switch
-        {
-            ("LINEARIZABLE" or "OWN", 1) => Read.Linearizable,
-            ("LEASE", 1) => Read.Lease,
-            ("LOCAL", 1) => Read.Local,
-            ("STALE", 2) when amount > 0 => Read.Stale(TimeSpan.FromMilliseconds(amount)),
-            ("ENTRIES", 2) when amount >= 0 => Read.StaleEntries(amount),
-            _ => null,
-        };
-        if (level is not { } wanted)
+        ReadOnlySpan<string> rest = Array.ConvertAll(words, static word => word.ToUpperInvariant());
+        var options = ReadOptions.TakeFrom(ref rest);
+        if (LevelOf(rest) is not { } wanted)
         {
             return LevelsText;
         }
 
-        connection.Use(wanted, words[0].Equals("OWN", StringComparison.OrdinalIgnoreCase));
+        connection.Use(wanted, isOwn: rest is ["OWN"], options);
         output.SimpleString("OK"u8);
         return null;
+    }
+
+    private static Read? LevelOf(ReadOnlySpan<string> words)
+    {
+        int first = words.Length > 1 ? ReadOptions.NumberOf(words[1]) : -1;
+        int second = words.Length > 3 ? ReadOptions.NumberOf(words[3]) : -1;
+        return words switch
+        {
+            ["LINEARIZABLE" or "OWN"] => Read.Linearizable,
+            ["LEASE"] => Read.Lease,
+            ["LOCAL"] => Read.Local,
+            ["STALE", _] when first > 0 => Read.Stale(TimeSpan.FromMilliseconds(first)),
+            ["STALE", _, "ENTRIES", _] when first > 0 && second >= 0 =>
+                Read.Stale(TimeSpan.FromMilliseconds(first), second),
+            ["ENTRIES", _] when first >= 0 => Read.StaleEntries(first),
+            _ => null,
+        };
     }
 
     private static string NameOf(ConnectionState connection) =>
@@ -79,6 +87,7 @@ internal static class ConnectionCommands
         string text = result.IsGranted
             ? $"{result.Guarantee} at t{result.Term}/i{result.Index}"
             : $"refused: {result.Refusal}";
+        text += result.IsDegraded ? $", degraded by {result.DegradedBy}" : "";
         output.Bulk(Encoding.UTF8.GetBytes(text));
     }
 

@@ -14,6 +14,7 @@ internal sealed class ConnectionState : IDisposable
     internal const int SessionWritesMax = Limits.SessionWindow / 2;
 
     private Read _level = Read.Linearizable;
+    private ReadOptions _options;
     private SessionToken _token;
     private ulong _repeated;
 
@@ -30,7 +31,7 @@ internal sealed class ConnectionState : IDisposable
 
     /// <summary>How the next reads are read. Before the connection has written or seen anything, one that asks for its
     /// own writes is given more than it asks for.</summary>
-    internal Read Level => !IsOwn ? _level : _token.IsValid ? Read.AtLeast(_token) : Read.Linearizable;
+    internal Read Level => IsOwn && _token.IsValid ? _options.ApplyTo(Read.AtLeast(_token)) : _level;
 
     /// <summary>What the last read was given; null before the first.</summary>
     internal ReadResult? Last { get; private set; }
@@ -38,9 +39,10 @@ internal sealed class ConnectionState : IDisposable
     /// <summary>The log index of this connection's last committed write, or 0.</summary>
     internal ulong LastWrite { get; set; }
 
-    internal void Use(Read level, bool isOwn)
+    internal void Use(Read level, bool isOwn, ReadOptions options)
     {
-        _level = level;
+        _level = options.ApplyTo(level);
+        _options = options;
         IsOwn = isOwn;
     }
 
@@ -95,6 +97,7 @@ internal sealed class ConnectionState : IDisposable
     {
         Dispose();
         _level = Read.Linearizable;
+        _options = default;
         _token = default;
         IsOwn = false;
         Last = null;

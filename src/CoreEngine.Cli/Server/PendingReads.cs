@@ -72,7 +72,9 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
         Invariant.Holds(Count > 0);
         (_permit, _isResp3) = (permit, output.IsResp3);
         _done = 0;
-        _mayTick = connection.Level.Level == Read.Linearizable.Level;
+
+        // A tick is a write, which would outlast a deadline or a fallback in a partition.
+        _mayTick = connection.Level == Read.Linearizable;
         while (_done < Count)
         {
             int answered = _done;

@@ -8,8 +8,8 @@ namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
 /// What reads of all levels promise, judged by what the world knows: a state is never older than its label, a token's
-/// place is reflected, no guarantee is weaker than what was asked for, and no lease is held beside a later leader that
-/// has committed.
+/// place is reflected, no guarantee is weaker than what was asked for unless it is flagged, and no lease is held beside
+/// a later leader that has committed.
 /// </summary>
 internal sealed class LevelChecker(World world)
 {
@@ -40,17 +40,23 @@ internal sealed class LevelChecker(World world)
         }
     }
 
-    /// <summary>A read has ended that was granted.</summary>
-    internal void Ended(SimulatedReplica replica, in Read read, in QueryResult<int> result)
+    /// <summary>A read was granted or refused.</summary>
+    /// <param name="floor">The commands that were acknowledged before the call.</param>
+    internal void Ended(SimulatedReplica replica, in Read read, int floor, long askedNs, in QueryResult<int> result)
     {
-        Granted[(int)read.Level]++;
         ReadResult point = result.Point;
         world.Check(
             Monitor.ReadGuarantee,
-            read.HasKey || read.Level == ReadLevel.Stale || point.Guarantee.IsAtLeast(read.Promise),
-            $"replica {replica.Id} gave {point.Guarantee} to a read of {read}, which promises {read.Promise}");
+            IsLabelAllowed(read, point),
+            $"replica {replica.Id} gave {point.Guarantee} to a read of {read}, degraded by {point.DegradedBy}");
+        if (!point.IsGranted)
+        {
+            return;
+        }
+
+        Granted[(int)read.Level]++;
         CheckPlace(replica, point, result.Value);
-        if (read.Level == ReadLevel.AtLeast)
+        if (read.Level == ReadLevel.AtLeast && !point.IsDegraded)
         {
             world.Check(
                 Monitor.SessionRead,
@@ -58,11 +64,37 @@ internal sealed class LevelChecker(World world)
                 $"replica {replica.Id} read index {point.Index} for a token of {read.Amount}");
         }
 
-        if (read.Level == ReadLevel.Stale)
+        Recency recency = point.Guarantee.Recency;
+        if (recency.Kind == RecencyKind.Bounded && recency.VersionsMax != Recency.AnyVersions)
         {
-            CheckAge(replica, read, point, result.Value);
+            world.Check(
+                Monitor.Staleness,
+                floor == 0 || floor > _history.Count || _history[floor - 1].Index <= point.Index + recency.VersionsMax,
+                $"replica {replica.Id} says {recency}, but index {point.Index} lacks more entries");
+        }
+
+        if (recency.Kind == RecencyKind.Bounded && recency.AgeNsMax != Recency.AnyAge)
+        {
+            world.Check(
+                Monitor.Staleness,
+                point.Certificate.Proof == ReadProof.ClosedTimestamp
+                    && recency.AgeNsMax == (ulong)point.Certificate.AgeNs
+                    && point.Age?.Ticks * 100 >= point.Certificate.AgeNs,
+                $"replica {replica.Id} answered a read of {read} with ages that differ: {point}");
+            CheckAge(replica, world.Now, point.Certificate.AgeNs, result.Value);
+        }
+        else if (point is { IsDegraded: true, Age: { } age })
+        {
+            CheckAge(replica, askedNs, age.Ticks * 100, result.Value);
         }
     }
+
+    private static bool IsLabelAllowed(in Read read, in ReadResult point) =>
+        !point.IsGranted ? point.Guarantee == Guarantee.Bottom
+        : !point.IsDegraded ? read.HasKey || point.Guarantee.IsAtLeast(read.Promise)
+        : read.FallbackAgeNs != 0 && point.DegradedBy.IsTransient
+            && point.Guarantee.IsAtLeast(Guarantee.StaleRead(Recency.AnyVersions, read.FallbackAgeNs))
+            && point.Guarantee.Order == Guarantee.LocalRead.Order && point.Guarantee.Recency.Kind != RecencyKind.Fresh;
 
     /// <summary>The state holds exactly the commands up to its index.</summary>
     private void CheckPlace(SimulatedReplica replica, in ReadResult point, int count)
@@ -77,17 +109,11 @@ internal sealed class LevelChecker(World world)
     }
 
     /// <summary>What was applied anywhere before the moment that the label names is in the state.</summary>
-    private void CheckAge(SimulatedReplica replica, in Read read, in ReadResult point, int count)
+    private void CheckAge(SimulatedReplica replica, long atNs, long ageNs, int count)
     {
-        long ageNs = point.Certificate.AgeNs;
         world.Check(
             Monitor.Staleness,
-            (ulong)ageNs <= read.Amount && point.Certificate.Proof == ReadProof.ClosedTimestamp
-                && point.Guarantee == Guarantee.StaleRead(Recency.AnyVersions, (ulong)ageNs),
-            $"replica {replica.Id} answered a read of {read} with the age {ageNs} ns");
-        world.Check(
-            Monitor.Staleness,
-            count >= _history.Count || _history[count].AppliedNs >= world.Now - ageNs,
+            count >= _history.Count || _history[count].AppliedNs >= atNs - ageNs,
             $"replica {replica.Id} says {ageNs} ns, but lacks what was applied before that");
     }
 

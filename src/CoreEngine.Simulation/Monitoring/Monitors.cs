@@ -201,7 +201,8 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
     {
         if (result.Point.IsGranted)
         {
-            bool isFresh = !read.HasKey && (read.Level is ReadLevel.Linearizable or ReadLevel.Lease);
+            bool isFresh = !read.HasKey && !result.Point.IsDegraded
+                && (read.Level is ReadLevel.Linearizable or ReadLevel.Lease);
             if (isFresh)
             {
                 Reads.Ended(replica.Id, floor, result);
@@ -220,11 +221,11 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
                 Certificates.Shown(result.Point.Certificate);
             }
 
-            Levels.Ended(replica, read, result);
             Rare.Sometimes(RareState.ReadStale, read.Level == ReadLevel.Stale);
             Rare.Sometimes(RareState.ReadByToken, read.Level == ReadLevel.AtLeast);
         }
 
+        Levels.Ended(replica, read, floor, askedNs, result);
         Rare.Sometimes(RareState.LeaseReadRefused, result.Point.Refusal.Code == RefusalCode.LeaseNotHeld);
         Rare.Sometimes(RareState.TooStale, result.Point.Refusal.Code == RefusalCode.NotFresh);
 

@@ -19,8 +19,6 @@ internal sealed class LoopCounters
     internal long ViewChanges;
     internal long Elections;
     internal long ReadRounds;
-
-    /// <summary>Reads that were served by their fallback.</summary>
     internal long ReadsDegraded;
     internal long Superseded;
     internal long SnapshotChunksCorrupt;

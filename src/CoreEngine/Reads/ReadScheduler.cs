@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Runtime.InteropServices;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
@@ -234,14 +233,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
 
         Expire(_backlog, ready);
-        foreach (ref ReadyRead read in CollectionsMarshal.AsSpan(ready))
-        {
-            if (!read.Point.IsGranted)
-            {
-                read = Stale.FallBack(read.Request, read.Point.Refusal, shard.Now);
-            }
-        }
-
+        Stale.FallBackRefused(ready, shard.Now);
         return ready.Count > 0;
     }
 
@@ -260,8 +252,10 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             case ReadProof.ClosedTimestamp:
                 point = Stale.Recheck(read, shard.FreshNow());
                 break;
+            case ReadProof.None when read.Point.IsDegraded:
+                point = Stale.FallBack(read.Request, read.Point.DegradedBy, shard.FreshNow()).Point;
+                break;
             default:
-                shard.Counters.ReadsDegraded += read.Point.IsDegraded ? 1 : 0;
                 return;
         }
 

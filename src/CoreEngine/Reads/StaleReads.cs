@@ -1,3 +1,5 @@
+using System.Collections.Generic;
+using System.Runtime.InteropServices;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
@@ -32,6 +34,18 @@ internal sealed class StaleReads(GroupContext group)
         return isKnown && (ulong)ageNs <= maxAgeNs
             ? new ReadyRead(request, ReadProofs.Stale(group, proof, ageNs, entries), currentNs)
             : new ReadyRead(request, ReadResult.Refused(ReadProofs.TooOld(ageNs, maxAgeNs)));
+    }
+
+    /// <summary>Applies <see cref="FallBack"/> to each refused read, in place.</summary>
+    internal void FallBackRefused(List<ReadyRead> ready, long nowNs)
+    {
+        foreach (ref ReadyRead read in CollectionsMarshal.AsSpan(ready))
+        {
+            if (!read.Point.IsGranted)
+            {
+                read = FallBack(read.Request, read.Point.Refusal, nowNs);
+            }
+        }
     }
 
     /// <summary>Serves a refused read at its fallback level, if it can. Otherwise the refusal stands.</summary>

@@ -46,6 +46,21 @@ public sealed class ConnectionCommandTests
         Assert.StartsWith("[Lease refused: ", wire.Call("READLEVEL"), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("linearizable within 50 orstale 5000", "Linearizable.Within(00:00:00.0500000).OrStale(00:00:05)")]
+    [InlineData("STALE 60000 ENTRIES 3 WITHIN 1000 ORLOCAL", "Stale(00:01:00, 3 entries).Within(00:00:01).OrLocal()")]
+    [InlineData("OWN WITHIN 1000 ORLOCAL", "Own")]
+    public async Task A_level_takes_a_deadline_and_a_fallback(string level, string shown)
+    {
+        await using ServedReplica replica = await ServedReplica.StartAsync();
+        using RespWire wire = replica.Connect();
+        Assert.Equal("+OK", wire.Call("SET", "a", "1"));
+        Assert.Equal("1", wire.Call("GET", "a"));
+        Assert.Equal("+OK", wire.Call(["READLEVEL", .. level.Split(' ')]));
+        Assert.Equal("1", wire.Call("GET", "a"));
+        Assert.StartsWith($"[{shown} {Open}", wire.Call("READLEVEL"), StringComparison.Ordinal);
+    }
+
     /// <summary>The next client gets the parts of the one before, and nothing of what that one had asked for.</summary>
     [Fact]
     public async Task A_connection_begins_as_new_whoever_was_there_before()
@@ -99,7 +114,9 @@ public sealed class ConnectionCommandTests
             "READLEVEL x", "READLEVEL STALE", "READLEVEL STALE 0", "READLEVEL STALE -1", "READLEVEL LOCAL 1",
             "READLEVEL ENTRIES x", "SESSION x", "SESSION OPEN x", "SESSION OPEN 1", "SESSION OPEN 2000 3",
             "SESSION RESUME 1", "SESSION RESUME 0 1", "SESSION RESUME 1 0", "SESSION CLOSE", "SESSION REPEAT 1",
-            "SESSION CLOSE 1",
+            "SESSION CLOSE 1", "READLEVEL WITHIN 5", "READLEVEL LOCAL WITHIN", "READLEVEL LOCAL WITHIN 0",
+            "READLEVEL LOCAL WITHIN 86400001", "READLEVEL OWN ORSTALE x", "READLEVEL OWN ORSTALE 5 ORLOCAL",
+            "READLEVEL OWN ORLOCAL WITHIN 5", "READLEVEL STALE 5 ENTRIES -1",
         })
         {
             Assert.StartsWith("-ERR ", wire.Call(command.Split(' ')), StringComparison.Ordinal);

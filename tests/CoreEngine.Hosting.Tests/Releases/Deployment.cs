@@ -57,6 +57,8 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys)
         Assert.Same(this[replica], Assert.Single(_cluster[replica].Groups));
     }
 
+    internal void Partition(uint replica) => _cluster.Partition(replica);
+
     internal IAccount MachineOf(uint replica) => _running[replica].Machine;
 
     internal string DatabaseOf(uint replica) => Path.Combine(_root, $"{replica}.db");

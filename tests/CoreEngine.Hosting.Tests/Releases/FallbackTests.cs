@@ -1,0 +1,51 @@
+// Goal: typed queries fall back on a cut-off replica, with either protocol and with SQLite.
+// Method: partitions of an in-memory cluster. The simulator's scenarios check deadlines and ages.
+using System;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Model.Guarantees;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Releases;
+
+public class FallbackTests
+{
+    private static readonly Read Quick = Read.Linearizable.Within(TimeSpan.FromMilliseconds(20));
+    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+
+    [Theory]
+    [InlineData(StateKind.Sqlite, false)]
+    [InlineData(StateKind.Memory, true)]
+    public async Task A_cut_off_replica_serves_its_old_state_and_says_so(StateKind kind, bool isByzantine)
+    {
+        await using Deployment service = await Deployment.StartAsync<Change>(kind, isByzantine, new());
+        Assert.Equal("100", (await service.SendAsync(1, new Deposit(100))).Reply);
+        await service.ExpectAsync(100);
+        service.Partition(3);
+
+        (ReadResult old, long balance) = await QueryAsync(service, Quick.OrStale(Hour));
+        Assert.Equal((true, true, default, 100), (old.IsGranted, old.IsDegraded, old.Refusal, balance));
+        Assert.True(old.DegradedBy.IsTransient);
+        Assert.Equal(RecencyKind.Bounded, old.Guarantee.Recency.Kind);
+        Assert.InRange(old.Age!.Value, TimeSpan.FromTicks(1), Hour);
+
+        ReadResult refused = (await QueryAsync(service, Quick.OrStale(TimeSpan.FromTicks(1)))).Point;
+        Assert.Equal((false, false, Guarantee.Bottom), (refused.IsGranted, refused.IsDegraded, refused.Guarantee));
+    }
+
+    [Fact]
+    public async Task A_replica_that_waits_to_raise_its_version_still_falls_back()
+    {
+        await using Deployment service = await Deployment.StartAsync<Change>(StateKind.Memory, false, new());
+        Assert.Equal("100", (await service.SendAsync(1, new Deposit(100))).Reply);
+        service.Partition(3);
+        await service.DeployAsync<Change>(new(Version: 1), 3);
+
+        ReadResult local = (await QueryAsync(service, Quick.OrLocal())).Point;
+        Assert.Equal((true, null, Guarantee.LocalRead), (local.IsDegraded, local.Age, local.Guarantee));
+        Assert.Equal(RefusalCode.NoLeader, (await QueryAsync(service, Quick.OrStale(Hour))).Point.Refusal.Code);
+    }
+
+    private static ValueTask<QueryResult<long>> QueryAsync(Deployment service, Read level) =>
+        service[3].As<IAccount>().QueryAsync(static account => account.Balance, level);
+}

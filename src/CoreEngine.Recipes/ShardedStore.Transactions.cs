@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
@@ -28,6 +29,7 @@ public sealed partial class ShardedStore
     /// <exception cref="StoreException">The key is too long.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     [OverloadResolutionPriority(-1)]
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "GetAsync(key, default) keeps the released overload")]
     public ValueTask<QueryResult<byte[]>> GetAsync(
         StoreKey key, Read level, CancellationToken cancellationToken = default) =>
         _levels.GetAsync(key, level, cancellationToken);
@@ -38,6 +40,7 @@ public sealed partial class ShardedStore
     /// <exception cref="StoreException">The key is too long.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     [OverloadResolutionPriority(-1)]
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "GetAsync(key, default) keeps the released overload")]
     public ValueTask<QueryResult<byte[]>> GetAsync(
         StoreKey key, ConsistencyContext context, CancellationToken cancellationToken = default) =>
         _levels.GetAsync(key, context, cancellationToken);

@@ -45,14 +45,7 @@ internal sealed record StoreSettings
             options.Timeout > TimeSpan.Zero && options.Timeout <= TimeSpan.FromDays(1),
             nameof(options.Timeout),
             "must be positive and at most a day");
-        Require(
-            options.MaxClockError is not { } error || (error > TimeSpan.Zero && error <= StoreLimits.ClockSkewMax / 2),
-            nameof(options.MaxClockError),
-            $"must be positive and at most {StoreLimits.ClockSkewMax.TotalMilliseconds / 2} ms");
-        Require(
-            !options.ExternalConsistency || options.MaxClockError.HasValue,
-            nameof(options.ExternalConsistency),
-            $"requires {nameof(options.MaxClockError)}; set it to the error that your time service guarantees");
+        ValidateClockBound(options);
         Require(
             options.ReplicasPerGroup is null or (> 0 and <= Placement.MaxReplicas)
                 && (exists || isRestored || !(options.ReplicasPerGroup > replicas.Count)),
@@ -114,6 +107,18 @@ internal sealed record StoreSettings
         {
             throw new ArgumentException($"{nameof(ShardedStoreOptions)}.{option} {error}.", option);
         }
+    }
+
+    private static void ValidateClockBound(ShardedStoreOptions options)
+    {
+        Require(
+            options.MaxClockError is not { } error || (error > TimeSpan.Zero && error <= StoreLimits.ClockSkewMax / 2),
+            nameof(options.MaxClockError),
+            $"must be positive and at most {StoreLimits.ClockSkewMax.TotalMilliseconds / 2} ms");
+        Require(
+            !options.ExternalConsistency || options.MaxClockError.HasValue,
+            nameof(options.ExternalConsistency),
+            $"requires {nameof(options.MaxClockError)}; set it to the error that your time service guarantees");
     }
 
     private static StoreKey[] Validate(IReadOnlyList<InitialRange> ranges, Func<uint, bool> isKnown)

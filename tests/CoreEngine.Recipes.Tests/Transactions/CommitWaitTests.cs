@@ -48,7 +48,7 @@ public sealed class CommitWaitTests
         Transaction transaction = await BeginTransferAsync(writer);
         using var cancellation = new CancellationTokenSource(TimeSpan.FromMilliseconds(10), writer.Process.Time);
 
-        // A cancelled delay continues on the thread pool, so this thread waits there, with virtual time standing still.
+        // A cancelled delay continues on the thread pool, so virtual time must stand still until it has.
         Task commit = transaction.CommitAsync(cancellation.Token).AsTask();
         await bank.Cluster.DelayAsync(11);
         Assert.True(SpinWait.SpinUntil(() => commit.IsCompleted, StoreCluster.Timeout));

@@ -206,7 +206,8 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
 
         return !IsLate(start) ? Task.Delay(RetryDelay, token) : throw new TimeoutException(
             $"The cache '{group.Name}' did not answer within {options.Timeout}; a write may still take effect. "
-            + (cause.Code == RefusalCode.None ? $"No quorum confirmed it. {group.ExplainProgress()}" : $"{cause}"));
+            + (cause.Code == RefusalCode.None ? "No quorum confirmed it." : $"{cause}")
+            + (group.ExplainProgress() is { Failing: not ProgressCondition.None } stall ? $" {stall}" : ""));
     }
 
     /// <summary>Has one command in flight at a time, so its latest sequence is enough to recognize repeats.</summary>

@@ -48,6 +48,9 @@ internal interface IProtocolCore
 
     CoreStatus Status { get; }
 
+    /// <summary>The votes that elected this replica; default unless it leads a Raft group.</summary>
+    AuthorityCertificate Authority => default;
+
     /// <summary>Figures for diagnosing a group that makes no progress.</summary>
     CoreProgress Progress { get; }
 

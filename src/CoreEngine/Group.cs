@@ -70,6 +70,10 @@ public sealed partial class Group
     /// engine was disposed. It never throws.</summary>
     public Task<EngineFault?> Stopped => _runtime.Events.Stopped;
 
+    /// <summary>The assumptions under which the group commits. Its certificates carry the fingerprint.</summary>
+    /// <remarks>All replicas have the same. <see cref="Durability"/> tells what this one's storage provides.</remarks>
+    public Contract Contract => _runtime.Contract;
+
     /// <summary>The default durability level and the storage class, for example <c>quorum/power</c>.</summary>
     public string Durability => new Contract
     {

@@ -1,15 +1,21 @@
 using System.Threading;
+using CoreEngine.Model.Certificates;
 
 namespace CoreEngine;
 
 /// <summary>One period during which this replica leads a group.</summary>
 public sealed class Leadership
 {
-    internal Leadership(ulong fencingToken, CancellationToken lost) => (FencingToken, Lost) = (fencingToken, lost);
+    internal Leadership(AuthorityCertificate election, CancellationToken lost) =>
+        (Certificate, Lost) = (election, lost);
+
+    /// <summary>The election that began this period. It is not signed, and does not show that the period lasts.
+    /// </summary>
+    public AuthorityCertificate Certificate { get; }
 
     /// <summary>The Raft term: every later leader of the group has a larger one. Send it with each write to an external
     /// system, which must reject tokens below the largest that it has seen.</summary>
-    public ulong FencingToken { get; }
+    public ulong FencingToken => Certificate.Term;
 
     /// <summary>Cancelled when this replica steps down, or the group faults or begins to close.</summary>
     /// <remarks>A paused or partitioned replica notices late, so only <see cref="FencingToken"/> excludes two writers.

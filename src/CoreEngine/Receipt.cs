@@ -121,14 +121,11 @@ public readonly record struct Receipt
         }
     }
 
-    /// <summary>The consistency guarantee of the result.</summary>
-    public Guarantee Guarantee => (Outcome, _keys) switch
-    {
-        (Outcome.Committed, _) when _contract == Contract.HotStuffFingerprint => Guarantee.Certified(Idempotence),
-        (Outcome.Committed, KeySpaces.None) => Guarantee.CommittedLine,
-        (Outcome.Committed, _) => Guarantee.CommittedOnce(Idempotence),
-        _ => Guarantee.Floor,
-    };
+    /// <summary>The consistency guarantee of the result. Only a committed command has one: all others may be lost.
+    /// A repeat is ordered as its first attempt was, and its reply is not fresh.</summary>
+    public Guarantee Guarantee => Outcome == Outcome.Committed
+        ? Guarantee.Committed(Idempotence, IsRepeat, isSigned: _contract == Contract.HotStuffFingerprint)
+        : Guarantee.Bottom;
 
     /// <summary>The reason, if the proposal was refused.</summary>
     public Refusal Refusal

@@ -32,17 +32,17 @@ public class ModeMatrixTests
         foreach ((ModeRow low, ModeRow high) in ModeMatrix.Consensus.Rows.Zip(ModeMatrix.Consensus.Rows.Skip(1)))
         {
             Assert.Equal(low.Allowed, low.Allowed & high.Allowed);
-            Assert.NotEqual(low.Allowed, high.Allowed);
+            Assert.Equal(low.Mode == Mode.Degraded, low.Allowed == high.Allowed);
             Assert.True(high.Guarantee.IsAtLeast(low.Guarantee));
         }
     }
 
     [Fact]
-    public void Degraded_loses_reads_by_lease_and_nothing_else()
+    public void Degraded_allows_and_promises_what_target_does()
     {
         ModeRow degraded = ModeMatrix.Consensus.Row(Mode.Degraded);
         ModeRow target = ModeMatrix.Consensus.Row(Mode.Target);
-        Assert.Equal(ModeOperations.LeaseRead, target.Allowed & ~degraded.Allowed);
+        Assert.Equal(target.Allowed, degraded.Allowed);
         Assert.Equal(target.Guarantee, degraded.Guarantee);
     }
 
@@ -58,9 +58,9 @@ public class ModeMatrixTests
     }
 
     [Fact]
-    public void Nothing_is_decided_below_degraded_and_nothing_is_allowed_on_the_floor()
+    public void Nothing_is_decided_below_degraded_and_the_floor_has_only_local_reads()
     {
-        Assert.Equal(ModeOperations.None, ModeMatrix.Consensus.Row(Mode.Floor).Allowed);
+        Assert.Equal(ModeOperations.LocalRead, ModeMatrix.Consensus.Row(Mode.Floor).Allowed);
         Assert.False(ModeMatrix.Consensus.Row(Mode.Recovery).Allowed.HasFlag(ModeOperations.Propose));
         Assert.False(ModeMatrix.Consensus.Row(Mode.Recovery).Allowed.HasFlag(ModeOperations.LinearizableRead));
     }

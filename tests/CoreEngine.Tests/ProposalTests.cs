@@ -73,7 +73,7 @@ public sealed class ProposalTests : IAsyncLifetime
         Assert.Equal(Outcome.Refused, receipt.Outcome);
         Assert.Equal(
             new Refusal(RefusalCode.EntryTooLarge, Limits.EntryBytesMax + 1, Limits.EntryBytesMax), receipt.Refusal);
-        Assert.Equal(Guarantee.Floor, receipt.Guarantee);
+        Assert.Equal(Guarantee.Bottom, receipt.Guarantee);
         await _cluster.CommitAsync(5, Limits.EntryBytesMax);
         Assert.Equal(Outcome.Committed, (await Group.ProposeAsync(default)).Outcome);
     }

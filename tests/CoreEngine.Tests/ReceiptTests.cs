@@ -31,7 +31,13 @@ public sealed class ReceiptTests
         Assert.Equal(default, receipt.Refusal);
         Assert.Equal(Guarantee.CommittedOnce(idempotence), receipt.Guarantee);
         Assert.Equal(Guarantee.CommittedLine, (receipt with { Idempotence = default }).Guarantee);
-        Assert.Equal(Guarantee.Floor, (receipt with { Outcome = Outcome.Unknown }).Guarantee);
+        Assert.All(
+            [Outcome.Unknown, Outcome.Refused, Outcome.Acknowledged],
+            outcome => Assert.Equal(Guarantee.Bottom, (receipt with { Outcome = outcome }).Guarantee));
+        Guarantee repeat = (receipt with { IsRepeat = true }).Guarantee;
+        Assert.Equal(
+            (Order.StrictSerializable, Recency.Eventual, idempotence),
+            (repeat.Order, repeat.Recency, repeat.Idempotence));
     }
 
     [Fact]

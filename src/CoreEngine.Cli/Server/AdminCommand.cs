@@ -316,6 +316,7 @@ internal static class AdminCommand
         writer.WriteNumber("leader", status.Leader);
         writer.WriteString("mode", status.Mode.ToString().ToLowerInvariant());
         writer.WriteString("durability", server.Group.Durability);
+        writer.WriteString("contract", server.Group.Contract.Describe());
         writer.WriteNumber("appended", at.Appended);
         writer.WriteNumber("durable", at.Durable);
         writer.WriteNumber("committed", at.Committed);

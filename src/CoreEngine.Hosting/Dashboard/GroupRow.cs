@@ -38,6 +38,8 @@ internal sealed class GroupRow
 
     public string Durability => Group.Durability;
 
+    public string? Contract => IsDocument ? null : Group.Contract.Describe();
+
     public string Role => IsDocument ? "Document" : _status.Role;
 
     /// <summary>HotStuff only. Its terms start again in each epoch.</summary>

@@ -15,7 +15,7 @@ public enum AuthKind : byte
     /// <summary>Signed by one replica.</summary>
     Signature = 2,
 
-    /// <summary>Signed by a quorum.</summary>
+    /// <summary>A quorum signed the block before it committed. The result itself holds no signature.</summary>
     Cert = 3,
 }
 

@@ -71,22 +71,19 @@ public readonly record struct Guarantee
 
     /// <summary>Returns <see cref="CommittedLine"/> with deduplication of retries.</summary>
     /// <param name="idempotence">How duplicates are detected, and for how long.</param>
-    public static Guarantee CommittedOnce(Idempotence idempotence) => new(
-        Scope.Range,
-        Order.StrictSerializable,
-        Visibility.Serializable,
-        Recency.Fresh(FreshAssumptions.None),
-        idempotence,
-        default);
+    public static Guarantee CommittedOnce(Idempotence idempotence) =>
+        Committed(idempotence, isRepeat: false, isSigned: false);
 
-    /// <summary>The guarantee of a proposal whose commit a quorum has signed.</summary>
-    internal static Guarantee Certified(Idempotence idempotence) => new(
+    /// <summary>The guarantee of a committed proposal.</summary>
+    /// <param name="isRepeat">The reply is that of an earlier call, so it can be of any age.</param>
+    /// <param name="isSigned">A quorum signed the block before it committed.</param>
+    internal static Guarantee Committed(Idempotence idempotence, bool isRepeat, bool isSigned) => new(
         Scope.Range,
         Order.StrictSerializable,
         Visibility.Serializable,
-        Recency.Fresh(FreshAssumptions.None),
+        isRepeat ? Recency.Eventual : Recency.Fresh(FreshAssumptions.None),
         idempotence,
-        Auth.By(AuthKind.Cert));
+        isSigned ? Auth.By(AuthKind.Cert) : default);
 
     /// <summary>The guarantee of a read confirmed by a quorum: strict serializability within one group.</summary>
     /// <remarks>The state includes every entry committed before the call (Raft thesis, 6.4).</remarks>
@@ -127,15 +124,19 @@ public readonly record struct Guarantee
         OfRange(WriteOrder, Visibility.Serializable, Recency.Bounded(versions, ageNs));
 
     /// <summary>The guarantee of an acknowledged document change.</summary>
-    /// <remarks>Every replica eventually applies it atomically, after the changes that its writer had seen.</remarks>
+    /// <remarks>Every replica eventually applies it atomically, after the changes that its replica had. A read without
+    /// a token has the same guarantee.</remarks>
     public static Guarantee DocumentWrite { get; } = OfRange(WriteOrder, Visibility.ReadAtomic, Recency.Eventual);
+
+    /// <summary>The guarantee of a call that made several document changes, which become visible one by one.</summary>
+    internal static Guarantee DocumentParts { get; } = OfRange(WriteOrder, Visibility.Fractured, Recency.Eventual);
 
     /// <summary>The guarantee of a document read with a token: causal consistency and atomic changes.</summary>
     public static Guarantee DocumentSession { get; } = OfRange(Order.Causal, Visibility.ReadAtomic, Recency.Eventual);
 
     /// <summary>The guarantee of a document change ordered by consensus.</summary>
-    /// <remarks>Ordered changes are strictly serializable among themselves. They may miss concurrent unordered changes,
-    /// so their visibility is only read atomic.</remarks>
+    /// <remarks>Ordered changes are strictly serializable and fresh among themselves. They may miss unordered changes,
+    /// even acknowledged ones, so their visibility is only read atomic.</remarks>
     public static Guarantee DocumentOrdered { get; } =
         OfRange(Order.StrictSerializable, Visibility.ReadAtomic, Recency.Fresh(FreshAssumptions.None));
 

@@ -52,7 +52,7 @@ public sealed record ModeRow(
     string Promise);
 
 /// <summary>Describes the four modes and the transitions between them.</summary>
-/// <remarks>Safety holds in every mode. Lease reads need Target, and commits need at least Degraded.</remarks>
+/// <remarks>Safety holds in every mode. A mode is a health report, and no call depends on it.</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ModeMatrix
 {
@@ -72,11 +72,11 @@ public sealed class ModeMatrix
     public static ModeMatrix Consensus { get; } = new(
         new ModeRow(
             Mode.Floor,
-            ["the group is being opened: nothing is known of term, log or members"],
-            [new ModeExit("log and hard state are recovered, the configuration is known", Mode.Recovery)],
-            ModeOperations.None,
-            Guarantee.Floor,
-            "opening, no operations"),
+            ["the group is open and has not yet heard from a leader"],
+            [new ModeExit("the replica campaigns", Mode.Recovery)],
+            ModeOperations.LocalRead,
+            Guarantee.LocalRead,
+            "starting: local reads only"),
         new ModeRow(
             Mode.Recovery,
             [
@@ -92,16 +92,17 @@ public sealed class ModeMatrix
             Mode.Degraded,
             [
                 "heartbeats of the leader are missed, the election timeout has not passed",
-                "the leader's last quorum confirmation is older than two heartbeats",
+                "the leader's last quorum confirmation is older than half of ElectionMax",
                 "the leader has no committed entry of its own term yet",
             ],
             [
                 new ModeExit("a quorum confirmed the leader again", Mode.Target),
                 new ModeExit("the election timeout passed", Mode.Recovery),
             ],
-            ModeOperations.LocalRead | ModeOperations.Elect | ModeOperations.LinearizableRead | ModeOperations.Propose,
+            ModeOperations.LocalRead | ModeOperations.Elect | ModeOperations.LinearizableRead | ModeOperations.Propose
+                | ModeOperations.LeaseRead,
             Guarantee.CommittedLine,
-            "slow: results stay correct, calls may time out, no lease reads"),
+            "slow: results stay correct, calls may time out"),
         new ModeRow(
             Mode.Target,
             ["a leader of the current term is known, its no-op is committed, and a quorum confirms it (all three)"],

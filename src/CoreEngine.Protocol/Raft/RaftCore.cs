@@ -29,8 +29,8 @@ internal sealed class RaftCore : IRaftCore
     /// <summary>The certificate for the commit index; default until the first commit is known.</summary>
     internal CommitCertificate CommitProof => _state.CommitProof;
 
-    /// <summary>Proves that this replica leads; default when it does not.</summary>
-    internal AuthorityCertificate Authority => _state.Authority;
+    /// <inheritdoc/>
+    public AuthorityCertificate Authority => _state.Authority;
 
     /// <summary>For tests and the simulator's checkers.</summary>
     internal RaftState State => _state;

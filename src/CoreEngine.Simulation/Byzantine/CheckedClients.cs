@@ -52,6 +52,9 @@ internal sealed class CheckedClients(ByzantineWorld world)
 
         world.History.Observe(replica);
         world.Check(receipt.Outcome != Outcome.Acknowledged, $"false receipt: command {value}: {receipt}");
+        world.Check(
+            Monitoring.ReceiptLabels.IsJustified(receipt, isSigned: true),
+            $"false receipt: command {value} is {receipt.Outcome} and labelled {receipt.Guarantee}");
         if (receipt.Outcome == Outcome.Committed)
         {
             CheckCommitted(value, receipt, BinaryPrimitives.ReadInt64LittleEndian(reply), floor);

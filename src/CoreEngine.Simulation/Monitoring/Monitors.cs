@@ -174,6 +174,10 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
     /// <summary>A proposer was answered.</summary>
     internal void Answered(SimulatedReplica replica, ulong value, in Receipt receipt)
     {
+        world.Check(
+            Monitor.ReceiptEvidence,
+            ReceiptLabels.IsJustified(receipt, isSigned: false),
+            $"value {value} is {receipt.Outcome} and labelled {receipt.Guarantee}");
         if (receipt.Outcome == Outcome.Committed)
         {
             Committed.Acknowledge(value, receipt);

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Collections.Generic;
 using CoreEngine.Model;
+using CoreEngine.Model.Guarantees;
 using CoreEngine.Protocol.Sessions;
 
 namespace CoreEngine.Simulation.Monitoring;
@@ -12,6 +13,7 @@ namespace CoreEngine.Simulation.Monitoring;
 internal sealed class SessionChecker(World world)
 {
     private readonly Dictionary<(ulong Session, ulong Sequence), Known> _known = [];
+    private readonly HashSet<(ulong Session, ulong Sequence)> _answeredFresh = [];
     private readonly Dictionary<ulong, (ulong Digest, uint Replica)> _tables = [];
     private readonly (int BootId, ulong Applied)[] _seen = new (int, ulong)[world.Options.Replicas + 1];
 
@@ -78,6 +80,10 @@ internal sealed class SessionChecker(World world)
         }
 
         world.Check(Monitor.SessionResult, !known.IsVoid, $"{name} was without effect, and then committed");
+
+        // Only the attempt that executed has a fresh reply.
+        bool isFalselyFresh =
+            receipt.Guarantee.Recency.Kind == RecencyKind.Fresh && !_answeredFresh.Add((session, sequence));
         if (known.Index == 0)
         {
             world.Monitors.Answered(replica, value, receipt);
@@ -96,6 +102,7 @@ internal sealed class SessionChecker(World world)
             Monitor.SessionResult,
             !isComparable || known.Reply == reply,
             $"{name} was answered {known.Reply}, its repeat {reply}");
+        world.Check(Monitor.SessionResult, !isFalselyFresh, $"{name} was labelled fresh twice");
     }
 
     private readonly record struct Known(ulong Index, ulong Term, bool HasReply, ulong Reply, bool IsVoid);

@@ -40,6 +40,8 @@ internal sealed class TracedCore : IRaftCore
 
     public CoreStatus Status => _core.Status;
 
+    public AuthorityCertificate Authority => _core.Authority;
+
     public CoreProgress Progress => _core.Progress;
 
     public bool IsQuiescent => _core.IsQuiescent;

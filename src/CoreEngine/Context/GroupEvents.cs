@@ -66,11 +66,11 @@ internal sealed class GroupEvents(GroupContext group)
     }
 
     /// <summary>A leader that has applied an entry of its own term has applied all that earlier leaders committed.
-    /// </summary>
+    /// The core may have stepped down since it published the status.</summary>
     private bool IsReadyLeader(in CoreStatus status) =>
         status.Role == Role.Leader && group.Options.Byzantine is null
         && (_state.Values.LedTerm == status.Term
-            || (group.Frontiers.Applied >= group.Suffix.BaseIndex
+            || (group.Core.Authority.Term == status.Term && group.Frontiers.Applied >= group.Suffix.BaseIndex
                 && group.Suffix.TermAt(group.Frontiers.Applied) == status.Term));
 
     private Leadership? ReplaceLeadership(ulong term)
@@ -81,7 +81,7 @@ internal sealed class GroupEvents(GroupContext group)
         }
 
         _lost = term == 0 ? null : new CancellationTokenSource();
-        return _lost is null ? null : new Leadership(term, _lost.Token);
+        return _lost is null ? null : new Leadership(group.Core.Authority, _lost.Token);
     }
 
     private async Task CancelAsync(CancellationTokenSource source)

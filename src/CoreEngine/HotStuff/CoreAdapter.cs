@@ -29,7 +29,7 @@ internal sealed class CoreAdapter(EngineLoop loop, RecoveredLedger recovered, Le
                 leader == loop.Shard.Replica ? Role.Leader : Role.Follower,
                 ledger.State.TermOffset + core.Term,
                 leader,
-                leader == 0 || !core.IsVoting ? Mode.Recovery : Mode.Target,
+                leader == 0 || !core.IsVoting ? Mode.Recovery : core.IsChangingLeader ? Mode.Degraded : Mode.Target,
                 isRemoved ? ledger.State.EpochIndex : 0);
         }
     }

@@ -245,7 +245,9 @@ internal sealed class GroupRuntime : IGroupControl
             bool isRotation = Options.Byzantine is { RoundsPerLeader: > 0 } && status.Mode == _lastStatus.Mode;
             if (!isRotation)
             {
-                Context.Report(LogEvent.RoleChanged, $"{status.Role} in term {status.Term}, leader {status.Leader}");
+                string cause = status.Leader == 0 && Options.Byzantine is null ? SilenceOf(_lastStatus) : "";
+                Context.Report(
+                    LogEvent.RoleChanged, $"{status.Role} in term {status.Term}, leader {status.Leader}{cause}");
             }
         }
 
@@ -285,6 +287,15 @@ internal sealed class GroupRuntime : IGroupControl
         }
 
         PublishEvents();
+    }
+
+    /// <summary>How long a former leader has not heard from a quorum, or a former follower from its leader.</summary>
+    private string SilenceOf(in CoreStatus before)
+    {
+        (string source, long contactNs) = before.Role == Role.Leader
+            ? ("a quorum", Core.Progress.QuorumContactNs)
+            : ($"leader {before.Leader}", Driver.ProgressOf(before.Leader).ContactNs);
+        return contactNs == 0 ? "" : $"; last heard from {source} {(_loop.Shard.Now - contactNs) / 1_000_000} ms ago";
     }
 
     private PeerStatus StatusOf(uint replica)

@@ -445,6 +445,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         Index = file.Manifest.Index,
         StateDigest = file.Manifest.StateDigest,
         Bytes = file.Manifest.FileBytes,
+        Certificate = TrimRule.Certify(shard, group, Transfer, Retention, file.Manifest),
     });
 
     private void Refuse(Refusal refusal) => End(new SnapshotResult { Refusal = refusal });

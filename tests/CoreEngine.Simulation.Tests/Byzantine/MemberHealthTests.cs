@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Diagnostics;
 using CoreEngine.Model;
+using CoreEngine.Model.Modes;
 using CoreEngine.Protocol;
 using CoreEngine.Simulation.Byzantine;
 using Xunit;
@@ -63,6 +64,21 @@ public sealed class MemberHealthTests
         ulong height = world[2].Status.Height;
         world.RunFor(3 * Bft.Second);
         Assert.Equal(height, world[2].Status.Height);
+    }
+
+    [Fact]
+    public void AGroupIsDegradedUntilItsNewLeaderHasACertifiedBlock()
+    {
+        using ByzantineWorld world = Bft.Start();
+        world.RunUntil(() => world[3].Group.Status.Mode == Mode.Target);
+        world[1].Crash();
+        world.RunUntil(() => world[3].Group.Status.Mode == Mode.Degraded);
+        Assert.Equal(2u, world[3].Group.Status.Leader);
+        world.RunUntil(() => world[3].Group.Status.Mode == Mode.Target);
+
+        Receipt receipt = world.Commit(3);
+        Assert.Equal(Contract.HotStuff, world[3].Group.Contract);
+        Assert.Equal(world[3].Group.Contract.Fingerprint(), receipt.Certificate.Contract);
     }
 
     [Fact]

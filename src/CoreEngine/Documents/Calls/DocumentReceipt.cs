@@ -47,13 +47,17 @@ public readonly record struct DocumentReceipt
     /// <summary>For a change that wrote no event, the state that made it unnecessary.</summary>
     internal DocumentToken Basis { get; init; }
 
+    /// <summary>The call made several changes, and this is the receipt of the last.</summary>
+    internal bool IsSplit { get; init; }
+
     /// <summary>The guarantee given: causal order and atomicity, and for a committed change its position in the
-    /// order.</summary>
+    /// order. An import or a flush that took several changes is not atomic.</summary>
     public Guarantee Guarantee => Outcome switch
     {
+        Outcome.Acknowledged or Outcome.Committed when IsSplit => Guarantee.DocumentParts,
         Outcome.Acknowledged => Guarantee.DocumentWrite,
         Outcome.Committed => Guarantee.DocumentOrdered,
-        _ => Guarantee.Floor,
+        _ => Guarantee.Bottom,
     };
 
     /// <summary>Describes the outcome, the event and the copies.</summary>
@@ -88,7 +92,8 @@ public readonly record struct DocumentRead
     public static DocumentRead AtLeast(in DocumentToken token) => new(token, 0);
 
     /// <summary>Reads a state that includes everything this many replicas had when the call began. It includes every
-    /// acknowledged change whose copies plus this number exceed the number of members.</summary>
+    /// acknowledged change whose copies plus this number exceed the number of members. It can miss other changes, even
+    /// the caller's own, so it is not causally consistent.</summary>
     /// <param name="replicas">At least 1, counting this replica. More than the cluster has is refused with
     /// TooFewMembers.</param>
     public static DocumentRead Quorum(int replicas)

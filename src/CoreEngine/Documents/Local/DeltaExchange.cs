@@ -24,6 +24,9 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
     private bool _isOrdered;
     private long _applied;
 
+    /// <summary>The commits that applied some of the client's changes.</summary>
+    private int _commits;
+
     /// <summary>Why a change was recorded without its effects, or without some of them.</summary>
     private Refusal _dropped;
 
@@ -56,7 +59,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             : (await document.Control.ReadAsync(Read.Linearizable, cancellationToken).ConfigureAwait(false)).Refusal;
         if (since is null || refusal.Code != RefusalCode.None)
         {
-            return new Reading<byte[]>(null, default, Guarantee.Floor, refusal);
+            return new Reading<byte[]>(null, default, Guarantee.Bottom, refusal);
         }
 
         Reading<ByteBuffer> written = await document.ReadAsync(
@@ -127,7 +130,8 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
                 : held with { Outcome = Outcome.Unknown };
         }
 
-        return last with { Result = _applied, Sum = _applied, Refusal = IsDone(last) ? _dropped : last.Refusal };
+        refusal = IsDone(last) ? _dropped : last.Refusal;
+        return last with { Result = _applied, Sum = _applied, Refusal = refusal, IsSplit = _commits > 1 };
     }
 
     /// <summary>Waits for the events that the clients had seen, and finds the changes to apply.</summary>
@@ -260,6 +264,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             ? await document.CommitInOrderAsync(change, null, cancellationToken).ConfigureAwait(false)
             : await document.CommitAsync(change, copies, cancellationToken).ConfigureAwait(false);
         _applied += receipt.Outcome == Outcome.Refused ? 0 : receipt.Sum % ClientChangeRule.Partial;
+        _commits += IsDone(receipt) ? 1 : 0;
         _dropped = receipt.Sum >= ClientChangeRule.Partial ? new Refusal(RefusalCode.RefusedByType) : _dropped;
         if (receipt.Refusal.Code is not (RefusalCode.RefusedByType or RefusalCode.CounterOutOfRange
             or RefusalCode.ChangeTooLarge or RefusalCode.OperationMalformed) || batch is [{ Steps.IsEmpty: true }])

@@ -87,7 +87,7 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
                 return receipt;
             }
 
-            last = receipt with { Result = 1 };
+            last = receipt with { Result = 1, IsSplit = last is not null };
         }
 
         return last;

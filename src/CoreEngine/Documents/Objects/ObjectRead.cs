@@ -27,7 +27,7 @@ internal readonly record struct ObjectRead<TArgument, T>(
     /// <summary>The wait for <see cref="Level"/> is over.</summary>
     private bool HasWaited { get; init; }
 
-    private bool IsSession => Level.Token.IsValid || Level.Replicas > 1;
+    private bool NeedsPeers => Level.Token.IsValid || Level.Replicas > 1;
 
     /// <summary>Whether the local state alone can show that the level is satisfied.</summary>
     private bool IsLocal => Level.Replicas <= 1 && !CancellationToken.IsCancellationRequested
@@ -86,7 +86,7 @@ internal readonly record struct ObjectRead<TArgument, T>(
             return first.Value.Refusal.Code == RefusalCode.Behind ? WaitAsync() : new(first.Value);
         }
 
-        bool isServed = first.Point.Refusal.Code == RefusalCode.GroupFaulted && Document.IsReadOnly && !IsSession;
+        bool isServed = first.Point.Refusal.Code == RefusalCode.GroupFaulted && Document.IsReadOnly && !NeedsPeers;
         return isServed ? ReadStoppedAsync() : new ValueTask<Reading<T>>(Refused(first.Point.Refusal));
     }
 
@@ -94,7 +94,7 @@ internal readonly record struct ObjectRead<TArgument, T>(
         ? (this with { HasWaited = true }).QueryAsync()
         : new ValueTask<Reading<T>>(Refused(first.Refusal));
 
-    private static Reading<T> Refused(Refusal refusal) => new(default, default, Guarantee.Floor, refusal);
+    private static Reading<T> Refused(Refusal refusal) => new(default, default, Guarantee.Bottom, refusal);
 
     private Reading<T> Evaluate(DocumentMachine machine) =>
         Scope?.Ended is { Code: not RefusalCode.None } ended ? Refused(ended)
@@ -103,7 +103,7 @@ internal readonly record struct ObjectRead<TArgument, T>(
             ? new Reading<T>(
                 ValueIn(machine.State.Store),
                 new DocumentToken(Log.Number, machine.FreezeVector()) { History = Document.History },
-                IsSession ? Guarantee.DocumentSession : Guarantee.DocumentWrite,
+                Level.Token.IsValid ? Guarantee.DocumentSession : Guarantee.DocumentWrite,
                 default)
             : Refused(new Refusal(RefusalCode.Behind));
 
@@ -115,12 +115,12 @@ internal readonly record struct ObjectRead<TArgument, T>(
         : PooledCall<ObjectRead<TArgument, T>, WaitResult, Reading<T>>.Start(
             Document.Waits.StateAsync(Level, CancellationToken), this);
 
-    /// <summary>Gives no token: no other replica will ever have this state.</summary>
+    /// <summary>Gives no token and no guarantee: no other replica will ever have this state.</summary>
     private async ValueTask<Reading<T>> ReadStoppedAsync()
     {
         ObjectRead<TArgument, T> read = this;
         T value = await Document.InspectAsync(() => read.ValueIn(read.Document.Machine.State.Store), CancellationToken)
             .ConfigureAwait(false);
-        return new Reading<T>(value, default, Guarantee.Floor, default);
+        return new Reading<T>(value, default, Guarantee.Bottom, default);
     }
 }

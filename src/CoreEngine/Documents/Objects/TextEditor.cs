@@ -143,7 +143,8 @@ public sealed class TextEditor
             await CompactAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        for (int left = _session.Pending.Count; left > 0 || _stored is null; left -= _change.Count)
+        int edits = _session.Pending.Count;
+        for (int left = edits; left > 0 || _stored is null; left -= _change.Count)
         {
             long deleted = FillChange();
             DocumentReceipt receipt = await Document.CommitAsync(_change, 1, cancellationToken).ConfigureAwait(false);
@@ -157,7 +158,7 @@ public sealed class TextEditor
                 _session.Acknowledge();
             }
 
-            _stored = receipt;
+            _stored = receipt with { IsSplit = left < edits };
             Document.CompactLater(_target.Handle.Path, deleted, receipt.Token);
             _untilCheck -= _change.Count + (_change.Operations.Length / 256);
         }

@@ -143,6 +143,7 @@ public sealed class LabelTests
                 {
                     // A write follows the client's past only at a replica that has reached the client's token.
                     Write(replica, client, key, $"value {step}");
+                    Read(World[(replica.Id % 3) + 1], client, key, (Level)_random.Between(0, 3));
                 }
             }
         }

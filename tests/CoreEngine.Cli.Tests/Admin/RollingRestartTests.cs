@@ -114,6 +114,7 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
         Assert.Equal(ExitCode.Ok, code);
         using JsonDocument shown = JsonDocument.Parse(text);
         Assert.Equal("leader", shown.RootElement.GetProperty("role").GetString());
+        Assert.Matches("^faults CrashRecovery, ", shown.RootElement.GetProperty("contract").GetString());
         (code, text) = await AdminCalls.ToolAsync(
             "admin", "transfer", "--to", "9", "--json", "--connect", target.Client.ToString());
         Assert.Equal(ExitCode.Fault, code);

@@ -59,7 +59,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
 
             // Only the log decides whether the entry has expired, and a renewal advances its time.
             Task<Exception?> renewal = _renewals.GetOrAdd(key, NewRenewal).Value;
-            if (options.Read.Level != ReadLevel.Linearizable || point.Age != TimeSpan.Zero)
+            if (options.Read.Level != ReadLevel.Linearizable || point.IsDegraded)
             {
                 // The application chose reads that do not wait for a quorum. The next one repeats a failed renewal.
                 return select(entry.Deadline > usedAt ? entry : null);

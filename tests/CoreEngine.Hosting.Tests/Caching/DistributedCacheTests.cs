@@ -243,6 +243,7 @@ public class DistributedCacheTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task It_runs_on_HotStuff_with_the_largest_command()
     {
         await using var cluster = new HostCluster(4, static engine => engine.AddDistributedCache(options: Patient));

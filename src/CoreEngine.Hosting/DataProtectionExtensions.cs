@@ -1,0 +1,57 @@
+using System;
+using System.Linq;
+using CoreEngine.Hosting.DataProtection;
+using Microsoft.AspNetCore.DataProtection.Infrastructure;
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.DataProtection.KeyManagement.Internal;
+using Microsoft.AspNetCore.DataProtection.Repositories;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+
+namespace CoreEngine.Hosting;
+
+/// <summary>Registers a key ring for ASP.NET Core Data Protection.</summary>
+public static class DataProtectionExtensions
+{
+    private static readonly TimeSpan SnapshotAge = TimeSpan.FromSeconds(1);
+
+    /// <summary>Keeps the Data Protection keys in a group, so that every instance accepts the same cookies.</summary>
+    /// <remarks>Keys are stored unencrypted in the log, snapshots and backups, unless the application protects them,
+    /// for example with <c>ProtectKeysWithCertificate</c>. To import keys, inject <see cref="IXmlRepository"/> with
+    /// the name as the service key.</remarks>
+    /// <param name="builder">The hosted engine.</param>
+    /// <param name="name">The group's permanent name, equal on all replicas, and the default application name.</param>
+    /// <param name="configure">Changes the group's options read from <c>Groups:name</c>, in which
+    /// <see cref="GroupOptions.NotifyFollowersEagerly"/> is on and, with Raft, <see cref="SnapshotOptions.Age"/> is one
+    /// second.</param>
+    /// <exception cref="ArgumentException">The name is empty or taken.</exception>
+    /// <exception cref="InvalidOperationException">A key ring was already added.</exception>
+    public static CoreEngineBuilder AddDataProtectionKeys(
+        this CoreEngineBuilder builder, string name = "keys", Func<GroupOptions, GroupOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        IServiceCollection services = builder.Services.AddDataProtection().Services;
+        Type standard = services.Last(static it => it.ServiceType == typeof(IKeyRingProvider)).ImplementationType
+            ?? throw new InvalidOperationException("An application has one key ring. Call AddDataProtectionKeys once.");
+
+        // A Raft replica that restarts without a leader has only the keys in its snapshot. HotStuff replays its whole
+        // log, and would never be idle, because its snapshots add entries.
+        configure ??= static group => group;
+        builder.AddGroup<KeyRingMachine>(name, group => configure(group with
+        {
+            NotifyFollowersEagerly = true,
+            Snapshots = group.Byzantine is null ? group.Snapshots with { Age = SnapshotAge } : group.Snapshots,
+        }));
+        services.AddSingleton(provider => new KeyRepository(provider.GetRequiredService<IGroup<KeyRingMachine>>()))
+            .AddSingleton<IApplicationDiscriminator>(static provider => provider.GetRequiredService<KeyRepository>())
+            .AddKeyedSingleton<IXmlRepository>(name, static (it, _) => it.GetRequiredService<KeyRepository>())
+            .AddSingleton(provider => LiveKeyRing.For(
+                provider.GetRequiredService<KeyRepository>(),
+                provider.GetRequiredService<IOptions<KeyManagementOptions>>().Value,
+                options => (IKeyRingProvider)ActivatorUtilities.CreateInstance(
+                    provider, standard, Options.Create(options))))
+            .AddOptions<KeyManagementOptions>()
+            .Configure<KeyRepository>(static (options, repository) => options.XmlRepository = repository);
+        return builder;
+    }
+}

@@ -1,0 +1,211 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Threading.Tasks;
+using System.Xml.Linq;
+using CoreEngine.Hosting.DataProtection;
+using Microsoft.AspNetCore.DataProtection;
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.DataProtection.Repositories;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests;
+
+public class KeyRingTests
+{
+    [Fact]
+    public async Task Instances_share_new_keys_revocations_and_deletions()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddDataProtectionKeys());
+        await Task.WhenAll(Enumerable.Range(1, 3).Select(cluster.StartAsync));
+        await cluster.StartAllAsync();
+        string[] cookies = await Task.WhenAll(
+            Enumerable.Range(1, 3).Select(id => Task.Run(() => Protect(cluster[id]))));
+        AllRead(cluster, cookies);
+
+        Keys(cluster[1]).RevokeAllKeys(DateTimeOffset.UtcNow);
+        Assert.Throws<CryptographicException>(() => Unprotect(cluster[1], cookies[0]));
+        string fresh = Protect(cluster[1]);
+        AllRead(cluster, fresh);
+        Assert.All(cookies, cookie => Assert.Throws<CryptographicException>(() => Unprotect(cluster[2], cookie)));
+
+        Assert.True(((XmlKeyManager)Keys(cluster[2])).DeleteKeys(static key => key.IsRevoked));
+        Assert.All(Keys(cluster[2]).GetAllKeys(), static key => Assert.False(key.IsRevoked));
+        AllRead(cluster, fresh);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task An_instance_starts_without_a_quorum_and_reads_cookies_alone_when_a_rotation_is_due()
+    {
+        bool rotates = false;
+        await using var cluster = new HostCluster(3, engine => engine.AddDataProtectionKeys().Services
+            .Configure<KeyManagementOptions>(options => options.AutoGenerateKeys = rotates));
+        cluster.Settings["Groups:keys:Snapshots:KeptLogBytes"] = "0";
+        await cluster.StartAsync(1);
+        Exception early = Assert.Throws<CryptographicException>(() => Protect(cluster[1]));
+        Assert.Contains("needs a quorum of group 'keys'", early.InnerException!.Message, StringComparison.Ordinal);
+
+        await cluster.StartAllAsync();
+        IKey old = Keys(cluster[2]).CreateNewKey(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        string revoked = Protect(cluster[2]);
+        Keys(cluster[2]).RevokeKey(old.KeyId);
+        _ = Keys(cluster[2]).CreateNewKey(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        string cookie = Protect(cluster[2]);
+        AllRead(cluster, cookie);
+        Group group = cluster[1].GetRequiredService<Group>();
+        await UntilAsync(() => group.Status.Frontiers.Trimmed >= group.Status.Frontiers.Applied);
+        await cluster.StopAsync(2);
+        await cluster.StopAsync(3);
+        Assert.Equal("ada", Unprotect(cluster[1], cookie));
+
+        await cluster.StopAsync(1);
+        rotates = true;
+        await cluster.StartAsync(1);
+        Assert.NotNull(cluster[1].GetRequiredService<KeyRepository>().KeyOfferedAt);
+        Assert.Equal("ada", Unprotect(cluster[1], cookie));
+        Assert.Throws<CryptographicException>(() => Unprotect(cluster[1], revoked));
+        string alone = Protect(cluster[1]);
+        Exception late = Assert.Throws<IOException>(() => Keys(cluster[1]).RevokeKey(Guid.NewGuid()));
+        Assert.Contains("may still take effect", late.Message, StringComparison.Ordinal);
+
+        await cluster.StartAllAsync();
+        AllRead(cluster, cookie, alone);
+        Assert.Contains(Keys(cluster[2]).GetAllKeys(), static key => key.ActivationDate > DateTimeOffset.UtcNow);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Instances_with_different_certificates_do_not_fill_the_ring()
+    {
+        await using var cluster = new HostCluster(2, static engine =>
+            engine.AddDataProtectionKeys().Services.AddDataProtection().ProtectKeysWithCertificate(Certificate()));
+        await cluster.StartAllAsync();
+        for (int i = 0; i < 20; i++)
+        {
+            IServiceProvider instance = cluster[1 + (i % 2)];
+            Assert.Equal("ada", Unprotect(instance, Protect(instance)));
+        }
+
+        Assert.InRange(Keys(cluster[1]).GetAllKeys().Count, 2, 4);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Keys_protected_by_a_certificate_are_shared_through_HotStuff()
+    {
+        using X509Certificate2 certificate = Certificate();
+        await using var cluster = new HostCluster(4, engine =>
+            engine.AddDataProtectionKeys().Services.AddDataProtection().ProtectKeysWithCertificate(certificate));
+        await cluster.PrepareHotStuffAsync("keys");
+        await cluster.StartAllAsync();
+        string cookie = Protect(cluster[4]);
+        AllRead(cluster, cookie);
+        Assert.All(cluster[1].GetRequiredService<KeyRepository>().Elements, static xml =>
+        {
+            Assert.Contains("encryptedSecret", xml, StringComparison.Ordinal);
+            Assert.DoesNotContain("masterKey", xml, StringComparison.Ordinal);
+        });
+
+        // The frequent snapshots must not cause entries that cause further snapshots.
+        Group group = cluster[1].GetRequiredService<Group>();
+        await UntilAsync(async () =>
+        {
+            ulong before = group.Status.Frontiers.Applied;
+            await Task.Delay(TimeSpan.FromSeconds(4));
+            return group.Status.Frontiers.Applied == before;
+        });
+
+        await Task.WhenAll(Enumerable.Range(1, 4).Select(cluster.StopAsync));
+        await cluster.StartAsync(1);
+        await UntilAsync(() => !cluster[1].GetRequiredService<KeyRepository>().Elements.IsEmpty);
+        Assert.Equal("ada", Unprotect(cluster[1], cookie));
+    }
+
+    [Fact]
+    public async Task Limits_are_named_and_a_repeated_or_revoked_key_is_not_stored()
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddDataProtectionKeys());
+        await cluster.StartAllAsync();
+        string cookie = Protect(cluster[1]);
+        KeyRepository repository = cluster[1].GetRequiredService<KeyRepository>();
+        repository.StoreElement(repository.GetAllElements().Single(), "again");
+        Exception large = Assert.Throws<ArgumentException>(
+            () => repository.StoreElement(new XElement("note", new string('x', 32768)), "large"));
+        Assert.Contains("limit of 32768 bytes", large.Message, StringComparison.Ordinal);
+        Assert.Single(repository.Elements);
+
+        await Task.WhenAll(Enumerable.Range(2, KeyRingMachine.MaxElements - 1).Select(i => HostCluster.CommitAsync(
+            cluster.Group<KeyRingMachine>(), new KeyRingChange($"<n{i}/>", IsRemoval: false))));
+        Exception full = Assert.Throws<IOException>(() => repository.StoreElement(new XElement("note"), "more"));
+        Assert.Contains("limit of 4096 keys", full.Message, StringComparison.Ordinal);
+        Assert.Equal("ada", Unprotect(cluster[1], cookie));
+
+        Assert.True(repository.DeleteElements(static all => all.Last().DeletionOrder = all.First().DeletionOrder = 0));
+        Keys(cluster[1]).RevokeAllKeys(DateTimeOffset.UtcNow.AddDays(1));
+        Exception revoked = Assert.Throws<CryptographicException>(() => Protect(cluster[1]));
+        Assert.Contains("Retry after", revoked.InnerException!.Message, StringComparison.Ordinal);
+        Assert.Empty(Keys(cluster[1]).GetAllKeys());
+    }
+
+    [Theory]
+    [InlineData(null)]
+    [InlineData("shop")]
+    public async Task The_application_name_is_the_groups_unless_it_is_set(string? name)
+    {
+        await using var cluster = new HostCluster(1, engine =>
+        {
+            _ = name is null ? null : engine.Services.AddDataProtection().SetApplicationName(name);
+            engine.AddDataProtectionKeys().Services.AddDataProtection();
+            Assert.Throws<InvalidOperationException>(() => engine.AddDataProtectionKeys("second"));
+        });
+        await cluster.StartAllAsync();
+        DataProtectionOptions options = cluster[1].GetRequiredService<IOptions<DataProtectionOptions>>().Value;
+        Assert.Equal(name ?? "keys", options.ApplicationDiscriminator);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task An_application_keeps_its_old_repository_until_the_group_forms_and_then_imports_it()
+    {
+        using var old = new ScratchDirectory();
+        bool usesFiles = true;
+        await using var cluster = new HostCluster(3, engine =>
+        {
+            IDataProtectionBuilder protection = engine.AddDataProtectionKeys().Services.AddDataProtection();
+            _ = usesFiles ? protection.PersistKeysToFileSystem(new DirectoryInfo(old.Path)) : null;
+        });
+        await cluster.StartAsync(1);
+        string cookie = Protect(cluster[1]);
+        await cluster.StartAllAsync();
+        string file = Assert.Single(Directory.GetFiles(old.Path));
+        cluster[1].GetRequiredKeyedService<IXmlRepository>("keys").StoreElement(XElement.Load(file), file);
+
+        usesFiles = false;
+        await cluster.StopAsync(2);
+        await cluster.StartAllAsync();
+        AllRead(cluster, cookie, Protect(cluster[2]));
+    }
+
+    private static void AllRead(HostCluster cluster, params string[] cookies) =>
+        Assert.All(Enumerable.Range(1, 3), id =>
+            Assert.All(cookies, cookie => Assert.Equal("ada", Unprotect(cluster[id], cookie))));
+
+    private static IKeyManager Keys(IServiceProvider instance) => instance.GetRequiredService<IKeyManager>();
+
+    private static string Protect(IServiceProvider instance) => instance.GetDataProtector("login").Protect("ada");
+
+    private static string Unprotect(IServiceProvider instance, string cookie) =>
+        instance.GetDataProtector("login").Unprotect(cookie);
+
+    private static X509Certificate2 Certificate()
+    {
+        using var key = RSA.Create(2048);
+        return new CertificateRequest("CN=keys", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)
+            .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
+    }
+}

@@ -192,6 +192,7 @@ test_monitoring() {
     want "the dashboard is not tested in a browser" chromium:chromium ip:iproute2
     want_prometheus
     want "the Editor sample is not tested" node:nodejs npm:npm
+    build_project src/samples/WebFarm
     build_project src/samples/Editor
     ! has npm || "$root/src/samples/Editor/bundle.sh" || stop "the Editor sample's page could not be bundled"
     [ "$(id -u)" = 0 ] || isolate+=(--map-root-user)

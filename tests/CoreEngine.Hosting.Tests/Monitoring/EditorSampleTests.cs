@@ -1,11 +1,7 @@
 using System;
 using System.Collections.Concurrent;
-using System.Diagnostics;
-using System.Globalization;
 using System.IO;
 using System.Linq;
-using System.Net.Http;
-using System.Text.RegularExpressions;
 using System.Threading.Tasks;
 using PuppeteerSharp;
 using PuppeteerSharp.Input;
@@ -20,42 +16,22 @@ namespace CoreEngine.Hosting.Tests.Monitoring;
 [Collection(nameof(PrometheusTests))]
 public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime, IDisposable
 {
-    private const int Port = 6200;
     private const string Markup = "<img src=x onerror=window.ran=1>";
 
     private readonly ConcurrentQueue<string> _errors = [];
-    private readonly ConcurrentQueue<string> _log = [];
-    private readonly ScratchDirectory _data = new(AppContext.BaseDirectory);
-    private Process _script = null!;
+    private readonly RunningSample _sample = new("Editor", 6200);
     private IBrowser _browser = null!;
 
-    public async Task InitializeAsync()
-    {
-        _browser = await BrowserTests.LaunchAsync();
-        string path = Path.Combine(SourceTree.Root, "src/samples/Editor/run.sh");
-        _script = Process.Start(new ProcessStartInfo(path, ["--no-restore", "--no-dependencies"])
-        {
-            RedirectStandardOutput = true,
-            Environment = { ["PORT"] = $"{Port}", ["DATA"] = _data.Path },
-        })!;
-        _script.OutputDataReceived += (_, line) => _log.Enqueue(line.Data ?? "");
-        _script.BeginOutputReadLine();
-    }
+    public async Task InitializeAsync() => _browser = await BrowserTests.LaunchAsync();
 
     public async Task DisposeAsync()
     {
         await _browser.DisposeAsync();
-        _script.Kill(entireProcessTree: true);
-        await _script.WaitForExitAsync();
-        output.WriteLine(string.Join('\n', _log));
+        output.WriteLine(_sample.Log);
         Assert.Empty(_errors);
     }
 
-    public void Dispose()
-    {
-        _script?.Dispose();
-        _data.Dispose();
-    }
+    public void Dispose() => _sample.Dispose();
 
     [ToolFact("chromium", "npm")]
     public async Task Two_tabs_share_text_and_cursors_and_lose_nothing_when_a_replica_is_killed()
@@ -81,7 +57,7 @@ public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime
         Task typing = Task.WhenAll(
             new[] { ada, grace }.Select(page => page.Keyboard.TypeAsync(numbers, new TypeOptions { Delay = 10 })));
         await UntilAsync(async () => (await TextAsync(grace)).Contains("1. 0 1 2", StringComparison.Ordinal));
-        Kill(1);
+        _sample.Signal(1, "KILL");
         await typing;
         await ada.Keyboard.TypeAsync("!");
 
@@ -99,8 +75,7 @@ public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime
 
     private async Task<IPage> OpenAsync(int replica, string name)
     {
-        string url = $"http://localhost:{Port + replica}";
-        await UntilAsync(() => IsReadyAsync(url), timeout: TimeSpan.FromMinutes(4));
+        string url = await _sample.UrlWhenReadyAsync(replica);
         IPage page = await _browser.NewPageAsync();
         page.PageError += (_, error) => _errors.Enqueue(error.Message);
         await page.SetViewportAsync(new ViewPortOptions { Width = 760, Height = 300 });
@@ -114,29 +89,6 @@ public sealed class EditorSampleTests(ITestOutputHelper output) : IAsyncLifetime
         await page.Keyboard.TypeAsync(name);
         await page.FocusAsync(".cm-content");
         return page;
-    }
-
-    private async Task<bool> IsReadyAsync(string url)
-    {
-        Assert.False(_script.HasExited, "run.sh has ended");
-        using var handler = new SocketsHttpHandler { UseProxy = false };
-        using var client = new HttpClient(handler);
-        try
-        {
-            using HttpResponseMessage response = await client.GetAsync(new Uri($"{url}/health/ready"));
-            return response.IsSuccessStatusCode;
-        }
-        catch (HttpRequestException)
-        {
-            return false;
-        }
-    }
-
-    private void Kill(int replica)
-    {
-        Match line = Regex.Match(string.Join('\n', _log), $@"Replica {replica}: \S+, process (\d+)");
-        using var process = Process.GetProcessById(int.Parse(line.Groups[1].Value, CultureInfo.InvariantCulture));
-        process.Kill();
     }
 
     private static async Task PressWithControlAsync(IPage page, string key)

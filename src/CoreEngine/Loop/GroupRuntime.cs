@@ -245,9 +245,7 @@ internal sealed class GroupRuntime : IGroupControl
             bool isRotation = Options.Byzantine is { RoundsPerLeader: > 0 } && status.Mode == _lastStatus.Mode;
             if (!isRotation)
             {
-                string cause = status.Leader == 0 && Options.Byzantine is null ? SilenceOf(_lastStatus) : "";
-                Context.Report(
-                    LogEvent.RoleChanged, $"{status.Role} in term {status.Term}, leader {status.Leader}{cause}");
+                ReportRole(status);
             }
         }
 
@@ -287,6 +285,12 @@ internal sealed class GroupRuntime : IGroupControl
         }
 
         PublishEvents();
+    }
+
+    private void ReportRole(in CoreStatus status)
+    {
+        string cause = status.Leader == 0 && Options.Byzantine is null ? SilenceOf(_lastStatus) : "";
+        Context.Report(LogEvent.RoleChanged, $"{status.Role} in term {status.Term}, leader {status.Leader}{cause}");
     }
 
     /// <summary>How long a former leader has not heard from a quorum, or a former follower from its leader.</summary>

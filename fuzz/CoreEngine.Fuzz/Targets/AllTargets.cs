@@ -27,6 +27,7 @@ internal static class AllTargets
         HotStuffPeerTarget.Target,
         ShapeTarget.Target,
         BackupTarget.Target,
+        ContextTarget.Target,
         OutboxFeedTarget.Target,
         ServerTarget.Create(),
         ApiTarget.Target,

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Collections.Concurrent;
+using System.Collections.Generic;
 using System.Diagnostics;
 using System.Security.Cryptography;
 using System.Threading;
@@ -23,6 +24,13 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     /// <summary>The renewals in flight, which all readers of a key share.</summary>
     private readonly ConcurrentDictionary<string, Lazy<Task<Exception?>>> _renewals = new();
 
+    private readonly Read _level = options.Read.Within(options.Read.Timeout ?? options.Timeout);
+    private readonly Lock _gate = new();
+
+    /// <summary>The query that waits for its turn, which new calls join.</summary>
+    private CacheQuery? _open;
+    private Task _turn = Task.CompletedTask;
+
     /// <summary>Log time minus the local clock, as of the last write. Its latency makes this slightly high.</summary>
     private long _skew;
 
@@ -37,19 +45,26 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     /// <param name="token">Stops the wait.</param>
     internal async Task<T> ReadAsync<T>(string key, Func<CacheEntry?, T> select, CancellationToken token)
     {
+        token.ThrowIfCancellationRequested();
         long start = Stopwatch.GetTimestamp();
         int renewals = 0;
-        long usedAt = LogTime;
+        long usedAt = long.MaxValue;
         while (true)
         {
-            (ReadResult point, CacheEntry? entry) = await group.QueryAsync(
-                static (CacheMachine cache, string key) => cache.Find(new CacheKey(key)), key, options.Read, token)
-                .ConfigureAwait(false);
+            (CacheQuery query, int position) = Join(key);
+            Task wait = ((Task)query.Result).WaitAsync(token);
+            await wait.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            query.Leave();
+            token.ThrowIfCancellationRequested();
+            (ReadResult point, List<CacheEntry?>? entries) = await query.Result.ConfigureAwait(false);
             if (!point.IsGranted)
             {
                 await PauseAsync(point.Refusal, start, token).ConfigureAwait(false);
                 continue;
             }
+
+            CacheEntry? entry = entries![position];
+            usedAt = long.Min(usedAt, query.Time);
 
             // The first renewal may have begun long before this call. The second cannot have.
             if (entry is null || renewals == 2 || (entry.Deadline > usedAt && !entry.NeedsRenewal(usedAt)))
@@ -73,7 +88,6 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             }
 
             renewals++;
-            usedAt = long.Min(usedAt, LogTime);
         }
     }
 
@@ -123,6 +137,38 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
                 // The group reports its own outage, and the next tick tries again.
             }
         }
+    }
+
+    /// <summary>Adds a key to a query that has not been sent yet, so that the read stays linearizable.</summary>
+    private (CacheQuery Query, int Position) Join(string key)
+    {
+        lock (_gate)
+        {
+            if (_open is { IsFull: false })
+            {
+                return (_open, _open.Join(key));
+            }
+
+            // Waiting for a turn would add to the application's own deadline.
+            var query = new CacheQuery(key);
+            bool isShared = _open is null && options.Read.Timeout is null;
+            _ = isShared ? SendInTurnAsync(query) : query.SendAsync(group, _level, LogTime);
+            return (query, 0);
+        }
+    }
+
+    /// <summary>Starts under the lock. The query collects keys until the one before it is vacated.</summary>
+    private async Task SendInTurnAsync(CacheQuery query)
+    {
+        Task turn = _turn;
+        (_open, _turn) = (query, query.Vacated);
+        await turn.ConfigureAwait(false);
+        lock (_gate)
+        {
+            _open = null;
+        }
+
+        await query.SendAsync(group, _level, LogTime).ConfigureAwait(false);
     }
 
     private Lazy<Task<Exception?>> NewRenewal(string key) => new(() => RenewAsync(key));

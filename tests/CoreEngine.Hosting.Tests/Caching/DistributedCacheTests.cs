@@ -185,6 +185,84 @@ public class DistributedCacheTests
     }
 
     [Fact]
+    public async Task Concurrent_reads_see_their_own_key_and_every_earlier_write()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddDistributedCache(options: Patient));
+        await cluster.StartAllAsync();
+        await Task.WhenAll(Enumerable.Range(0, 48).Select(async caller =>
+        {
+            IDistributedCache reader = CacheOf(cluster, 1 + (caller % 3));
+            for (int i = 0; i < 10; i++)
+            {
+                // Older reads are still in flight when the write returns.
+                Task write = CacheOf(cluster, 1 + (i % 3)).SetStringAsync($"{caller}", $"{caller}:{i}");
+                while (await Task.WhenAny(write, reader.GetAsync($"{caller}")) != write)
+                {
+                    Assert.Null(await reader.GetAsync("absent"));
+                }
+
+                await write;
+                Assert.Equal($"{caller}:{i}", await reader.GetStringAsync($"{caller}"));
+            }
+        }));
+    }
+
+    [Fact]
+    public async Task Reads_that_wait_together_cancel_and_block_alone()
+    {
+        await using var cluster = new HostCluster(2, static engine => engine.AddDistributedCache(options: Patient));
+        await cluster.StartAllAsync();
+        IDistributedCache cache = CacheOf(cluster);
+        await Task.WhenAll(Enumerable.Range(0, 7).Select(i => cache.SetStringAsync($"{i}", $"{i}")));
+        await cluster.StopAsync(2);
+
+        // These are more keys than one query takes, and the calls that open the first two are cancelled.
+        using var cancel = new CancellationTokenSource();
+        Task[] cancelled = [.. Enumerable.Range(0, 10).Select(_ => cache.GetAsync("0", cancel.Token))];
+        Task<string?>[] reads = [.. Enumerable.Range(0, 1500).Select(i => cache.GetStringAsync($"{i % 7}"))];
+        await cancel.CancelAsync();
+        await Assert.AllAsync(cancelled, static call => Assert.ThrowsAnyAsync<OperationCanceledException>(() => call));
+        await cluster.StartAsync(2);
+        Assert.Equal(Enumerable.Range(0, reads.Length).Select(static i => $"{i % 7}"), await Task.WhenAll(reads));
+
+        // A caller that blocks on its next read does not hold up those that shared its last one.
+        using var live = new CancellationTokenSource();
+        await Task.Run(() => Task.WhenAll(Enumerable.Range(0, 4).Select(async _ =>
+        {
+            await cache.GetAsync("0", live.Token);
+            Assert.Equal("1", Block());
+        })));
+
+        string? Block() => cache.GetString("1");
+    }
+
+    [Fact]
+    public async Task A_read_times_out_before_the_engine_gives_up()
+    {
+        var hasty = new CacheOptions { Timeout = TimeSpan.FromSeconds(0.05) };
+        await using var cluster = new HostCluster(2, engine => engine.AddDistributedCache(options: hasty));
+        cluster.Settings["ElectionMax"] = "1m";
+        await cluster.StartAsync(1);
+        Task read = CacheOf(cluster).GetAsync("a").WaitAsync(TimeSpan.FromMinutes(1));
+        TimeoutException error = await Assert.ThrowsAsync<TimeoutException>(() => read);
+        Assert.Contains("'cache' did not answer", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_cut_off_replica_falls_back_and_serves_no_expired_entry()
+    {
+        CacheOptions options = Patient with { Read = Read.Linearizable.Within(TimeSpan.FromSeconds(0.05)).OrLocal() };
+        await using var cluster = new HostCluster(2, engine => engine.AddDistributedCache(options: options));
+        await cluster.StartAllAsync();
+        IDistributedCache cache = CacheOf(cluster);
+        await cache.SetStringAsync("kept", "1");
+        await cache.SetAsync("brief", [1], new() { AbsoluteExpirationRelativeToNow = TimeSpan.FromSeconds(0.3) });
+        await cluster.StopAsync(2);
+        await UntilAsync(async () => await cache.GetAsync("brief") is null);
+        Assert.Equal("1", await cache.GetStringAsync("kept"));
+    }
+
+    [Fact]
     public async Task Replicas_with_different_limits_evict_alike()
     {
         int started = 0;

@@ -71,7 +71,7 @@ internal static class MixedRun
         var prng = new Prng(seed);
         var menu = new FaultMenu(stage, network, disks, prng);
         Fault[] faults = [.. menu.Permitted().Where(fault => !isOnRing || !fault.Need.HasFlag(Need.Trace))];
-        faults = only?.Select(name => faults.Single(fault => fault.Name == name)).ToArray() ?? faults;
+        faults = Named(faults, only);
         int done = 0;
         for (long start = Stopwatch.GetTimestamp();
             (only is null ? Stopwatch.GetElapsedTime(start) < length : done < only.Length)
@@ -89,6 +89,9 @@ internal static class MixedRun
         verdict += hotStuff ? $"; {await SignatureAudit.RunAsync(stage.Cluster, stage.Scratch)}" : string.Empty;
         return string.Create(CultureInfo.InvariantCulture, $"seed {seed}: {done} faults; {verdict}");
     }
+
+    private static Fault[] Named(Fault[] faults, string[]? names) =>
+        names is null ? faults : [.. names.Select(name => faults.Single(fault => fault.Name == name))];
 
     /// <summary>Runs one fault, and waits until the cluster has recovered.</summary>
     internal static async Task StepAsync(FaultMenu menu, Fault fault, Action<string> say)

@@ -88,6 +88,8 @@ public readonly record struct Read
     /// one.</summary>
     internal ulong FallbackAgeNs { get; init; }
 
+    internal bool HasStaleFallback => FallbackAgeNs is not (0 or Recency.AnyAge);
+
     /// <summary>The key passed to <see cref="ForKey"/>.</summary>
     internal ulong Key { get; init; }
 
@@ -162,8 +164,8 @@ public readonly record struct Read
     /// <summary>At the deadline or on a transient refusal, reads the local state if it is known to be at most
     /// <paramref name="maxAge"/> old, and sets <see cref="ReadResult.IsDegraded"/>. Otherwise the refusal
     /// stands.</summary>
-    /// <remarks>It replaces an earlier fallback. While such reads arrive, the replica keeps its age known as for
-    /// <see cref="Stale(TimeSpan)"/>.</remarks>
+    /// <remarks>It replaces an earlier fallback. After such a read, the replica keeps its age known with four quorum
+    /// rounds per <paramref name="maxAge"/>, for a thousand times that age.</remarks>
     /// <exception cref="ArgumentOutOfRangeException">The age is not positive, or longer than a year.</exception>
     public Read OrStale(TimeSpan maxAge) => this with { FallbackAgeNs = AgeNsOf(maxAge, nameof(maxAge)) };
 

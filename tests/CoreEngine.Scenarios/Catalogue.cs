@@ -137,6 +137,8 @@ internal static class Catalogue
         new("Raft_S55", 3, SessionScenarios.ExpiryIsALogEvent, "ExpiryByLocalClock"),
         new("Raft_S56", 3, LeaseScenarios.TokenWaitsOrIsRefused, "TokenIgnored"),
         new("Fallback", 4, FallbackScenarios.CutOffReplicaFallsBack, "FallbackNotFlagged", "FallbackAgeTooSmall"),
+        new("Fallback", 2, FallbackScenarios.QuietReplicaKeepsItsAge),
+        new("Fallback", 1, FallbackScenarios.RefreshesEnd),
         new("Fallback", 2, FallbackScenarios.UnknownAgeServesOnlyLocal),
         new("Fallback", 2, FallbackScenarios.EachReadKeepsItsDeadline),
         new("Fallback", 1, FallbackScenarios.OnlyTransientRefusalsFallBack, "PermanentRefusalFallsBack"),

@@ -52,6 +52,35 @@ internal static class FallbackScenarios
         script.Holds(Ask(script, cut, read) is { IsGranted: true, IsDegraded: false }, $"degraded after the partition");
     }
 
+    /// <summary>One OrStale read keeps the age known for a thousand times its bound, at four rounds for each bound.
+    /// </summary>
+    internal static void QuietReplicaKeepsItsAge(ulong seed)
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = seed });
+        uint cut = seed % 2 == 0 ? 1u : 3u;
+        Read read = Quick.OrStale(Ms(8_000));
+        _ = script.Commit(1);
+        _ = Ask(script, cut, read);
+        _ = Ask(script, cut, Quick.OrStale(Ms(3_600_000)));
+        script.World.RunFor(10 * Script.Second);
+        long rounds = Rounds();
+        script.World.RunFor(10 * Script.Second);
+        script.Holds(Rounds() - rounds <= 6, $"{Rounds() - rounds} rounds in ten quiet seconds");
+        script.World.Network.Isolate(cut);
+        ReadResult old = Ask(script, cut, read);
+        script.Holds(old.IsDegraded && old.Age < Ms(2_200), $"a quiet replica answered {old}");
+
+        long Rounds() => script[1].Runtime.Context.Shard.Counters.ReadRounds;
+    }
+
+    /// <summary>The refreshes after a read end, so that an unused group becomes quiescent.</summary>
+    internal static void RefreshesEnd(ulong seed)
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = seed });
+        _ = Ask(script, 3, Quick.OrStale(Ms(10)));
+        script.Until(() => script[3].Runtime.Reads.Deadline == long.MaxValue, "the refreshes end", 11 * Script.Second);
+    }
+
     /// <summary>A replica that was idle without reads, or has restarted, does not know its age.</summary>
     internal static void UnknownAgeServesOnlyLocal(ulong seed)
     {

@@ -18,20 +18,17 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 {
     private const int BatchesMax = 64;
     private const int ImmediateMax = 32 * 1024;
-    private const int RefreshHeartbeats = 20;
 
     private static readonly int Classes = Enum.GetValues<ReadClass>().Length;
 
     private readonly List<ReadBatch> _batches = [];
     private readonly List<(IReadRequest Request, Refusal Refusal)> _now = [];
-    private readonly long _heartbeatNs = ShardContext.Nanoseconds(shard.Options.Heartbeat);
     private IndexedReads? _indexed;
 
     /// <summary>The reads that found every batch in use. They wait here, where their deadlines are seen.</summary>
     private ReadBatch? _backlog;
     private ulong _nextId;
-    private long _refreshUntil = long.MinValue;
-    private long _refreshAt = long.MaxValue;
+    private RefreshSchedule? _refreshes;
     private bool _isRefreshing;
 
     internal ReadInbox Inbox { get; } = new();
@@ -50,7 +47,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     /// <summary>When the next turn is needed. Monotonic nanoseconds.</summary>
     internal long Deadline => long.Min(
         long.Min(_indexed?.DeadlineNs ?? long.MaxValue, CallerDeadlineNs),
-        long.Min(ApplyDeadlineNs, _isRefreshing ? long.MaxValue : _refreshAt));
+        long.Min(ApplyDeadlineNs, RefreshDueNs));
 
     /// <summary>Whether a batch is waiting for a leader, which each turn must check for.</summary>
     internal bool IsHeld
@@ -71,6 +68,8 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
     // Created on first use: most groups of a large shard serve no reads.
     private StaleReads Stale => field ??= new(group);
+
+    private long RefreshDueNs => _isRefreshing || _refreshes is null ? long.MaxValue : _refreshes.DueNs;
 
     private bool HasFreeBatch => _batches.Count < BatchesMax;
 
@@ -132,9 +131,10 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         {
             Read read = request!.Level;
             request.DeadlineNs = read.TimeoutNs == 0 ? long.MaxValue : shard.Now + read.TimeoutNs;
-            if (read.Level == ReadLevel.Stale || read.FallbackAgeNs is not (0 or Recency.AnyAge))
+            if (read.Level == ReadLevel.Stale || read.HasStaleFallback)
             {
-                KeepAgeKnown();
+                _refreshes ??= new(ShardContext.Nanoseconds(shard.Options.Heartbeat));
+                _refreshes.NoteRead(read, shard.Now);
             }
 
             Classify(request, read, mayBatch);
@@ -217,7 +217,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
                 batch.Refusal = new Refusal(RefusalCode.NotReached, applied, batch.Index);
             }
 
-            bool isDue = batch.HasResult && batch.Class != ReadClass.Refresh
+            bool isDue = batch.HasResult
                 && (!batch.IsGranted || batch.Index <= applied + SlackOf(batch, applied));
             if (isDue)
             {
@@ -282,8 +282,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         _batches.Clear();
         _now.Clear();
         _isRefreshing = false;
-        _refreshAt = long.MaxValue;
-        _refreshUntil = long.MinValue;
+        _refreshes = null;
         _indexed?.Refuse(group, point, completions);
         while (Inbox.TryDequeue(out IReadRequest? request))
         {
@@ -371,26 +370,15 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             : ReadClass.Lease;
     }
 
-    private void KeepAgeKnown()
-    {
-        if (_refreshUntil < shard.Now)
-        {
-            _refreshAt = shard.Now + _heartbeatNs;
-        }
-
-        _refreshUntil = shard.Now + (RefreshHeartbeats * _heartbeatNs);
-    }
-
-    /// <summary>Refreshes the state's known age once per heartbeat while bounded-staleness reads arrive.</summary>
     private void RefreshIfDue()
     {
-        if (shard.Now < _refreshAt || _isRefreshing)
+        if (shard.Now < RefreshDueNs)
         {
             return;
         }
 
-        _refreshAt = shard.Now < _refreshUntil ? shard.Now + _heartbeatNs : long.MaxValue;
-        if (_refreshAt != long.MaxValue && group.Core.Status.Leader != 0 && HasFreeBatch)
+        bool isWanted = _refreshes!.TryAdvance(shard.Now);
+        if (isWanted && group.Core.Status.Leader != 0 && HasFreeBatch)
         {
             _isRefreshing = true;
             _ = Make(ReadClass.Refresh, shard.Now);

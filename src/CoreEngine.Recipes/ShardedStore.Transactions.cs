@@ -50,7 +50,7 @@ public sealed partial class ShardedStore
     public TransactionResult Observe(ConsistencyContext context, TransactionResult result)
     {
         ArgumentNullException.ThrowIfNull(result);
-        _levels.Observe(context, result.Timestamp, result.Guarantee);
+        _ = _levels.Observe(context, result.Timestamp, result.Guarantee);
         return result;
     }
 

@@ -126,12 +126,10 @@ public sealed class ConsistencyContext(ClusterId cluster)
         return result;
     }
 
-    /// <inheritdoc cref="Observe(in ReadResult)"/>
-    public Reading<T> Observe<T>(in Reading<T> result)
-    {
-        Observe(result.Token, result.Guarantee);
-        return result;
-    }
+    /// <summary>Records a result and returns it. Its label loses its order if the read may lack what the client did
+    /// earlier, as after a dropped position.</summary>
+    public Reading<T> Observe<T>(in Reading<T> result) =>
+        result with { Guarantee = RecordDocument(result.Token, result.Guarantee) };
 
     /// <inheritdoc cref="Observe(in ReadResult)"/>
     public DocumentReceipt Observe(in DocumentReceipt result)
@@ -147,32 +145,22 @@ public sealed class ConsistencyContext(ClusterId cluster)
         isCurrent: given.Recency.Kind == RecencyKind.Fresh && given.Scope >= Scope.Range);
 
     /// <summary>Records the position and guarantee of a document's result in this request.</summary>
-    public void Observe(in DocumentToken token, in Guarantee given)
-    {
-        var position = new ClientPosition(token);
-        lock (_lock)
-        {
-            // A change follows what its replica has, which need not include what the client did at another one.
-            position.IsReached = given.Order.HasFlag(Order.ReadYourWrites)
-                || _positions.Find(position.Key) is not { IsReached: false };
-            bool isOrdered = position.IsReached && !_positions.HasDropped(PositionKind.Document);
-            Combine(position.Key, isOrdered ? given : Unordered(given));
-            _positions.Add(position);
-        }
-    }
+    public void Observe(in DocumentToken token, in Guarantee given) => _ = RecordDocument(token, given);
 
     /// <summary>For the sharded store: records the position and guarantee of a result.</summary>
     /// <param name="position">The ID and a term of the store's map group, with a store timestamp as the index.</param>
     /// <param name="given">The result's guarantee.</param>
+    /// <returns>What the result guarantees to this client: no order if a store's position was dropped.</returns>
     [EditorBrowsable(EditorBrowsableState.Never)]
-    public void ObserveStore(in SessionToken position, in Guarantee given)
+    public Guarantee ObserveStore(in SessionToken position, in Guarantee given)
     {
         lock (_lock)
         {
             var seen = new ClientPosition(PositionKind.Store, position);
-            bool isOrdered = !_positions.HasDropped(PositionKind.Store);
-            Combine(seen.Key, isOrdered ? given : Unordered(given));
+            Guarantee held = _positions.HasDropped(PositionKind.Store) ? Unordered(given) : given;
+            Combine(seen.Key, held);
             _positions.Add(seen);
+            return held;
         }
     }
 
@@ -248,6 +236,24 @@ public sealed class ConsistencyContext(ClusterId cluster)
             {
                 _positions.Add(position);
             }
+        }
+    }
+
+    /// <returns>What the result guarantees to this client.</returns>
+    private Guarantee RecordDocument(in DocumentToken token, in Guarantee given)
+    {
+        var position = new ClientPosition(token);
+        lock (_lock)
+        {
+            // A change, even an ordered one, follows only what its replica has. The client may have used another.
+            position.IsReached = given == Guarantee.DocumentSession
+                || _positions.Find(position.Key) is not { IsReached: false };
+            Guarantee held = position.IsReached && !_positions.HasDropped(PositionKind.Document)
+                ? given
+                : Unordered(given);
+            Combine(position.Key, held);
+            _positions.Add(position);
+            return held;
         }
     }
 

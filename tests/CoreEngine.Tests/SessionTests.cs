@@ -135,9 +135,9 @@ public sealed class SessionTests
 
         Receipt[] receipts = await Task.WhenAll(waiting);
         Assert.All(receipts, static receipt => Assert.Equal(Outcome.Committed, receipt.Outcome));
-        Assert.Single(receipts, static receipt => !receipt.IsRepeat);
+        Receipt first = Assert.Single(receipts, static receipt => !receipt.IsRepeat);
         Assert.Single(receipts.Select(static receipt => receipt.Coordinate).Distinct());
-        Assert.Equal(Idempotence.Idem(KeySpaces.Tokens, 60), receipts[0].Guarantee.Idempotence);
+        Assert.Equal(Idempotence.Idem(KeySpaces.Tokens, 60), first.Guarantee.Idempotence);
         Receipt other = await cluster.Group(2).ProposeAsync(RecordingMachine.Command(10), key);
         Assert.Equal(RefusalCode.RepeatDiffers, other.Refusal.Code);
         Assert.Equal(1, cluster.Machine(1).Heads.Values.Count(static head => head == 9));

@@ -251,6 +251,9 @@ internal sealed class SessionTable
                 Verdict = isSame ? SessionVerdict.Repeat : SessionVerdict.Differs,
                 Index = key.Taken.Index,
                 Term = key.Taken.Term,
+
+                // A repeat does not extend the key's retention, whatever it asks for.
+                RetentionSeconds = (uint)((ulong.Max(key.ForgetMs, nowMs) - nowMs) / 1000),
             };
         }
 

@@ -77,11 +77,11 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
             (result, validFrom) = await ReadLatestAsync(key, timeout, cancellationToken).ConfigureAwait(false);
         }
 
-        Observe(context, validFrom, result.Point.Guarantee);
-        return result;
+        Guarantee held = Observe(context, validFrom, result.Point.Guarantee);
+        return result with { Point = result.Point with { Guarantee = held } };
     }
 
-    internal void Observe(ConsistencyContext context, ulong timestamp, in Guarantee given)
+    internal Guarantee Observe(ConsistencyContext context, ulong timestamp, in Guarantee given)
     {
         ArgumentNullException.ThrowIfNull(context);
 
@@ -93,7 +93,7 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
             (term, timestamp) = (ulong.Max(term, known.LeaderEpoch), ulong.Max(timestamp, known.Index));
         }
 
-        context.ObserveStore(new SessionToken(router.MapGroup, 0, term, timestamp), given);
+        return context.ObserveStore(new SessionToken(router.MapGroup, 0, term, timestamp), given);
     }
 
     /// <summary>Data groups have no leases. A bound in entries could hide the entry that gave the key away, and with it

@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
 using CoreEngine.Model.Guarantees;
@@ -55,6 +56,13 @@ public sealed record TransactionResult
     internal bool IsSerializable { get; init; }
 
     internal bool IsWaitedOut { get; init; }
+
+    /// <summary>Compares everything but <see cref="Guarantee"/>, which depends on the call.</summary>
+    public bool Equals(TransactionResult? other) => other is not null && (Outcome, Id, Timestamp, Certificate, Refusal)
+        == (other.Outcome, other.Id, other.Timestamp, other.Certificate, other.Refusal);
+
+    /// <inheritdoc/>
+    public override int GetHashCode() => HashCode.Combine(Outcome, Id, Timestamp, Certificate, Refusal);
 
     /// <summary>Formats the outcome with its entry or reason.</summary>
     public override string ToString() => Outcome switch

@@ -6,6 +6,8 @@ using System.Threading.Tasks;
 using CoreEngine.Crypto;
 using CoreEngine.Model;
 using CoreEngine.Model.Guarantees;
+using CoreEngine.Recipes;
+using CoreEngine.Recipes.Transactions;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests.Consistency;
@@ -150,8 +152,58 @@ public sealed class ContextTests : IAsyncLifetime
         DocumentReceipt written = context.Observe(await _document.Counter("a").AddAsync(1));
         context = Next(context);
         Assert.Equal(DocumentRead.AtLeast(written.Token), context.For(_document));
-        _ = context.Observe(await _document.Counter("a").ReadAsync(context.For(_document)));
+        Reading<long> read = context.Observe(await _document.Counter("a").ReadAsync(context.For(_document)));
+        Assert.Equal((Order.None, Order.None), (context.Guarantee.Order, read.Guarantee.Order));
+    }
+
+    [Fact]
+    public async Task After_a_store_is_dropped_its_reads_are_not_labelled_causal()
+    {
+        await using ShardedStore store = await ShardedStore.OpenAsync(_engines[1], "shop");
+        const int DroppedKindsAt = 9;
+        byte[] token = Base64Url.DecodeFromChars(new ConsistencyContext(Cluster).ToString());
+        token[DroppedKindsAt] = 1;
+
+        ConsistencyContext context = Parse(Base64Url.EncodeToString(token));
+        Assert.True(store.Observe(context, await store.PutAsync("a", "tea"u8)).IsCommitted);
+        ReadResult read = (await store.GetAsync("a", context)).Point;
+        Assert.Equal((true, Order.None), (read.IsGranted, read.Guarantee.Order));
+    }
+
+    [Fact]
+    public async Task An_ordered_change_does_not_show_that_the_clients_earlier_ones_are_here()
+    {
+        var first = new ConsistencyContext(Cluster);
+        DocumentReceipt written = first.Observe(await _document.Counter("a").AddAsync(1));
+
+        ConsistencyContext context = Next(first);
+        _ = context.Observe(written with { Outcome = Outcome.Committed });
         Assert.Equal(Order.None, context.Guarantee.Order);
+    }
+
+    [Fact]
+    public async Task A_repeat_claims_no_longer_retention_than_its_key_has()
+    {
+        IGroup<Tally> tally = _group.As<Tally>();
+        _ = await HostCluster.CommitAsync(tally, new Add("b"));
+        Receipt first = (await tally.ProposeAsync(new Add("a"), KeyFor(TimeSpan.FromHours(1)))).Receipt;
+        Receipt repeat = (await tally.ProposeAsync(new Add("a"), KeyFor(TimeSpan.FromDays(1)))).Receipt;
+
+        Assert.Equal((3600u, true), (first.Guarantee.Idempotence.RetentionSeconds, repeat.IsRepeat));
+        Assert.InRange(repeat.Guarantee.Idempotence.RetentionSeconds, 3000u, 3600u);
+
+        static IdempotencyKey KeyFor(TimeSpan retention) => IdempotencyKey.Of("order"u8, retention);
+    }
+
+    [Fact]
+    public async Task A_label_does_not_change_which_transaction_results_are_equal()
+    {
+        await using ShardedStore store = await ShardedStore.OpenAsync(_engines[1], "shop");
+        TransactionResult result = await store.RunTransactionAsync(static _ => default);
+        var expected = new TransactionResult { Outcome = Outcome.Committed, Timestamp = result.Timestamp };
+
+        Assert.Equal((expected, expected.GetHashCode()), (result, result.GetHashCode()));
+        Assert.NotEqual(expected with { Timestamp = result.Timestamp + 1 }, result);
     }
 
     [Fact]

@@ -57,7 +57,8 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
     {
         _ = HasAdmin ? services.GetRequiredService<EndpointDataSource>().Endpoints : null;
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
-        return Leftovers.HandleAsync(_engine!, services.GetRequiredService<HostSettings>(), logger, cancellationToken);
+        HostSettings settings = services.GetRequiredService<HostSettings>();
+        return Leftovers.HandleAsync(_engine!, Stores, settings, logger, cancellationToken);
     }
 
     public Task StoppingAsync(CancellationToken cancellationToken)

@@ -1,8 +1,10 @@
+using System;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.Recipes;
 using Microsoft.Extensions.Logging;
 
 namespace CoreEngine.Hosting;
@@ -11,7 +13,8 @@ namespace CoreEngine.Hosting;
 /// </summary>
 internal static class Leftovers
 {
-    internal static async Task HandleAsync(Engine engine, HostSettings settings, ILogger log, CancellationToken token)
+    internal static async Task HandleAsync(
+        Engine engine, ShardedStore[] stores, HostSettings settings, ILogger log, CancellationToken token)
     {
         StoredGroup[][] unopened = await Task.WhenAll(engine.Host.Shards.ToArray()
             .Select(shard => shard.MarkDroppedAsync(IsDropped, token))).ConfigureAwait(false);
@@ -28,9 +31,10 @@ internal static class Leftovers
             }
         }
 
-        // Documents and their internal groups open in the background.
+        // Documents and their internal groups open in the background, and so do the restored groups of a store.
         bool IsLeftover(StoredGroup group) => group.Id != ControlGroup.Id
-            && !DocumentPartitions.IsPartition(group.Id, group.Name) && !settings.Documents.ContainsKey(group.Name);
+            && !DocumentPartitions.IsPartition(group.Id, group.Name) && !settings.Documents.ContainsKey(group.Name)
+            && !stores.Any(store => group.Name.StartsWith($"{store.Name}@", StringComparison.Ordinal));
 
         // The application may open a group with an ID of its own later, and a backup must not omit that one.
         bool IsDropped(StoredGroup group) => IsLeftover(group) && (group.Id == HostSettings.IdOf(group.Name)

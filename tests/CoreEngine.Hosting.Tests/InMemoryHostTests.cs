@@ -19,6 +19,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Xunit;
 
@@ -153,8 +154,12 @@ public sealed class InMemoryHostTests
             path, FileMode.Open, FileAccess.Write, FileShare.Read, 0, FileOptions.DeleteOnClose);
         _ = await cluster[1].BackupAsync(file);
 
+        using var log = new WarningLog();
         using IHost host = await StartAsync(
-            engine => engine.AddGroup<Tally>("shop").AddShardedStore(options: options), path);
+            engine => engine.AddGroup<Tally>("shop").AddShardedStore(options: options)
+                .Services.AddSingleton<ILoggerProvider>(log),
+            path);
+        Assert.DoesNotContain("StoredButNotAdded", log.Events);
 
         ShardedStore restored = host.Services.GetRequiredService<ShardedStore>();
         Assert.Equal([1], await restored.GetAsync("ada"));

@@ -49,15 +49,17 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         long start = Stopwatch.GetTimestamp();
         int renewals = 0;
         long usedAt = long.MaxValue;
+        bool wasRefused = false;
         while (true)
         {
-            (CacheQuery query, int position) = Join(key);
+            (CacheQuery query, int position) = wasRefused ? (Retry(key, start), 0) : Join(key);
             Task wait = ((Task)query.Result).WaitAsync(token);
             await wait.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             query.Leave();
             token.ThrowIfCancellationRequested();
             (ReadResult point, List<CacheEntry?>? entries) = await query.Result.ConfigureAwait(false);
-            if (!point.IsGranted)
+            wasRefused = !point.IsGranted;
+            if (wasRefused)
             {
                 await PauseAsync(point.Refusal, start, token).ConfigureAwait(false);
                 continue;
@@ -157,6 +159,16 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         }
     }
 
+    /// <summary>Sends a query of its own, which ends with the call's timeout.</summary>
+    private CacheQuery Retry(string key, long start)
+    {
+        TimeSpan left = options.Timeout - Stopwatch.GetElapsedTime(start);
+        left = left > RetryDelay ? left : RetryDelay;
+        var query = new CacheQuery(key);
+        _ = query.SendAsync(group, left < _level.Timeout ? _level.Within(left) : _level, LogTime);
+        return query;
+    }
+
     /// <summary>Starts under the lock. The query collects keys until the one before it is vacated.</summary>
     private async Task SendInTurnAsync(CacheQuery query)
     {
@@ -252,7 +264,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
 
         return !IsLate(start) ? Task.Delay(RetryDelay, token) : throw new TimeoutException(
             $"The cache '{group.Name}' did not answer within {options.Timeout}; a write may still take effect. "
-            + (cause.Code == RefusalCode.None ? "No quorum confirmed it." : $"{cause}")
+            + (cause.Code == RefusalCode.None ? "No quorum confirmed it." : $"{cause}.")
             + (group.ExplainProgress() is { Failing: not ProgressCondition.None } stall ? $" {stall}" : ""));
     }
 

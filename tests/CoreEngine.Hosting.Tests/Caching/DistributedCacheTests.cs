@@ -175,6 +175,7 @@ public class DistributedCacheTests
         {
             TimeoutException error = await Assert.ThrowsAsync<TimeoutException>(() => call);
             Assert.Matches("'hasty'.*([Qq]uorum|NoLeader)", error.Message);
+            Assert.DoesNotMatch(@"[^.] \w+ fails for", error.Message);
         }
 
         Assert.Equal("kept", await local.GetStringAsync("a"));

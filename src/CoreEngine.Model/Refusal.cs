@@ -69,7 +69,7 @@ public enum RefusalCode : byte
     NotReached = 58,
 
     /// <summary>The requested version is no longer kept or is from another group or history. Arguments: its index and
-    /// the oldest available index, or 0.</summary>
+    /// the oldest available index, or 0. Both are 0 for a sharded store.</summary>
     NoHistory = 59,
 
     /// <summary>A sharded store could not read a key in time: it is locked or moving, or its group did not

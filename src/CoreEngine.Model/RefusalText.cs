@@ -10,6 +10,9 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             + "start it and open the group there",
         { Code: RefusalCode.LogFull, First: not 0 } =>
             "the disk of replica {0} has no space for another log segment; free space on it, then retry",
+        { Code: RefusalCode.NoHistory, First: 0, Second: 0 } =>
+            "the token is from before a restore, format or forced recovery, or its state is no longer kept; discard "
+            + "the token, and read linearizably",
         _ => Of(refusal.Code).Statement,
     };
 

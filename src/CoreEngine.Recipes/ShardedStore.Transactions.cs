@@ -24,7 +24,8 @@ public sealed partial class ShardedStore
 
     /// <summary>Reads a key at a level. A replica that hosts the key's group serves Local and Stale reads and the
     /// fallbacks from its own copy. Everything else is read linearizably.</summary>
-    /// <returns>The value or null, with its age and guarantee; or the refusal. It has no index or token.</returns>
+    /// <returns>The value or null, with its age and guarantee; or the refusal. It has no index or token, so
+    /// <c>ConsistencyContext.Observe</c> records no position. Pass the context to the read instead.</returns>
     /// <exception cref="ArgumentException">The level is AtLeast or AsOf.</exception>
     /// <exception cref="StoreException">The key is too long.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
@@ -43,7 +44,17 @@ public sealed partial class ShardedStore
     [SuppressMessage("ApiDesign", "RS0026", Justification = "GetAsync(key, default) keeps the released overload")]
     public ValueTask<QueryResult<byte[]>> GetAsync(
         StoreKey key, ConsistencyContext context, CancellationToken cancellationToken = default) =>
-        _levels.GetAsync(key, context, cancellationToken);
+        _levels.GetAsync(key, context, null, cancellationToken);
+
+    /// <summary>Reads a key at a level and with a context, and records the result there. The level's deadline and
+    /// fallback apply to both, so a degraded result may lack what the client has written or read.</summary>
+    /// <returns>The value or null, with its age and guarantee; or the refusal.</returns>
+    /// <inheritdoc cref="GetAsync(StoreKey, Read, CancellationToken)" path="/exception"/>
+    [OverloadResolutionPriority(-1)]
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "GetAsync(key, default) keeps the released overload")]
+    public ValueTask<QueryResult<byte[]>> GetAsync(
+        StoreKey key, ConsistencyContext context, Read level, CancellationToken cancellationToken = default) =>
+        _levels.GetAsync(key, context, level, cancellationToken);
 
     /// <summary>Records a result of this store in a context, so that reads with it include the commit.</summary>
     /// <returns>The result.</returns>

@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Tests.Machines;
 using CoreEngine.Model;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -177,6 +178,28 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
         HealthReportEntry health = await cluster.CheckAsync(1, "ready");
         Assert.Equal(HealthStatus.Unhealthy, health.Status);
         Assert.Contains("store@map: ", health.Description, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Calls_to_a_store_that_has_not_formed_name_the_missing_replica()
+    {
+        await using var cluster = new HostCluster(
+            2, static engine => engine.AddShardedStore(options: new() { Timeout = TimeSpan.FromMilliseconds(200) }));
+        await cluster.StartAsync(1);
+        const string Cause = "waiting for replica 2";
+        await UntilAsync(async () => (await cluster.Store(1).GetAsync("a", Read.Local))
+            .Point.Refusal.Statement.Contains(Cause, StringComparison.Ordinal));
+        await UntilAsync(async () =>
+            $"{(await cluster.Store(1).PutAsync("a", [1])).Refusal}".Contains(Cause, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_store_that_the_release_adds_cannot_be_deleted()
+    {
+        _hasExtras = true;
+        _cluster.Settings["Delete:0"] = "store";
+        Exception error = await Assert.ThrowsAnyAsync<Exception>(() => _cluster.StartAsync(1));
+        Assert.Contains("'store', which the application still adds", error.Message, StringComparison.Ordinal);
     }
 
     private void AddRelease(CoreEngineBuilder engine)

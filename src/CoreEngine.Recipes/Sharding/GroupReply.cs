@@ -31,6 +31,6 @@ internal readonly record struct GroupReply(GroupOutcome Outcome, ReadOnlyMemory<
     /// <summary>The group's leader, as far as the answering replica knows; or 0.</summary>
     internal uint Leader { get; init; }
 
-    /// <summary>The engine's reason. It is <c>default</c> if the request did not get as far as the group.</summary>
+    /// <summary>The engine's reason, from the map's group if there was no route; or <c>default</c>.</summary>
     internal Refusal Refusal { get; init; }
 }

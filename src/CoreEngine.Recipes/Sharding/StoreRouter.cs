@@ -24,6 +24,10 @@ internal sealed class StoreRouter(
     private readonly ClockPoll _clocks = new(port, logger ?? NullLogger.Instance);
     private volatile GroupHosts _mapHosts = new(mapReplicas, port.Replica);
     private volatile CachedMap? _map;
+
+    /// <summary>Why the map could not be read, boxed to be replaced atomically; null once it was read.</summary>
+    private volatile object? _mapRefusal;
+
     private volatile bool _isClosed;
     private ulong _mapTerm;
     private int _isReading;
@@ -114,7 +118,9 @@ internal sealed class StoreRouter(
             }
         }
 
-        return new GroupReply(GroupOutcome.Refused);
+        // Without a route, the cause is whatever keeps this replica from reading the map.
+        Refusal cause = hosts is null && _mapRefusal is Refusal ofMap ? ofMap : default;
+        return new GroupReply(GroupOutcome.Refused) { Refusal = cause };
     }
 
     /// <summary>Makes one attempt at an empty linearizable query.</summary>
@@ -135,6 +141,7 @@ internal sealed class StoreRouter(
         CachedMap? cached = _map;
         var read = new GroupCall(CallKind.Query, mapGroup, MapCommands.Read(cached?.Digest ?? 0));
         GroupReply reply = await SendAsync(read, cancellationToken).ConfigureAwait(false);
+        _mapRefusal = reply.Refusal.Code == RefusalCode.None ? null : reply.Refusal;
         if (reply.Outcome != GroupOutcome.Applied
             || (reply.Payload.IsEmpty ? cached?.State : MapState.Decode(reply.Payload.Span)) is not { } map)
         {

@@ -12,69 +12,49 @@ namespace CoreEngine.Recipes.Transactions;
 /// and otherwise linearizably.</summary>
 internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreClient client, TimeSpan timeout)
 {
+    /// <summary>How long a Local read waits for a route, which a replica that starts while cut off never gets.
+    /// </summary>
+    private static readonly TimeSpan RouteWait = TimeSpan.FromSeconds(1);
+
     internal async ValueTask<QueryResult<byte[]>> GetAsync(
         StoreKey key, Read level, CancellationToken cancellationToken = default)
     {
         Refusals.ThrowIf(Refusals.IfTooLarge(key));
-        long start = router.Time.GetTimestamp();
-        (ReadResult point, KeyState? found) =
-            await ReadHostedAsync(key, ForGroup(level), cancellationToken).ConfigureAwait(false);
-
-        // An intent's transaction may have been acknowledged at any time, so the value beneath it has no known age.
-        if (found is { } state && (state.IntentAt is null || level.Level == ReadLevel.Local))
-        {
-            return Serve(state, point);
-        }
-
-        Refusal cause = point.IsDegraded ? point.DegradedBy : point.Refusal;
-        TimeSpan left = (level.Timeout ?? timeout) - router.Time.GetElapsedTime(start);
-        if (!point.IsDegraded && left > TimeSpan.Zero)
-        {
-            (QueryResult<byte[]> latest, _) = await ReadLatestAsync(key, left, cancellationToken).ConfigureAwait(false);
-            if (latest.Point.IsGranted)
-            {
-                return latest;
-            }
-
-            cause = cause == default ? latest.Point.Refusal : cause;
-        }
-
-        cause = cause == default ? new Refusal(RefusalCode.KeyUnavailable) : cause;
-        return level.FallbackAge == TimeSpan.MaxValue
-            && await ReadHostedAsync(key, Read.Local, cancellationToken).ConfigureAwait(false) is (var local, { } old)
-                ? Serve(old, local with { DegradedBy = cause })
-                : Refused(cause);
+        return (await ReadAsync(key, level, null, TimeoutOf(key, level), cancellationToken).ConfigureAwait(false))
+            .Result;
     }
 
     /// <remarks>The position is only compared. It never reaches a clock or a request.</remarks>
     internal async ValueTask<QueryResult<byte[]>> GetAsync(
-        StoreKey key, ConsistencyContext context, CancellationToken cancellationToken = default)
+        StoreKey key, ConsistencyContext context, Read? level = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(context);
         Refusals.ThrowIf(Refusals.IfTooLarge(key));
+        long start = router.Time.GetTimestamp();
+        TimeSpan patience = level is { } asked ? TimeoutOf(key, asked) : timeout;
         bool hasPosition = context.TryGetStorePosition(router.MapGroup, router.History, out SessionToken position);
         bool hasHistory = position.LeaderEpoch != 0;
         if (hasHistory && router.MapTerm == 0)
         {
-            _ = await router.ReadMapAsync(cancellationToken).ConfigureAwait(false);
+            Task map = router.ReadMapAsync(cancellationToken).AsTask();
+            await map.WaitAsync(patience, router.Time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
         }
 
         QueryResult<byte[]> result;
         ulong validFrom = 0;
         if (hasHistory && position.History < router.History)
         {
-            result = Refused(new Refusal(RefusalCode.NoHistory, position.Index));
-        }
-        else if ((!hasHistory || position.History == router.History)
-            && await ReadHostedAsync(key, Read.Local, cancellationToken).ConfigureAwait(false) is (var point, { } state)
-            && state.Includes(position.Index))
-        {
-            result = Serve(state, hasPosition ? point with { Guarantee = Guarantee.SessionRead } : point);
-            validFrom = state.ValidFrom;
+            result = Refused(new Refusal(RefusalCode.NoHistory));
         }
         else
         {
-            (result, validFrom) = await ReadLatestAsync(key, timeout, cancellationToken).ConfigureAwait(false);
+            // No copy is known to include a position from a history that this replica has not seen.
+            ulong index = !hasHistory || position.History == router.History ? position.Index : ulong.MaxValue;
+            TimeSpan left = patience - router.Time.GetElapsedTime(start);
+            (result, validFrom) = await ReadAsync(
+                key, level ?? Read.Local, hasPosition ? index : null, left, cancellationToken).ConfigureAwait(false);
         }
 
         Guarantee held = Observe(context, validFrom, result.Point.Guarantee);
@@ -114,14 +94,64 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
         };
     }
 
+    /// <summary>An intent's transaction may have been acknowledged at any time, so the value beneath it has no known
+    /// age. A linearizable read includes every position, and a fallback need not include any.</summary>
+    private static bool Satisfies(KeyState state, in ReadResult point, Read level, ulong? position) =>
+        (state.IntentAt is null || level.Level == ReadLevel.Local)
+        && (point.IsDegraded || point.Guarantee.Recency.Kind == RecencyKind.Fresh || state.Includes(position ?? 0));
+
     private static QueryResult<byte[]> Refused(Refusal refusal) => new(new ReadResult { Refusal = refusal }, null);
+
+    private TimeSpan TimeoutOf(StoreKey key, Read level) => level.Timeout
+        ?? (level.Level == ReadLevel.Local && router.Locate(key).Group == 0 && RouteWait < timeout
+            ? RouteWait
+            : timeout);
+
+    /// <summary>Reads at a level. Unless it falls back, the result also includes the client's position, if it has one.
+    /// </summary>
+    private async ValueTask<(QueryResult<byte[]> Result, ulong ValidFrom)> ReadAsync(
+        StoreKey key, Read level, ulong? position, TimeSpan patience, CancellationToken cancellationToken)
+    {
+        long start = router.Time.GetTimestamp();
+        (ReadResult point, KeyState? found) =
+            await ReadHostedAsync(key, ForGroup(level), cancellationToken).ConfigureAwait(false);
+        if (found is { } state && Satisfies(state, point, level, position))
+        {
+            bool isSession = position is not null && level.Level == ReadLevel.Local;
+            return Serve(state, isSession ? point with { Guarantee = Guarantee.SessionRead } : point);
+        }
+
+        Refusal cause = point.IsDegraded ? point.DegradedBy : point.Refusal;
+        TimeSpan left = patience - router.Time.GetElapsedTime(start);
+        if (!point.IsDegraded && left > TimeSpan.Zero)
+        {
+            var latest = await ReadLatestAsync(key, left, cancellationToken).ConfigureAwait(false);
+            if (latest.Result.Point.IsGranted)
+            {
+                return latest;
+            }
+
+            cause = cause == default ? latest.Result.Point.Refusal : cause;
+        }
+
+        cause = cause == default ? new Refusal(RefusalCode.KeyUnavailable) : cause;
+        return await FallBackAsync(key, level, cause, cancellationToken).ConfigureAwait(false);
+    }
+
+    private async ValueTask<(QueryResult<byte[]> Result, ulong ValidFrom)> FallBackAsync(
+        StoreKey key, Read level, Refusal cause, CancellationToken cancellationToken) =>
+        level.FallbackAge is { } maxAge
+        && await ReadHostedAsync(key, Read.Local, cancellationToken).ConfigureAwait(false) is (var local, { } old)
+        && (maxAge == TimeSpan.MaxValue || (old.IntentAt is null && local.Age <= maxAge))
+            ? Serve(old, local with { DegradedBy = cause })
+            : (Refused(cause), 0);
 
     private ValueTask<QueryResult<KeyState?>> ReadHostedAsync(
         StoreKey key, Read level, CancellationToken cancellationToken) =>
         port.ReadHostedAsync(router.Locate(key).Group, key, level, cancellationToken);
 
     /// <summary>The result has no log position, which would mean nothing once the key has moved.</summary>
-    private QueryResult<byte[]> Serve(KeyState state, in ReadResult point)
+    private (QueryResult<byte[]> Result, ulong ValidFrom) Serve(KeyState state, in ReadResult point)
     {
         client.Clock.ObserveGroup(state.Clock);
         client.Clock.Observe(state.ValidFrom);
@@ -131,7 +161,7 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
             Guarantee = StoreGuarantees.OfKey(point.Guarantee),
             DegradedBy = point.DegradedBy,
         };
-        return new(served, state.Value);
+        return (new(served, state.Value), state.ValidFrom);
     }
 
     /// <summary>Reads linearizably, and does not wait for the attempt that is in flight at the deadline.</summary>

@@ -77,6 +77,43 @@ public sealed class LevelReadTests
         Assert.Equal(110, Number((await Levels(reader).GetAsync("k", context)).Value));
     });
 
+    [Fact]
+    public void A_read_with_a_context_and_a_level_records_its_position_and_keeps_its_deadline() => Run(async bank =>
+    {
+        FakeUser user = await bank.NewUserAsync();
+        user.Process.CopyGroups();
+        AssertCommitted(await user.Store.PutAsync("a", Bytes(7)));
+        var context = new ConsistencyContext(default);
+        Assert.Equal(7, Number((await Levels(user).GetAsync("a", context, Read.Linearizable)).Value));
+        Assert.Equal(7, Number((await Levels(user).GetAsync("a", context, Recent)).Value));
+
+        bank.GroupOf("a").IsDown = true;
+        Read hasty = Read.Local.Within(Deadline);
+        TimeSpan start = bank.Now;
+        Assert.False((await Levels(user).GetAsync("a", context, hasty)).Point.IsGranted);
+        Assert.InRange(bank.Now - start, Deadline, Deadline + TimeSpan.FromMilliseconds(1));
+        Assert.False((await Levels(user).GetAsync("a", context, hasty.OrStale(Deadline))).Point.IsGranted);
+        (ReadResult point, byte[]? value) =
+            await Levels(user).GetAsync("a", context, hasty.OrStale(TimeSpan.FromHours(1)));
+        Assert.Equal((100, true), (Number(value), point.IsDegraded));
+        Assert.False(point.Guarantee.Order.HasFlag(Order.MonotonicReads));
+
+        bank.GroupOf("a").IsDown = false;
+        Assert.Equal(7, Number((await Levels(user).GetAsync("a", context)).Value));
+    });
+
+    [Fact]
+    public void A_local_read_without_a_copy_or_a_route_is_refused_after_a_second() => Run(async bank =>
+    {
+        bank.Cluster.MapGroup.IsDown = true;
+        bank.GroupOf("a").IsDown = true;
+        FakeProcess cold = bank.Cluster.NewClient();
+        LevelReads reads = Levels(new(cold, new StoreClient(cold.Router, TimeSpan.FromSeconds(10))));
+        TimeSpan start = bank.Now;
+        Assert.False((await reads.GetAsync("a", Read.Local)).Point.IsGranted);
+        Assert.InRange((bank.Now - start).TotalSeconds, 1, 1.01);
+    });
+
     [Theory]
     [InlineData(ulong.MaxValue)]
     [InlineData(HybridTime.CommandMax)]
@@ -99,7 +136,9 @@ public sealed class LevelReadTests
         bank.Cluster.MapGroup.Term = 1UL << 50;
         FakeProcess cold = bank.Cluster.NewClient();
         LevelReads reads = Levels(new(cold, new StoreClient(cold.Router, TimeSpan.FromSeconds(10))));
-        Assert.Equal(RefusalCode.NoHistory, (await reads.GetAsync("a", context)).Point.Refusal.Code);
+        Refusal refusal = (await reads.GetAsync("a", context)).Point.Refusal;
+        Assert.Equal(RefusalCode.NoHistory, refusal.Code);
+        Assert.StartsWith("the token is from before a restore", refusal.Statement, StringComparison.Ordinal);
         Assert.Equal(100, Number((await reads.GetAsync("a", context)).Value));
     });
 

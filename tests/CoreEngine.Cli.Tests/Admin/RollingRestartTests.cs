@@ -27,6 +27,7 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
     private readonly ScratchDirectory _scratch = new(AppContext.BaseDirectory);
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Cli_RollingRestart_CostsNoElectionTimeoutAndNoWrite()
     {
         using ServerCluster cluster = DemoCluster.Format(_scratch.Path);

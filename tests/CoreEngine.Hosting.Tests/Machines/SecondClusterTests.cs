@@ -13,6 +13,7 @@ public sealed class SecondClusterTests
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
+    [Trait("Category", "Long")]
     public async Task A_first_machine_that_starts_a_second_cluster_is_stopped_until_it_is_replaced(int shards)
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));

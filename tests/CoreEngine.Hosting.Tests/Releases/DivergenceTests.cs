@@ -30,6 +30,7 @@ public class DivergenceTests
 
     [Theory]
     [MemberData(nameof(ReleaseTests.Kinds), MemberType = typeof(ReleaseTests))]
+    [Trait("Category", "Long")]
     public async Task A_stopped_or_running_replica_is_rebuilt_behind_its_handle(StateKind kind, bool isByzantine)
     {
         await using Deployment service = await StartAsync(kind, isByzantine);

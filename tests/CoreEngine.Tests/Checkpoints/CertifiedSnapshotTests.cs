@@ -37,6 +37,7 @@ public sealed class CertifiedSnapshotTests
         MessageType.SnapshotChunk, body => ChunkAddress.Read(body)!.Value.Offset < 300_000 ? body : null, "timed out");
 
     [Fact]
+    [Trait("Category", "Long")]
     public Task Bft_T15_A_source_that_sends_one_chunk_a_second_is_abandoned()
     {
         long nextMs = 0;

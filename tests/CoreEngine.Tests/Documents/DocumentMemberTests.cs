@@ -154,6 +154,7 @@ public sealed class DocumentMemberTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Long")]
     public async Task Crdt_S12_AnOldCopyThatStartedAlone_AndWhoTookItsChanges_ComeBackToTheOthers(bool hasMetLater)
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);

@@ -42,7 +42,7 @@ internal sealed class BatchQueue
     }
 
     /// <summary>The batch to execute directly after a sequence, or empty. It is one of the origin's latest boot, with
-    /// which the origin has given up the earlier ones.</summary>
+    /// which the origin has withdrawn the earlier ones.</summary>
     internal ReadOnlySpan<byte> Following(ulong sequence)
     {
         int found = _batches.Length;

@@ -31,13 +31,13 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
         ArgumentNullException.ThrowIfNull(context);
         Refusals.ThrowIf(Refusals.IfTooLarge(key));
         long start = router.Time.GetTimestamp();
-        TimeSpan patience = level is { } asked ? TimeoutOf(key, asked) : timeout;
+        TimeSpan maxWait = level is { } asked ? TimeoutOf(key, asked) : timeout;
         bool hasPosition = context.TryGetStorePosition(router.MapGroup, router.History, out SessionToken position);
         bool hasHistory = position.LeaderEpoch != 0;
         if (hasHistory && router.MapTerm == 0)
         {
             Task map = router.ReadMapAsync(cancellationToken).AsTask();
-            await map.WaitAsync(patience, router.Time, cancellationToken)
+            await map.WaitAsync(maxWait, router.Time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellationToken.ThrowIfCancellationRequested();
         }
@@ -52,7 +52,7 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
         {
             // No copy is known to include a position from a history that this replica has not seen.
             ulong index = !hasHistory || position.History == router.History ? position.Index : ulong.MaxValue;
-            TimeSpan left = patience - router.Time.GetElapsedTime(start);
+            TimeSpan left = maxWait - router.Time.GetElapsedTime(start);
             (result, validFrom) = await ReadAsync(
                 key, level ?? Read.Local, hasPosition ? index : null, left, cancellationToken).ConfigureAwait(false);
         }
@@ -110,7 +110,7 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
     /// <summary>Reads at a level. Unless it falls back, the result also includes the client's position, if it has one.
     /// </summary>
     private async ValueTask<(QueryResult<byte[]> Result, ulong ValidFrom)> ReadAsync(
-        StoreKey key, Read level, ulong? position, TimeSpan patience, CancellationToken cancellationToken)
+        StoreKey key, Read level, ulong? position, TimeSpan maxWait, CancellationToken cancellationToken)
     {
         long start = router.Time.GetTimestamp();
         (ReadResult point, KeyState? found) =
@@ -122,7 +122,7 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
         }
 
         Refusal cause = point.IsDegraded ? point.DegradedBy : point.Refusal;
-        TimeSpan left = patience - router.Time.GetElapsedTime(start);
+        TimeSpan left = maxWait - router.Time.GetElapsedTime(start);
         if (!point.IsDegraded && left > TimeSpan.Zero)
         {
             var latest = await ReadLatestAsync(key, left, cancellationToken).ConfigureAwait(false);

@@ -29,11 +29,11 @@ public sealed class LevelReadTests
         Assert.Equal(1, Number(await cluster[1].GetAsync("a", default)));
         Assert.Equal(Guarantee.KeyRead, (await cluster[3].GetAsync("t", Read.Local)).Point.Guarantee);
         Assert.Equal(1, Number((await cluster[3].GetAsync("a", Read.Lease)).Value));
-        using var patience = new CancellationTokenSource(StoreCluster.Timeout);
-        while ((await cluster[3].GetAsync("a", Read.Stale(TimeSpan.FromHours(1)), patience.Token))
+        using var deadline = new CancellationTokenSource(StoreCluster.Timeout);
+        while ((await cluster[3].GetAsync("a", Read.Stale(TimeSpan.FromHours(1)), deadline.Token))
             is not { Point.Guarantee.Recency.Kind: RecencyKind.Bounded, Value: not null })
         {
-            await Task.Delay(10, patience.Token);
+            await Task.Delay(10, deadline.Token);
         }
 
         cluster.Engines.Partition(3);

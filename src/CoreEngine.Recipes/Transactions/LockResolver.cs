@@ -32,8 +32,11 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
     /// <param name="held">The lock that blocks it.</param>
     /// <param name="waiter">The blocked transaction if it may hold locks itself. It aborts a younger owner at once, so
     /// that there is no deadlock (wound-wait).</param>
-    /// <returns>False if the call's deadline passed.</returns>
-    internal async ValueTask<bool> ClearAsync(StoreCall call, KeyLock held, RequestId? waiter = null)
+    /// <param name="looksAgain">Also returns if the anchor's group does not answer, because the coordinator may
+    /// release the lock without it.</param>
+    /// <returns>Whether to repeat the blocked request. False if the call's deadline passed.</returns>
+    internal async ValueTask<bool> ClearAsync(
+        StoreCall call, KeyLock held, RequestId? waiter = null, bool looksAgain = true)
     {
         long start = router.Time.GetTimestamp();
         while (!call.IsOver)
@@ -42,11 +45,22 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
                 || held.Timestamp < HybridTime.Before(clock.Wall, LockTimeout)
                 || router.Time.GetElapsedTime(start) >= LockTimeout;
             StoreOperation operation = aborts ? StoreOperation.Abort : StoreOperation.FindDecision;
-            StoreReply? reply = await call.AskAsync(held.Owner.Id.Anchor, new(operation) { Owner = held.Owner })
+            uint home = router.Locate(held.Owner.Id.Anchor).Group;
+            (_, StoreReply? reply) = await call.SendAsync(home, new(operation) { Owner = held.Owner })
                 .ConfigureAwait(false);
+            if (reply is null)
+            {
+                if (await call.BackOffAsync().ConfigureAwait(false)
+                    && looksAgain && router.Time.GetElapsedTime(start) >= LockTimeout)
+                {
+                    return true;
+                }
+
+                continue;
+            }
 
             // A commit is not evicted while it has locks, so Expired means that these intents never commit.
-            if (reply?.Status is StoreStatus.Decided or StoreStatus.Expired)
+            if (reply.Status is StoreStatus.Decided or StoreStatus.Expired)
             {
                 Decision? decision = reply.Decisions is [var found] ? found : null;
                 return await ReleaseAsync(call, held.Owner, decision, held.Range).ConfigureAwait(false);
@@ -143,7 +157,7 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
     {
         bool[] finished = await Task.WhenAll(
         [
-            .. found.Locks.Select(held => ClearAsync(NewCall(cancellationToken), held).AsTask()),
+            .. found.Locks.Select(held => ClearAsync(NewCall(cancellationToken), held, looksAgain: false).AsTask()),
             .. found.Decisions.Select(CompleteAsync),
         ]).ConfigureAwait(false);
         return Array.Exists(finished, static isFinished => isFinished);

@@ -42,6 +42,7 @@ internal static class StoreReads
     {
         Refusals.ThrowIf(IfTooLarge(range));
         bool isPlainGet = first.HasValue;
+        LockOwner? awaited = null;
         for (int intents = 0; ; first = null)
         {
             (uint group, KeyRange part) = call.Router.FirstPart(range);
@@ -70,7 +71,10 @@ internal static class StoreReads
 
                 // A key has one intent at a time, so a later one is from a transaction that overlaps this read.
                 // Reading just before it is still linearizable, and a hot key cannot starve the reader.
-                if (range.IsSingleKey && ++intents > IntentWaitsMax)
+                // A wait can end with the same intent still there, which must not count again.
+                intents += held.Owner == awaited ? 0 : 1;
+                awaited = held.Owner;
+                if (range.IsSingleKey && intents > IntentWaitsMax)
                 {
                     timestamp = held.Timestamp - 1;
                     continue;

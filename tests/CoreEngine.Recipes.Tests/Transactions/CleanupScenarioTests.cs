@@ -28,6 +28,26 @@ public sealed class CleanupScenarioTests
         Assert.Equal(0, bank.Locks);
     });
 
+    [Fact]
+    public void Callers_that_met_a_lock_notice_its_release_while_the_anchor_is_down() => Run(async bank =>
+    {
+        (FakeUser user, FakeUser other) = (await bank.NewUserAsync(), await bank.NewUserAsync());
+        Transaction transaction = await BeginTransferAsync(user);
+        bank.Fail(user, StoreOperation.Resolve, CallFault.Hold);
+        bank.GroupOf("a").IsDown = true;
+        AssertRefused(StoreRefusalCode.Unavailable, await transaction.CommitAsync());
+
+        Task<byte[]?> read = other.Store.GetAsync("k").AsTask();
+        await bank.Cluster.DelayAsync(20);
+        Task<TransactionResult> write = other.Store.PutAsync("k", Bytes(100)).AsTask();
+        await bank.Cluster.DelayAsync(200);
+        Assert.False(read.IsCompleted || write.IsCompleted);
+        bank.Cluster.DeliverHeld();
+
+        Assert.Equal(100, Number(await read));
+        AssertCommitted(await write);
+    });
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -51,8 +51,7 @@ internal static class StoreReads
                 : await call.SendAsync(group, RequestOf(part, timestamp, limit, keys)).ConfigureAwait(false);
             if (isPlainGet && outcome == GroupOutcome.WrongOwner)
             {
-                reply = await FrozenReads.TryAsync(call, group, range.Start).ConfigureAwait(false);
-                client.Clock.ObserveGroup(reply?.Clock ?? 0);
+                reply = await ReadFrozenAsync(client, call, group, range.Start).ConfigureAwait(false);
             }
 
             if (reply is { Status: StoreStatus.Ok })
@@ -118,6 +117,14 @@ internal static class StoreReads
         }
 
         return target;
+    }
+
+    private static async ValueTask<StoreReply?> ReadFrozenAsync(
+        StoreClient client, StoreCall call, uint group, StoreKey key)
+    {
+        StoreReply? reply = await FrozenReads.TryAsync(call, group, key).ConfigureAwait(false);
+        client.Clock.ObserveGroup(reply?.Clock ?? 0);
+        return reply;
     }
 
     private static StoreRequest RequestOf(KeyRange part, ulong timestamp, int limit, StoreKey[]? keys) =>

@@ -25,7 +25,7 @@ public sealed class ReleaseSimulationTests
     public void ManyRandomDeployments_KeepTheReplicasEqual() => AssertPasses(first: 1000, seeds: 1000);
 
     [Theory]
-    [InlineData(9UL)] // Two replicas differ while the third has stopped.
+    [InlineData(1029UL)] // Replicas differ, and too few still run to decide.
     [InlineData(48UL)] // A read is in flight when the leader hands over.
     [InlineData(191UL)] // A leader is deposed while it rebuilds a replica.
     public void ASeedThatFoundAFault_PassesAndReplaysExactly(ulong seed)

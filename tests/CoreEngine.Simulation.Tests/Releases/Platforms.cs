@@ -110,6 +110,9 @@ internal sealed class RaftPlatform : IPlatform
 
     public void Wake(uint replica) => _world[replica].Wake();
 
+    /// <summary>Freezes a process. Its frames wait, and its timers are overdue when it continues.</summary>
+    internal void Pause(uint replica, long durationNs) => _world[replica].PausedUntil = Now + durationNs;
+
     public void Restart(uint replica, bool isOrderly, long downNs) =>
         _ = (isOrderly && _restarts.TryDo(new(_world.Instant, FaultKind.Stop, replica, downNs)))
             || _restarts.TryDo(new(_world.Instant, FaultKind.Kill, replica, downNs));

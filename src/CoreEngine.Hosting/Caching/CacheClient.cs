@@ -1,7 +1,6 @@
 using System;
 using System.Buffers;
 using System.Collections.Concurrent;
-using System.Collections.Generic;
 using System.Diagnostics;
 using System.Security.Cryptography;
 using System.Threading;
@@ -30,6 +29,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     /// <summary>The query that waits for its turn, which new calls join.</summary>
     private CacheQuery? _open;
     private Task _turn = Task.CompletedTask;
+    private int _lastCount;
 
     /// <summary>Log time minus the local clock, as of the last write. Its latency makes this slightly high.</summary>
     private long _skew;
@@ -43,7 +43,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     /// <param name="key">The key.</param>
     /// <param name="select">Makes the result, so that callers need no task of their own.</param>
     /// <param name="token">Stops the wait.</param>
-    internal async Task<T> ReadAsync<T>(string key, Func<CacheEntry?, T> select, CancellationToken token)
+    internal async Task<T> ReadAsync<T>(string key, Func<byte[]?, T> select, CancellationToken token)
     {
         token.ThrowIfCancellationRequested();
         long start = Stopwatch.GetTimestamp();
@@ -52,41 +52,34 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         bool wasRefused = false;
         while (true)
         {
-            (CacheQuery query, int position) = wasRefused ? (Retry(key, start), 0) : Join(key);
+            (CacheQuery query, int position) = wasRefused ? (Retry(new(key), start), 0) : Join(new(key));
             Task wait = ((Task)query.Result).WaitAsync(token);
             await wait.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             query.Leave();
             token.ThrowIfCancellationRequested();
-            (ReadResult point, List<CacheEntry?>? entries) = await query.Result.ConfigureAwait(false);
-            wasRefused = !point.IsGranted;
+            CacheAnswer answer = await query.Result.ConfigureAwait(false);
+            wasRefused = answer.Hits is null;
             if (wasRefused)
             {
-                await PauseAsync(point.Refusal, start, token).ConfigureAwait(false);
+                await PauseAsync(answer.Refusal, start, token).ConfigureAwait(false);
                 continue;
             }
 
-            CacheEntry? entry = entries![position];
-            usedAt = long.Min(usedAt, query.Time);
+            (byte[]? value, long deadline, long renewAt) = answer.Hits![position];
+            usedAt = long.Min(usedAt, answer.Time);
 
             // The first renewal may have begun long before this call. The second cannot have.
-            if (entry is null || renewals == 2 || (entry.Deadline > usedAt && !entry.NeedsRenewal(usedAt)))
+            if (value is null || renewals == 2 || usedAt < renewAt)
             {
-                return select(entry);
+                return select(value);
             }
 
             // Only the log decides whether the entry has expired, and a renewal advances its time.
             Task<Exception?> renewal = _renewals.GetOrAdd(key, NewRenewal).Value;
-            if (options.Read.Level != ReadLevel.Linearizable || point.IsDegraded)
+            if (answer.IsDegraded || !await IsRenewedAsync(renewal, start, token).ConfigureAwait(false))
             {
                 // The application chose reads that do not wait for a quorum. The next one repeats a failed renewal.
-                return select(entry.Deadline > usedAt ? entry : null);
-            }
-
-            if (await renewal.WaitAsync(token).ConfigureAwait(false) is { } error)
-            {
-                throw error is TimeoutException
-                    ? new TimeoutException(error.Message, error)
-                    : new InvalidOperationException(error.Message, error);
+                return select(deadline > usedAt ? value : null);
             }
 
             renewals++;
@@ -142,7 +135,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     }
 
     /// <summary>Adds a key to a query that has not been sent yet, so that the read stays linearizable.</summary>
-    private (CacheQuery Query, int Position) Join(string key)
+    private (CacheQuery Query, int Position) Join(CacheKey key)
     {
         lock (_gate)
         {
@@ -152,15 +145,15 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             }
 
             // Waiting for a turn would add to the application's own deadline.
-            var query = new CacheQuery(key);
             bool isShared = _open is null && options.Read.Timeout is null;
+            var query = new CacheQuery(key, isShared ? _lastCount : 1);
             _ = isShared ? SendInTurnAsync(query) : query.SendAsync(group, _level, LogTime);
             return (query, 0);
         }
     }
 
     /// <summary>Sends a query of its own, which ends with the call's timeout.</summary>
-    private CacheQuery Retry(string key, long start)
+    private CacheQuery Retry(CacheKey key, long start)
     {
         TimeSpan left = options.Timeout - Stopwatch.GetElapsedTime(start);
         left = left > RetryDelay ? left : RetryDelay;
@@ -177,10 +170,35 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         await turn.ConfigureAwait(false);
         lock (_gate)
         {
-            _open = null;
+            (_open, _lastCount) = (null, query.Count);
         }
 
         await query.SendAsync(group, _level, LogTime).ConfigureAwait(false);
+    }
+
+    /// <summary>Waits for a renewal as long as the read level waits for a quorum.</summary>
+    private async Task<bool> IsRenewedAsync(Task<Exception?> renewal, long start, CancellationToken token)
+    {
+        if (_level.Level != ReadLevel.Linearizable)
+        {
+            return false;
+        }
+
+        if (_level.FallbackAge is not null)
+        {
+            TimeSpan left = _level.Timeout!.Value - Stopwatch.GetElapsedTime(start);
+            Task wait = ((Task)renewal).WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, token);
+            await wait.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            token.ThrowIfCancellationRequested();
+            return renewal.IsCompleted && await renewal.ConfigureAwait(false) is null;
+        }
+
+        return await renewal.WaitAsync(token).ConfigureAwait(false) switch
+        {
+            null => true,
+            TimeoutException error => throw new TimeoutException(error.Message, error),
+            Exception error => throw new InvalidOperationException(error.Message, error),
+        };
     }
 
     private Lazy<Task<Exception?>> NewRenewal(string key) => new(() => RenewAsync(key));

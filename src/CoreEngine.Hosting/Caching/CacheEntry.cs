@@ -1,5 +1,6 @@
 using System;
 using System.Buffers.Binary;
+using System.Collections.Generic;
 using System.Numerics;
 
 namespace CoreEngine.Hosting.Caching;
@@ -8,6 +9,16 @@ namespace CoreEngine.Hosting.Caching;
 internal readonly record struct CacheKey(string Text, byte Part = 0)
 {
     internal const int LengthMax = 4096;
+
+    /// <summary>Computed by the caller, so that the lookups of a query are short and their cache misses overlap.
+    /// </summary>
+    private readonly int _hash = Text.GetHashCode(StringComparison.Ordinal) + Part;
+
+    internal string Text { get; } = Text;
+
+    internal byte Part { get; } = Part;
+
+    public override int GetHashCode() => _hash;
 
     /// <summary>Writes UTF-16 code units. An encoder would map all unpaired surrogates to one character.</summary>
     internal static void WriteText(string text, Span<byte> target)
@@ -43,14 +54,20 @@ internal sealed record CacheEntry(CacheKey Key, byte[] Value, long Absolute, lon
     private const int OverheadBytes = 256;
     private const long GraceMsMin = 50;
 
+    /// <summary>Its place in the eviction order, for the table alone.</summary>
+    internal LinkedListNode<CacheEntry>? AgeNode { get; set; }
+
+    /// <summary>Its place in the <see cref="DeadlineHeap"/>, for the heap alone.</summary>
+    internal int HeapIndex { get; set; }
+
     internal long Size => OverheadBytes + (Key.Text.Length * sizeof(char)) + Value.Length;
 
     /// <summary>Grants a tenth more than the sliding expiration, so that reads in that time need no write.</summary>
     internal static long DeadlineAt(long now, long absolute, long sliding) =>
         sliding == 0 ? absolute : long.Min(absolute, now + sliding + long.Max(sliding / 10, GraceMsMin));
 
-    /// <summary>Whether a use at this time is owed a later deadline.</summary>
-    internal bool NeedsRenewal(long now) => Sliding != 0 && Deadline < long.Min(Absolute, now + Sliding);
+    internal CacheHit ToHit() =>
+        new(Value, Deadline, RenewAt: Sliding != 0 && Deadline < Absolute ? Deadline - Sliding + 1 : Deadline);
 
     /// <summary>The entry's term in the state's digest.</summary>
     internal uint Hash()
@@ -64,3 +81,9 @@ internal sealed record CacheEntry(CacheKey Key, byte[] Value, long Absolute, lon
         return hash;
     }
 }
+
+/// <summary>What a reader needs of an entry, copied so that its thread does not load the entry again.</summary>
+/// <param name="Value">Null if the key is absent.</param>
+/// <param name="Deadline">When it expires unless it is renewed.</param>
+/// <param name="RenewAt">From this time on, a use finds it due or is owed a later deadline.</param>
+internal readonly record struct CacheHit(byte[]? Value, long Deadline, long RenewAt);

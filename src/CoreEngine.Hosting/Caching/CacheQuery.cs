@@ -1,49 +1,45 @@
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 
 namespace CoreEngine.Hosting.Caching;
 
 /// <summary>One read of the group, for the keys of all calls that joined before it was sent.</summary>
-internal sealed class CacheQuery(string firstKey)
+internal sealed class CacheQuery(CacheKey firstKey, int expectedKeys = 1)
 {
     /// <summary>Bounds the work on the state machine's thread.</summary>
     private const int KeysMax = 1024;
 
     /// <summary>Resumes each caller separately, because one may block on its next read.</summary>
-    private readonly TaskCompletionSource<QueryResult<List<CacheEntry?>>> _result =
+    private readonly TaskCompletionSource<CacheAnswer> _result =
         new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private readonly TaskCompletionSource _vacated = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly List<string> _keys = [firstKey];
+    private readonly List<CacheKey> _keys = new(expectedKeys) { firstKey };
 
     /// <summary>The callers that wait, and the read itself.</summary>
     private int _users = 2;
 
-    internal bool IsFull => _keys.Count == KeysMax;
+    internal int Count => _keys.Count;
 
-    /// <summary>The estimated log time at which it was sent.</summary>
-    internal long Time { get; private set; }
+    internal bool IsFull => Count == KeysMax;
 
-    internal Task<QueryResult<List<CacheEntry?>>> Result => _result.Task;
+    internal Task<CacheAnswer> Result => _result.Task;
 
     /// <summary>Completes once the read has ended and its callers have resumed.</summary>
     internal Task Vacated => _vacated.Task;
 
     internal async Task SendAsync(Group group, Read level, long time)
     {
-        Time = time;
-        Task<QueryResult<List<CacheEntry?>>> read = group.QueryAsync(
-            static (CacheMachine cache, List<string> keys) => keys.ConvertAll(key => cache.Find(new CacheKey(key))),
-            _keys,
-            level).AsTask();
+        Task<CacheAnswer> read = ReadAsync(group, level, time);
         await ((Task)read).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _result.SetFromTask(read);
         Leave();
     }
 
     /// <returns>The key's position in the result.</returns>
-    internal int Join(string key)
+    internal int Join(CacheKey key)
     {
         Interlocked.Increment(ref _users);
         _keys.Add(key);
@@ -57,4 +53,30 @@ internal sealed class CacheQuery(string firstKey)
             _vacated.SetResult();
         }
     }
+
+    private static CacheHit[] FindAll(CacheMachine cache, List<CacheKey> keys)
+    {
+        var hits = new CacheHit[keys.Count];
+        for (int i = 0; i < hits.Length; i++)
+        {
+            hits[i] = cache.Find(keys[i])?.ToHit() ?? default;
+        }
+
+        return hits;
+    }
+
+    private async Task<CacheAnswer> ReadAsync(Group group, Read level, long time)
+    {
+        (ReadResult point, CacheHit[]? hits) =
+            await group.QueryAsync<CacheMachine, List<CacheKey>, CacheHit[]>(FindAll, _keys, level)
+                .ConfigureAwait(false);
+        return new CacheAnswer(hits, point.Refusal, point.IsDegraded, time);
+    }
 }
+
+/// <summary>A query's result, which its callers share instead of copying the read's certificate.</summary>
+/// <param name="Hits">By position; null if the read was refused.</param>
+/// <param name="Refusal">Why it was refused.</param>
+/// <param name="IsDegraded">The level's fallback answered.</param>
+/// <param name="Time">The estimated log time at which it was sent.</param>
+internal sealed record CacheAnswer(CacheHit[]? Hits, Refusal Refusal, bool IsDegraded, long Time);

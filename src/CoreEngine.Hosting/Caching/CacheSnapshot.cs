@@ -11,7 +11,7 @@ using static System.Buffers.Binary.BinaryPrimitives;
 namespace CoreEngine.Hosting.Caching;
 
 /// <summary>A captured cache. The format is stored: see docs/internals/cache.md.</summary>
-internal sealed class CacheSnapshot(long now, CacheWriter[] writers, LinkedListNode<CacheEntry>[] nodes) : ISnapshot
+internal sealed class CacheSnapshot(long now, CacheWriter[] writers, CacheEntry[] entries) : ISnapshot
 {
     private const byte Version = 1;
     private const int HeaderBytes = 17;
@@ -26,7 +26,7 @@ internal sealed class CacheSnapshot(long now, CacheWriter[] writers, LinkedListN
         fields[0] = Version;
         WriteInt64LittleEndian(fields.AsSpan(1), now);
         WriteInt32LittleEndian(fields.AsSpan(9), writers.Length);
-        WriteInt32LittleEndian(fields.AsSpan(13), nodes.Length);
+        WriteInt32LittleEndian(fields.AsSpan(13), entries.Length);
         writer.Write(fields.AsSpan(0, HeaderBytes));
         foreach (CacheWriter known in writers.OrderBy(static known => known.Id))
         {
@@ -37,7 +37,7 @@ internal sealed class CacheSnapshot(long now, CacheWriter[] writers, LinkedListN
         }
 
         long unflushed = 0;
-        foreach (CacheEntry entry in nodes.Select(static node => node.Value).OrderBy(static entry => entry.Order))
+        foreach (CacheEntry entry in entries.OrderBy(static entry => entry.Order))
         {
             fields[0] = entry.Key.Part;
             WriteUInt16LittleEndian(fields.AsSpan(1), (ushort)entry.Key.Text.Length);

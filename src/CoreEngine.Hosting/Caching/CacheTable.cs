@@ -7,10 +7,9 @@ internal sealed class CacheTable
 {
     private const int TrimmedCapacityMin = 1024;
 
-    private readonly Dictionary<CacheKey, LinkedListNode<CacheEntry>> _byKey = [];
+    private readonly Dictionary<CacheKey, CacheEntry> _byKey = [];
     private readonly LinkedList<CacheEntry> _byAge = new();
-    private readonly SortedSet<CacheEntry> _byDeadline = new(Comparer<CacheEntry>.Create(static (x, y) =>
-        x.Deadline == y.Deadline ? x.Order.CompareTo(y.Order) : x.Deadline.CompareTo(y.Deadline)));
+    private readonly DeadlineHeap _byDeadline = new();
 
     private long _order;
 
@@ -22,10 +21,10 @@ internal sealed class CacheTable
 
     internal CacheEntry? NextToExpire => _byDeadline.Min;
 
-    internal CacheEntry? Find(CacheKey key) => _byKey.GetValueOrDefault(key)?.Value;
+    internal CacheEntry? Find(CacheKey key) => _byKey.TryGetValue(key, out CacheEntry? entry) ? entry : null;
 
-    /// <summary>Copies only references. A node's entry is never replaced, so any thread can read it.</summary>
-    internal LinkedListNode<CacheEntry>[] Capture() => [.. _byKey.Values];
+    /// <summary>Copies only references.</summary>
+    internal CacheEntry[] Capture() => [.. _byKey.Values];
 
     /// <summary>Adds or replaces an entry, which becomes the newest.</summary>
     internal void Put(CacheKey key, byte[] value, long absolute, long sliding, long deadline)
@@ -33,7 +32,8 @@ internal sealed class CacheTable
         Remove(key);
         _order++;
         var entry = new CacheEntry(key, value, absolute, sliding, deadline, _order);
-        _byKey.Add(key, _byAge.AddLast(entry));
+        entry.AgeNode = _byAge.AddLast(entry);
+        _byKey.Add(key, entry);
         if (deadline != CacheEntry.Never)
         {
             _byDeadline.Add(entry);
@@ -45,18 +45,23 @@ internal sealed class CacheTable
 
     internal void Remove(CacheKey key)
     {
-        if (!_byKey.Remove(key, out LinkedListNode<CacheEntry>? node))
+        if (!_byKey.Remove(key, out CacheEntry? entry))
         {
             return;
         }
 
-        _byAge.Remove(node);
-        _byDeadline.Remove(node.Value);
-        Size -= node.Value.Size;
-        Digest -= node.Value.Hash();
+        _byAge.Remove(entry.AgeNode!);
+        if (entry.Deadline != CacheEntry.Never)
+        {
+            _byDeadline.Remove(entry);
+        }
+
+        Size -= entry.Size;
+        Digest -= entry.Hash();
         if (_byKey.Capacity > TrimmedCapacityMin && _byKey.Count < _byKey.Capacity / 8)
         {
             _byKey.TrimExcess(_byKey.Count * 2);
+            _byDeadline.TrimExcess();
         }
     }
 }

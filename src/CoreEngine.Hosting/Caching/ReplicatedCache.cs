@@ -12,7 +12,7 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
     public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
 
     public Task<byte[]?> GetAsync(string key, CancellationToken token = default) =>
-        client.ReadAsync(Checked(key), static entry => entry?.Value.AsSpan().ToArray(), token);
+        client.ReadAsync(Checked(key), static value => value?.AsSpan().ToArray(), token);
 
     public bool TryGet(string key, IBufferWriter<byte> destination) =>
         TryGetAsync(key, destination).AsTask().GetAwaiter().GetResult();
@@ -21,7 +21,7 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
         string key, IBufferWriter<byte> destination, CancellationToken token = default)
     {
         ArgumentNullException.ThrowIfNull(destination);
-        byte[]? value = await client.ReadAsync(Checked(key), static entry => entry?.Value, token).ConfigureAwait(false);
+        byte[]? value = await client.ReadAsync(Checked(key), static value => value, token).ConfigureAwait(false);
         if (value is { Length: > 0 })
         {
             destination.Write(value);
@@ -33,7 +33,7 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
     public void Refresh(string key) => RefreshAsync(key).GetAwaiter().GetResult();
 
     public Task RefreshAsync(string key, CancellationToken token = default) =>
-        client.ReadAsync(Checked(key), static entry => entry is not null, token);
+        client.ReadAsync(Checked(key), static value => value is not null, token);
 
     public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
 

@@ -5,6 +5,7 @@ using System.IO.Pipelines;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Caching;
+using CoreEngine.Model;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests.Caching;
@@ -84,16 +85,40 @@ public class CacheMachineTests
     public void Renewals_end_at_the_absolute_expiration_and_revive_nothing()
     {
         Apply(Set("a") with { Absolute = 3500, Sliding = 1000 }, 0);
-        Assert.False(_machine.Find(new("a"))!.NeedsRenewal(100));
-        Assert.True(_machine.Find(new("a"))!.NeedsRenewal(101));
+        Assert.Equal(101, _machine.Find(new("a"))!.ToHit().RenewAt);
         foreach (long time in new[] { 1000, 2000, 3000 })
         {
             Apply(Command(CacheOperation.Renew, "a"), time);
         }
 
-        Assert.False(_machine.Find(new("a"))!.NeedsRenewal(3400));
+        Assert.Equal(3500, _machine.Find(new("a"))!.ToHit().RenewAt);
         Apply(Command(CacheOperation.Renew, "a"), 3500);
         Assert.False(Has("a"));
+    }
+
+    [Fact]
+    public void The_next_to_expire_is_the_earliest_after_any_writes()
+    {
+        var random = new Prng(7);
+        var table = new CacheTable();
+        for (int step = 0; step < 20_000; step++)
+        {
+            var key = new CacheKey($"{random.Between(0, 200)}");
+            long deadline = random.Chance(1, 10) ? CacheEntry.Never : random.Between(1, 50);
+            if (random.Chance(2, 3))
+            {
+                table.Put(key, [], deadline, sliding: 0, deadline);
+            }
+            else
+            {
+                table.Remove(random.Chance(1, 2) ? key : table.NextToExpire?.Key ?? key);
+            }
+
+            Assert.Same(
+                table.Capture().Where(static entry => entry.Deadline != CacheEntry.Never)
+                    .MinBy(static entry => (entry.Deadline, entry.Order)),
+                table.NextToExpire);
+        }
     }
 
     [Fact]

@@ -264,6 +264,38 @@ public class DistributedCacheTests
     }
 
     [Fact]
+    public async Task A_read_with_a_fallback_answers_if_the_quorum_goes_during_its_renewal()
+    {
+        var options = new CacheOptions { Read = Read.Linearizable.Within(TimeSpan.FromSeconds(1)).OrLocal() };
+        await using var cluster = new HostCluster(2, engine => engine.AddDistributedCache(options: options));
+        await cluster.StartAllAsync();
+        int leader = 0;
+        await UntilAsync(() => (leader = (int)GroupOf(cluster).Status.Leader) != 0);
+        (Group group, IDistributedCache cache) = (GroupOf(cluster, leader), CacheOf(cluster, leader));
+        var watch = Stopwatch.StartNew();
+        TimeSpan period = TimeSpan.FromSeconds(5);
+        await cache.SetAsync("a", [1], new() { SlidingExpiration = period });
+        await Task.Delay(period / 8);
+
+        // The first query holds the replica until both reads wait. The second holds it until the quorum has gone.
+        using SemaphoreSlim entered = new(0), released = new(0);
+        Task first = HoldAsync(Read.Local);
+        await entered.WaitAsync();
+        Task<byte[]?> read = cache.GetAsync("a");
+        Task second = HoldAsync(Read.Linearizable.OrLocal());
+        released.Release();
+        await entered.WaitAsync();
+        await cluster.StopAsync(3 - leader);
+        released.Release();
+        await Task.WhenAll(first, second);
+        Assert.True(await read is [1] || watch.Elapsed > period);
+
+        Task HoldAsync(Read level) => group.QueryAsync(
+            (CacheMachine _, int _) => entered.Release() >= 0 && released.Wait(TimeSpan.FromMinutes(1)), 0, level)
+            .AsTask();
+    }
+
+    [Fact]
     public async Task Replicas_with_different_limits_evict_alike()
     {
         int started = 0;

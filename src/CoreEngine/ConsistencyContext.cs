@@ -115,7 +115,8 @@ public sealed class ConsistencyContext(ClusterId cluster)
     /// <summary>Records a result and returns it.</summary>
     public ReadResult Observe(in ReadResult result)
     {
-        Observe(result.Token, result.Guarantee);
+        // A store's read names no group and has no position here, so a later read can return something older.
+        Observe(result.Token, result.Certificate.Group == 0 ? Unordered(result.Guarantee) : result.Guarantee);
         return result;
     }
 

@@ -78,6 +78,16 @@ public sealed class LevelReadTests
     });
 
     [Fact]
+    public void A_read_that_is_only_observed_leaves_the_context_no_order() => Run(async bank =>
+    {
+        FakeUser user = await bank.NewUserAsync();
+        ConsistencyContext passed = new(default), observing = new(default);
+        _ = await Levels(user).GetAsync("a", passed, Read.Linearizable);
+        Assert.True(observing.Observe(await Levels(user).GetAsync("a", Read.Linearizable)).Point.IsGranted);
+        Assert.Equal((Guarantee.KeyRead.Order, Order.None), (passed.Guarantee.Order, observing.Guarantee.Order));
+    });
+
+    [Fact]
     public void A_read_with_a_context_and_a_level_records_its_position_and_keeps_its_deadline() => Run(async bank =>
     {
         FakeUser user = await bank.NewUserAsync();

@@ -35,8 +35,10 @@ internal static class FallbackRows
             await Task.WhenAll(groups.Values.Select(UntilFreshAsync));
             (uint replica, Group group) = groups.First(pair => pair.Value.Status.Role == role);
             cluster.Partition(replica);
+            TimeSpan paused = GC.GetTotalPauseDuration();
             List<long>[] times = await Task.WhenAll(
                 Enumerable.Range(0, callers).Select(caller => CallAsync(group, caller, seconds)));
+            paused = GC.GetTotalPauseDuration() - paused;
             cluster.Heal();
             var late = new Latencies();
             Array.ForEach(times, own => own.ForEach(ns => late.Record(ns)));
@@ -44,7 +46,8 @@ internal static class FallbackRows
                 $"{name}, {callers} callers: {late.Count} reads; ms beyond the {DeadlineMs} ms deadline: ")
                 + FormattableString.Invariant(
                     $"p50 {late.PercentileUs(0.5) / 1000:F2}, p99 {late.PercentileUs(0.99) / 1000:F2}, ")
-                + FormattableString.Invariant($"max {times.Max(static own => own.Max()) / 1e6:F2}"));
+                + FormattableString.Invariant($"max {times.Max(static own => own.Max()) / 1e6:F2}; ")
+                + FormattableString.Invariant($"garbage collections paused for {paused.TotalMilliseconds:F2} ms"));
         }
     }
 

@@ -17,6 +17,10 @@ internal sealed class SnapshotChecker(World world)
     /// <summary>Segments that each replica has compressed in this life.</summary>
     private readonly ulong[] _compressed = new ulong[world.Options.Replicas + 1];
 
+    /// <summary>Whether each replica's latest capture before this instant was faulty. Writing a snapshot takes
+    /// time, but the next capture can follow at the instant at which it is published.</summary>
+    private readonly bool[] _wasCaptureFaulty = new bool[world.Options.Replicas + 1];
+
     /// <summary>A replica has turned.</summary>
     internal void Observe(SimulatedReplica replica)
     {
@@ -37,6 +41,7 @@ internal sealed class SnapshotChecker(World world)
             CheckTaken(replica);
         }
 
+        _wasCaptureFaulty[replica.Id] = replica.Machine.LastSnapshotMistake is not null;
         RareStates rare = world.Monitors.Rare;
         rare.Sometimes(RareState.SnapshotTaken, now.Taken > taken);
         rare.Sometimes(RareState.SegmentGivenUp, now.SegmentsDropped > dropped);
@@ -85,7 +90,7 @@ internal sealed class SnapshotChecker(World world)
         SnapshotManifest manifest = file.Manifest;
         world.Check(
             Monitor.TrimProof,
-            replica.Machine.LastSnapshotMistake is null,
+            !_wasCaptureFaulty[replica.Id],
             $"replica {replica.Id} published a snapshot of {manifest.Index} although its writer failed");
         world.Check(
             Monitor.SnapshotDurable,

@@ -98,6 +98,9 @@ public sealed class JournalMachine : IKeyedMachine
     /// <summary>When true the machine has no snapshots.</summary>
     internal bool HasNoSnapshots { get; init; }
 
+    /// <summary>Zeroes at the end of each snapshot, which stand for a large state.</summary>
+    internal int PaddingBytes { get; init; }
+
     /// <summary>How the next snapshot fails; null if it does not.</summary>
     internal ApplicationMistake? NextSnapshotMistake { get; set; }
 
@@ -122,7 +125,11 @@ public sealed class JournalMachine : IKeyedMachine
         ISnapshot? hosted = Hosted?.Machine.Capture();
         return HasNoSnapshots || (Hosted is not null && hosted is null)
             ? null
-            : new JournalSnapshot(_entries, _entries.Count, _digest, hosted) { FailsHalfway = fails };
+            : new JournalSnapshot(_entries, _entries.Count, _digest, hosted)
+            {
+                FailsHalfway = fails,
+                PaddingBytes = PaddingBytes,
+            };
     }
 
     /// <inheritdoc/>
@@ -136,6 +143,11 @@ public sealed class JournalMachine : IKeyedMachine
         if (Hosted is not null)
         {
             await Hosted.Machine.RestoreAsync(reader, cancellationToken).ConfigureAwait(false);
+        }
+
+        if (PaddingBytes > 0)
+        {
+            await reader.CopyToAsync(System.IO.Stream.Null, cancellationToken).ConfigureAwait(false);
         }
 
         if (CompletesReader)

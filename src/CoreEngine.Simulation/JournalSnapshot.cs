@@ -19,8 +19,13 @@ internal sealed class JournalSnapshot(
     private const int EntryBytes = 16;
     private const int FlushEntries = 256;
 
+    private static readonly byte[] Zeroes = new byte[64 * 1024];
+
     /// <summary>Completes the writer after half of the entries, and throws.</summary>
     internal bool FailsHalfway { get; init; }
+
+    /// <summary>Zeroes that follow everything else.</summary>
+    internal int PaddingBytes { get; init; }
 
     public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
     {
@@ -49,6 +54,12 @@ internal sealed class JournalSnapshot(
         if (hosted is not null)
         {
             await hosted.WriteAsync(writer, cancellationToken).ConfigureAwait(false);
+        }
+
+        for (int left = PaddingBytes; left > 0; left -= Zeroes.Length)
+        {
+            ReadOnlyMemory<byte> part = Zeroes.AsMemory(0, int.Min(left, Zeroes.Length));
+            _ = await writer.WriteAsync(part, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -60,6 +60,10 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
     /// <summary>Links whose delay is scripted, in nanoseconds, in place of the drawn one.</summary>
     internal Dictionary<(uint From, uint To), long> Delays { get; } = [];
 
+    /// <summary>If set before the first replica joins, it carries the frames, and no fault of this class applies.
+    /// </summary>
+    internal RealLinks? Real { get; set; }
+
     internal IFrameWatcher? Watcher { get; set; }
 
     /// <summary>A script's word about each frame that is not cut off or lost; null for none.</summary>
@@ -104,7 +108,7 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
     {
         foreach (SimulatedTransport end in _ends.Values)
         {
-            end.Forget(type);
+            end.Forget(header => header.Type == type);
         }
     }
 
@@ -112,17 +116,36 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
     /// time and again.</summary>
     internal void Redial(uint replica)
     {
-        if (!_ends.TryGetValue(replica, out SimulatedTransport? end))
+        foreach (uint other in _ends.Keys)
         {
-            return;
+            Connect(replica, other);
         }
+    }
 
-        foreach (SimulatedTransport other in _ends.Values)
+    /// <summary>Links two replicas, if both run and admit each other.</summary>
+    internal void Connect(uint a, uint b)
+    {
+        if (a != b && _ends.TryGetValue(a, out SimulatedTransport? end)
+            && _ends.TryGetValue(b, out SimulatedTransport? other) && !end.IsLinked(b) && end.TryLink(other))
         {
-            if (other != end && !end.IsLinked(other.Replica) && end.TryLink(other))
+            other.Links.Enqueue(new LinkEvent(a, true, end.Incarnation));
+            end.Links.Enqueue(new LinkEvent(b, true, other.Incarnation));
+        }
+    }
+
+    /// <summary>Takes a link down. On real links, the frames under way are lost with it.</summary>
+    internal void Disconnect(uint a, uint b)
+    {
+        Real?.Close(a, b);
+        foreach ((uint at, uint peer) in (ReadOnlySpan<(uint, uint)>)[(a, b), (b, a)])
+        {
+            if (_ends.TryGetValue(at, out SimulatedTransport? end) && end.Unlink(peer))
             {
-                other.Links.Enqueue(new LinkEvent(replica, true, end.Incarnation));
-                end.Links.Enqueue(new LinkEvent(other.Replica, true, other.Incarnation));
+                end.Links.Enqueue(new LinkEvent(peer, false, 0));
+                if (Real is not null)
+                {
+                    end.Forget(header => header.From == peer);
+                }
             }
         }
     }
@@ -130,14 +153,23 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
     internal void Leave(uint replica)
     {
         _ends.Remove(replica);
-        foreach (SimulatedTransport other in _ends.Values)
+        foreach (uint other in _ends.Keys)
         {
-            if (other.Unlink(replica))
-            {
-                other.Links.Enqueue(new LinkEvent(replica, false, 0));
-            }
+            Disconnect(replica, other);
         }
     }
+
+    /// <summary>Copies a frame that a real link has accepted, and shows it to the watcher.</summary>
+    internal SimulatedFrame Accept(in FrameHeader header, ReadOnlySpan<byte> body, ReadOnlySpan<byte> records)
+    {
+        SimulatedFrame frame = Rent(header, body, records);
+        Watcher?.OnSent(header, frame.Body);
+        trace.Add(Now, TraceKind.Sent, header.To, header.From | ((ulong)header.Type << 32), (ulong)frame.Body.Length);
+        return frame;
+    }
+
+    /// <summary>A frame has left on a real link, and arrives at the given time.</summary>
+    internal void Deliver(SimulatedFrame frame, long time) => _ends[frame.Header.To].Arrive(frame, time);
 
     /// <summary>Frames from one replica to another vanish, until as many <see cref="Mend"/> or one
     /// <see cref="Heal"/>.</summary>

@@ -23,9 +23,6 @@ namespace CoreEngine.Simulation;
 /// <summary>One replica of a world: its disk stays through crashes, its loop does not.</summary>
 internal sealed partial class SimulatedReplica(World world, uint id, Prng random) : IDisposable
 {
-    /// <summary>Small enough for ranges to end at a chunk's end now and then.</summary>
-    private const int ChunkBytes = 32 * 1024;
-
     private readonly InlineWorkers _workers = new();
     private SimulatedRing? _ring;
     private SimulatedTransport? _transport;
@@ -106,6 +103,9 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
     internal long NextInstant => Loop is null || Loop.Fault is not null ? long.MaxValue
         : _again ? long.Max(world.Now, PausedUntil)
         : long.Max(PausedUntil, long.Min(long.Min(_ring!.NextEnd, _transport!.NextArrival), _deadline));
+
+    /// <summary>Usually small enough for ranges to end at a chunk's end now and then.</summary>
+    private int ChunkBytes => world.Options.HasDefaultBuffers ? Protocol.Log.LogSuffix.DefaultChunkBytes : 32 * 1024;
 
     internal void Format()
     {
@@ -392,7 +392,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         }
     }
 
-    private async Task<Receipt> Watch(ulong value, ValueTask<Receipt> pending)
+    internal async Task<Receipt> Watch(ulong value, ValueTask<Receipt> pending)
     {
         Receipt receipt = await pending.ConfigureAwait(false);
         world.Answered(this, value, receipt);
@@ -449,9 +449,9 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         SegmentBytes = world.Options.SegmentBytes,
         BatchBytes = world.Options.BatchBytes,
         SubmitBytesMin = world.Options.SubmitBytesMin ?? int.Min(32 * 1024, world.Options.BatchBytes / 4),
-        SparesWanted = 1,
+        SparesWanted = world.Options.HasDefaultBuffers ? 2 : 1,
         ZeroBytes = world.Options.GatherMicros > 0 ? 64 * 1024 : (int)world.Options.SegmentBytes,
-        CursorBytes = 16 * 1024,
+        CursorBytes = (world.Options.HasDefaultBuffers ? 256 : 16) * 1024,
         ScanBytes = 64 * 1024,
         UncompressedBytes = world.Options.UncompressedLogBytes,
         Compressor = RunLengthBlock.Compress,

@@ -7,7 +7,11 @@ using CoreEngine.Model;
 namespace CoreEngine.Simulation;
 
 /// <summary>How a replica's disk behaves.</summary>
-internal sealed record DiskTiming(long WriteMinNs = 70_000, long WriteMaxNs = 250_000, long ReadNs = 40_000);
+internal sealed record DiskTiming(long WriteMinNs = 70_000, long WriteMaxNs = 250_000, long ReadNs = 40_000)
+{
+    /// <summary>If not 0, writes share this throughput, and only durable ones take the time of an fsync.</summary>
+    internal long BytesPerSecond { get; init; }
+}
 
 /// <summary>A ring over a simulated disk: operations end in virtual time, in any order, with seeded latency.</summary>
 /// <remarks>
@@ -26,6 +30,9 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
     private readonly PriorityQueue<Operation, (long EndsAt, long Sequence)> _operations = new();
     private readonly Queue<Operation> _ended = new();
     private long _sequence;
+
+    /// <summary>When a disk with a limited throughput has written what it was given.</summary>
+    private long _busyUntil;
 
     /// <summary>Fails the write or sync that comes when the count has run down to zero. Negative: never.</summary>
     internal int FailAfter { get; set; } = -1;
@@ -68,6 +75,13 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
 
         bool slow = op.Kind is IoKind.Write or IoKind.Sync or IoKind.SyncDirectory;
         long latency = slow ? random.Between(Timing.WriteMinNs, Timing.WriteMaxNs) : Timing.ReadNs;
+        if (slow && Timing.BytesPerSecond > 0)
+        {
+            _busyUntil = long.Max(_busyUntil, clock()) + (op.Length * 1_000_000_000L / Timing.BytesPerSecond);
+            bool isCached = op.Kind == IoKind.Write && (op.Flags & IoFlags.Durable) == 0;
+            latency = _busyUntil - clock() + (isCached ? 0 : latency);
+        }
+
         DurableOperations += slow ? 1 : 0;
         long sequence = _sequence++;
         _operations.Enqueue(new Operation(op, token, sequence), (clock() + latency, sequence));

@@ -56,6 +56,11 @@ internal sealed class SimulatedTransport(
         uint peer, Lane lane, in FrameHeader header, ReadOnlySpan<byte> body, ReadOnlySpan<byte> records)
     {
         Invariant.Holds(header.From == replica);
+        if (network.Real is { } real)
+        {
+            return IsLinked(peer) && real.TrySend(lane, header, body, records);
+        }
+
         if (network.IsFull(replica, peer))
         {
             return false;
@@ -65,10 +70,7 @@ internal sealed class SimulatedTransport(
         return true;
     }
 
-    public void Flush()
-    {
-        // Frames left when they were sent.
-    }
+    public void Flush() => network.Real?.Flush(replica);
 
     public bool TryReceive(out FrameHeader header, out ReadOnlySpan<byte> body)
     {
@@ -96,13 +98,13 @@ internal sealed class SimulatedTransport(
 
     internal void Arrive(SimulatedFrame frame, long time) => _inbox.Enqueue(frame, (time, _sequence++));
 
-    internal void Forget(byte type)
+    internal void Forget(Predicate<FrameHeader> isLost)
     {
         (SimulatedFrame Frame, (long Time, long Sequence) At)[] kept = [.. _inbox.UnorderedItems];
         _inbox.Clear();
         foreach ((SimulatedFrame frame, (long Time, long Sequence) at) in kept)
         {
-            if (frame.Header.Type == type)
+            if (isLost(frame.Header))
             {
                 network.Release(frame);
             }

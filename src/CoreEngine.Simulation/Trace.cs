@@ -35,6 +35,9 @@ internal sealed class Trace
     /// <summary>When set, is given every event as a line.</summary>
     internal Action<string>? Writer { get; set; }
 
+    /// <summary>When set, is given each line that a replica logs.</summary>
+    internal Action<uint, string>? Listener { get; set; }
+
     /// <summary>After so many events each, <see cref="HashWriter"/> is given their number and the hash so
     /// far.</summary>
     internal long HashEvery { get; set; } = long.MaxValue;
@@ -60,8 +63,13 @@ internal sealed class Trace
     }
 
     /// <summary>A replica told its host's log something: a line, and no event.</summary>
-    internal void Say(long now, uint replica, string text) => Writer?.Invoke(string.Create(
-        CultureInfo.InvariantCulture, $"         {now / 1_000_000.0,12:F6} ms  Said      replica {replica}  {text}"));
+    internal void Say(long now, uint replica, string text)
+    {
+        Listener?.Invoke(replica, text);
+        Writer?.Invoke(string.Create(
+            CultureInfo.InvariantCulture,
+            $"         {now / 1_000_000.0,12:F6} ms  Said      replica {replica}  {text}"));
+    }
 
     private void Mix(ulong value)
     {

@@ -41,6 +41,9 @@ internal sealed record WorldOptions
     /// <summary>Bytes of recent entries that a replica keeps in memory.</summary>
     public int SuffixBytes { get; init; } = LogSuffix.DefaultCapacityBytes;
 
+    /// <summary>The log's chunks, reads and spare segments are as in production, instead of small.</summary>
+    public bool HasDefaultBuffers { get; init; }
+
     /// <summary>Windows of the cores.</summary>
     public ReplicationWindows Windows { get; init; } = new();
 
@@ -289,6 +292,7 @@ internal sealed class World : IDisposable
         }
 
         next = long.Min(next, long.Min(_nextOtherNs, Documents.NextInstant));
+        next = long.Min(next, Network.Real?.NextInstant ?? long.MaxValue);
 
         // With every replica down only time passes.
         next = next == long.MaxValue ? Now + IdleStepNs : long.Max(Now, next);
@@ -296,6 +300,7 @@ internal sealed class World : IDisposable
         Now = long.Max(Now, long.Min(next, limit));
         _pass = Now == before ? _pass + 1 : 0;
         CheckSpin();
+        Network.Real?.Turn();
         LoadOthers();
         Documents.Turn();
         foreach (SimulatedReplica replica in _replicas)

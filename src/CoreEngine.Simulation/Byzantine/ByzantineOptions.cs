@@ -21,6 +21,11 @@ internal sealed record ByzantineOptions
     /// <summary>Each faulty replica runs twice, with one key and separate disks.</summary>
     public bool HasTwins { get; init; }
 
+    public long SegmentBytes { get; init; } = 1024 * 1024;
+
+    /// <summary>The proposal queue and timeout are as in production, instead of small.</summary>
+    public bool HasDefaultLimits { get; init; }
+
     public int RoundsPerLeader { get; init; }
 
     public int DigestEvery { get; init; } = 64;

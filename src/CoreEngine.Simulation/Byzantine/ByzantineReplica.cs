@@ -48,6 +48,9 @@ internal sealed class ByzantineReplica : IDisposable
 
     internal SimulatedRing Ring { get; private set; }
 
+    /// <summary>How fast the disk is, from the next start on.</summary>
+    internal DiskTiming Timing { get; set; } = new();
+
     internal Func<JournalMachine> CreateMachine { get; set; }
 
     /// <summary>The length of the commands that only this replica's validator rejects, or 0.</summary>
@@ -103,7 +106,7 @@ internal sealed class ByzantineReplica : IDisposable
     {
         Invariant.Holds(!IsRunning);
         (PausedUntil, _deadline, _workers) = (0, 0, new InlineWorkers());
-        Ring = new SimulatedRing(Disk, _random, () => _world.Now, new DiskTiming());
+        Ring = new SimulatedRing(Disk, _random, () => _world.Now, Timing);
         var recovery = new GroupRecovery(ShardBuilder.Recoveries);
         LogOpenResult result = SegmentedLog.Open(Ring, CreateLogOptions(), Id, _world.Cluster, recovery);
         Report = result.Report;
@@ -191,7 +194,7 @@ internal sealed class ByzantineReplica : IDisposable
 
     private LogOptions CreateLogOptions() => new()
     {
-        SegmentBytes = 1024 * 1024,
+        SegmentBytes = _world.Options.SegmentBytes,
         ZeroBytes = 1024 * 1024,
         ScanBytes = 64 * 1024,
         Slabs = _world.Memory.Slabs,
@@ -207,10 +210,11 @@ internal sealed class ByzantineReplica : IDisposable
             ValidateCommand = command => command.Length >= sizeof(ulong) && command.Length != RejectedLength,
             IgnoresRollback = !IsHonest,
         };
-        return GroupOptions.HotStuff(Keys, options) with
+        GroupOptions defaults = GroupOptions.HotStuff(Keys, options);
+        return defaults with
         {
-            QueueBytes = 1024 * 1024,
-            ProposalsMax = 256,
+            QueueBytes = _world.Options.HasDefaultLimits ? defaults.QueueBytes : 1024 * 1024,
+            ProposalsMax = _world.Options.HasDefaultLimits ? defaults.ProposalsMax : 256,
             DigestEvery = _world.Options.DigestEvery,
             Snapshots = _world.Options.Snapshots,
         };
@@ -222,7 +226,7 @@ internal sealed class ByzantineReplica : IDisposable
         Directory = "simulated",
         Listen = new IPEndPoint(IPAddress.Loopback, 0),
         Peers = [.. _world.Ids.Where(id => id != Id).Select(static id => new Peer(id, new(IPAddress.Loopback, 0)))],
-        ProposalTimeout = TimeSpan.FromSeconds(3),
+        ProposalTimeout = TimeSpan.FromSeconds(_world.Options.HasDefaultLimits ? 10 : 3),
         ScrubBytesPerSecond = _world.Options.ScrubBytesPerSecond,
         ScrubEvery = TimeSpan.FromSeconds(3),
         Log = line => _world.Trace.Say(_world.Now, Address, line),

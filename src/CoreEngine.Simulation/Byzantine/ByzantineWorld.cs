@@ -145,15 +145,17 @@ internal sealed class ByzantineWorld : IDisposable
         }
     }
 
-    private void Step(long limit)
+    internal void Step(long limit)
     {
         long next = _timers.TryPeek(out _, out (long Time, long) due) ? long.Min(limit, due.Time) : limit;
+        next = long.Min(next, Network.Real?.NextInstant ?? long.MaxValue);
         foreach (ByzantineReplica replica in Replicas)
         {
             next = long.Min(next, replica.NextInstant);
         }
 
         (_stepsAtInstant, Now) = next > Now ? (0, next) : (_stepsAtInstant + 1, Now);
+        Network.Real?.Turn();
         while (_timers.TryPeek(out _, out due) && due.Time <= Now)
         {
             _timers.Dequeue()();

@@ -1,3 +1,4 @@
+using System;
 using System.Buffers.Binary;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -23,13 +24,19 @@ internal sealed class CheckedClients(ByzantineWorld world)
     internal Task<Receipt> WriteAsync(ByzantineReplica replica, int padding = 0) =>
         WriteAsync(replica, NextValue(), default, padding);
 
+    /// <summary>Proposes a new command that ends with the given bytes.</summary>
+    internal Task<Receipt> WriteAsync(ByzantineReplica replica, ReadOnlySpan<byte> padding) =>
+        ProposeAsync(replica, CommandEnvelope.Seal(NextValue(), padding), default);
+
     /// <param name="identity">A session sequence or key, under which the command may be sent repeatedly.</param>
-    internal async Task<Receipt> WriteAsync(
-        ByzantineReplica replica, ulong value, EntryIdentity identity, int padding = 0)
+    internal Task<Receipt> WriteAsync(ByzantineReplica replica, ulong value, EntryIdentity identity, int padding = 0) =>
+        ProposeAsync(replica, CommandEnvelope.Seal(value, new byte[padding]), identity);
+
+    private async Task<Receipt> ProposeAsync(ByzantineReplica replica, byte[] command, EntryIdentity identity)
     {
         // A retry takes effect with the first attempt, which may have been applied already.
+        ulong value = CommandEnvelope.ValueOf(command);
         int floor = world.History.PositionOf(value) < 0 ? _observed : 0;
-        byte[] command = CommandEnvelope.Seal(value, new byte[padding]);
         byte[] reply = new byte[sizeof(long)];
         bool isPlain = identity == default;
         var terms = new ProposalTerms(identity, IsRetried: identity.Kind == EntryFlags.Session);

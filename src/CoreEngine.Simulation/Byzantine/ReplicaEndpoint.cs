@@ -34,6 +34,12 @@ internal sealed class ReplicaEndpoint(ByzantineWorld world, ByzantineReplica rep
         var frame = new Frame(header with { To = peer }, [.. body, .. records]);
         Settings = frame.Type == MessageType.HotStuffStatus ? header.Correlation : Settings;
         world.Signatures.Sent(replica, frame);
+        if (world.Network.Real is not null)
+        {
+            // Real links have no twins and carry no lies.
+            return _inner.TrySend(peer, lane, header, body, records);
+        }
+
         if ((replica.Outgoing is { } filter ? filter(frame) : frame) is { } sent)
         {
             Send(sent, isLie: sent != frame);

@@ -47,7 +47,10 @@ internal static class ConfigurationRule
                 continue;
             }
 
-            peers[i] = new Progress(state.Options.InflightMessagesMax, state.Options.InflightBytesMax);
+            peers[i] = new Progress(
+                state.Options.InflightMessagesMax,
+                state.Options.InflightBytesMax,
+                state.Options.Paths.Of(member.Replica));
             peers[i].Reset(state.LastIndex + 1, state.NowNs);
         }
 

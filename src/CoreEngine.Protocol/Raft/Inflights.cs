@@ -33,9 +33,10 @@ internal sealed class Inflights(int messagesMax, int bytesMax)
         _bytes += bytes;
     }
 
-    /// <summary>Removes the messages acknowledged up to <paramref name="index"/>.</summary>
-    internal void FreeThrough(ulong index)
+    /// <summary>Removes the messages acknowledged up to <paramref name="index"/>, and returns their size.</summary>
+    internal long FreeThrough(ulong index)
     {
+        long before = _bytes;
         while (Count > 0 && _ring[_head].Last <= index)
         {
             _bytes -= _ring[_head].Bytes;
@@ -44,6 +45,7 @@ internal sealed class Inflights(int messagesMax, int bytesMax)
         }
 
         Invariant.Holds(_bytes >= 0);
+        return before - _bytes;
     }
 
     internal void Clear()

@@ -19,10 +19,15 @@ internal enum ProgressState : byte
 }
 
 /// <summary>The leader's view of one follower (Raft paper, figure 2). Times are monotonic.</summary>
-internal sealed class Progress(int messagesMax, int bytesMax)
+internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
 {
     /// <summary>Appends sent but not yet acknowledged as durable. Empty in Probe and Snapshot.</summary>
     internal readonly Inflights Inflights = new(messagesMax, bytesMax);
+
+    internal PeerPath Path => path;
+
+    /// <inheritdoc cref="PeerPath.RoundTripNs"/>
+    internal long RoundTripNs => path.RoundTripNs;
 
     /// <summary>Probe at the start of each leadership.</summary>
     internal ProgressState State { get; private set; }
@@ -190,7 +195,7 @@ internal sealed class Progress(int messagesMax, int bytesMax)
 
         Match = durable;
         Next = ulong.Max(Next, durable + 1);
-        Inflights.FreeThrough(durable);
+        path.Delivered(Inflights.FreeThrough(durable), nowNs);
         return true;
     }
 }

@@ -42,6 +42,13 @@ internal sealed record RaftOptions
     /// <summary>This replica's incarnation, from its superblock; not 0.</summary>
     internal required ulong Incarnation { get; init; }
 
+    /// <summary>What the shard has measured of the paths to its peers.</summary>
+    internal PeerPaths Paths
+    {
+        get => field ??= new();
+        init;
+    }
+
     internal long HeartbeatNs { get; init; } = 50 * NsPerMs;
 
     internal long ElectionMinNs { get; init; } = 300 * NsPerMs;

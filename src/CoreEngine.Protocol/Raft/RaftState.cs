@@ -320,6 +320,21 @@ internal sealed class RaftState
     /// </summary>
     internal bool HasCommittedInTerm => CommitProof.IsValid && Log.TermAt(CommitIndex) == Term;
 
+    /// <summary>The longest measured round trip to a voter; 0 if none is known.</summary>
+    internal long RoundTripNs
+    {
+        get
+        {
+            long longest = 0;
+            for (int i = 0; i < Peers.Length; i++)
+            {
+                longest = Quorum.IsVoter(i) ? long.Max(longest, Peers[i].RoundTripNs) : longest;
+            }
+
+            return longest;
+        }
+    }
+
     /// <summary>This replica's bit in a member mask; 0 if it is not a member.</summary>
     internal ulong SelfBit => Self < 0 ? 0 : 1UL << Self;
 

@@ -6,6 +6,7 @@ using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
+using CoreEngine.Protocol;
 using CoreEngine.Telemetry;
 using CoreEngine.Threading;
 
@@ -50,6 +51,9 @@ internal sealed class ShardContext
 
     /// <summary>The links to peers. Frames may be lost, and are sure to leave only after a flush.</summary>
     internal ITransport Transport { get; }
+
+    /// <summary>The measured round trip and delivery rate to each peer.</summary>
+    internal PeerPaths Paths { get; } = new();
 
     /// <summary>The write-ahead log that all groups of the shard share.</summary>
     internal SegmentedLog Log { get; }

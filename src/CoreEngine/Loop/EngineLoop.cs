@@ -80,7 +80,7 @@ internal sealed class EngineLoop
 
     internal PeerConnections PeerConnections { get; }
 
-    /// <summary>Null in the simulator.</summary>
+    /// <summary>Null in a simulation whose links have no round trip to measure.</summary>
     internal PeerMonitor? PeerMonitor { get; set; }
 
     /// <summary>Keeps frames from reaching a group that the sender knows under another identity.</summary>

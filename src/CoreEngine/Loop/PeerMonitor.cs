@@ -9,13 +9,19 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Loop;
 
-/// <summary>Tracks which peers a shard hears from, for status reports. No protocol depends on it.</summary>
+/// <summary>Tracks which peers a shard hears from, for status reports, and measures their round trips.</summary>
 /// <remarks>Followers and idle groups exchange nothing, so each link gets a keep-alive: a call credit of zero, which
-/// older builds ignore. It needs no deadline, because the shard turns at least once a second.</remarks>
+/// older builds ignore. Its term field holds the sender's time, which the peer echoes. It needs no deadline, because
+/// the shard turns at least once a second.</remarks>
 internal sealed class PeerMonitor(ShardContext shard) : IShardService
 {
     private const long PeriodNs = 500_000_000;
     private const long SilenceNs = 3_000_000_000;
+    private const ushort Ping = 1;
+    private const ushort Echo = 2;
+
+    /// <summary>A new connection is pinged back to back this often, to fill the estimator.</summary>
+    private const int FirstPings = 3;
 
     private readonly Contact _noContact = new(0) { ContactNs = shard.FreshNow() };
     private Contact[] _contacts = [];
@@ -26,7 +32,10 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         if (change.Connected)
         {
             _contacts = Find(change.Peer) is null ? [.. _contacts, new(change.Peer)] : _contacts;
-            Find(change.Peer)!.RecordContact(shard.Now);
+            Contact contact = Find(change.Peer)!;
+            contact.RecordContact(shard.Now);
+            (contact.EchoedNs, contact.PingsOwed) = (shard.Now - 1, FirstPings - 1);
+            Send(change.Peer, Ping, (ulong)shard.Now);
         }
 
         Find(change.Peer)?.IsConnected = change.Connected;
@@ -37,8 +46,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         foreach (Contact contact in shard.Now < _nextNs ? [] : _contacts)
         {
             _nextNs = shard.Now + PeriodNs;
-            var header = new FrameHeader((byte)MessageType.Call, 0, 0, shard.Replica, contact.Replica, 0, 0, 0);
-            shard.FlushNeeded |= shard.Transport.TrySend(header.To, Lane.Control, header, CallBody.Credit, default);
+            Send(contact.Replica, Ping, (ulong)shard.Now);
         }
 
         return false;
@@ -47,8 +55,23 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     /// <summary>Records any frame. Returns true if it is only a keep-alive.</summary>
     internal bool Absorb(in FrameHeader header)
     {
-        Find(header.From)?.RecordContact(shard.Now);
-        return header is { Type: (byte)MessageType.Call, Sequence: 0, Correlation: 0 };
+        Contact? contact = Find(header.From);
+        contact?.RecordContact(shard.Now);
+        if (header is not { Type: (byte)MessageType.Call, Sequence: 0, Correlation: 0 })
+        {
+            return false;
+        }
+
+        if (header.Flags == Ping)
+        {
+            Send(header.From, Echo, header.Term);
+        }
+        else if (header.Flags == Echo && contact is not null)
+        {
+            Measure(contact, header.Term);
+        }
+
+        return true;
     }
 
     /// <summary>Any thread.</summary>
@@ -91,6 +114,28 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
             member.Replica == shard.Replica ? group.Fault is null : StatusOf(member.Replica).IsReachable;
     }
 
+    private void Measure(Contact contact, ulong sentNs)
+    {
+        if (sentNs > (ulong)shard.Now || (long)sentNs <= contact.EchoedNs)
+        {
+            return;
+        }
+
+        contact.EchoedNs = (long)sentNs;
+        shard.Paths.Of(contact.Replica).RecordRoundTrip(shard.Now - contact.EchoedNs);
+        if (contact.PingsOwed > 0)
+        {
+            contact.PingsOwed--;
+            Send(contact.Replica, Ping, (ulong)shard.Now);
+        }
+    }
+
+    private void Send(uint replica, ushort kind, ulong sentNs)
+    {
+        var header = new FrameHeader((byte)MessageType.Call, kind, 0, shard.Replica, replica, sentNs, 0, 0);
+        shard.FlushNeeded |= shard.Transport.TrySend(replica, Lane.Control, header, CallBody.Credit, default);
+    }
+
     private Contact? Find(uint replica)
     {
         foreach (Contact contact in _contacts)
@@ -110,6 +155,10 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         internal long ContactNs;
         internal long UpNs;
         internal bool IsConnected;
+
+        /// <summary>When the newest ping that the peer has echoed was sent.</summary>
+        internal long EchoedNs;
+        internal int PingsOwed;
 
         internal bool IsReachable(long nowNs) => IsConnected && nowNs - ContactNs < SilenceNs;
 

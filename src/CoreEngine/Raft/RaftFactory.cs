@@ -48,6 +48,7 @@ internal sealed class RaftFactory : IProtocolFactory
             Backup = RestorePoint.Of(recovered.Snapshot) is { } point && point.Incarnation == incarnation
                 ? point.Backup | 1
                 : 0,
+            Paths = loop.Shard.Paths,
             HeartbeatNs = Nanoseconds(loop.Shard.Options.Heartbeat),
             NoticeDelayNs = NoticeDelayNs(loop.Shard.Options, options),
             ElectionMinNs = Nanoseconds(loop.Shard.Options.ElectionMin),

@@ -42,6 +42,9 @@ internal enum EntrySource : byte
 
     /// <summary>This replica's own buffer, which the loop has filled from disk for a repair request.</summary>
     OwnWindow,
+
+    /// <summary>No entries, but the message must not overtake those sent before it.</summary>
+    AfterEntries,
 }
 
 /// <summary>A message to send. It refers to entries by index; the loop copies their bytes when it sends.</summary>

@@ -16,6 +16,7 @@ internal static class Durability
     internal static void WriteHardState(RaftState state, Outputs outputs)
     {
         state.HardStateTicket = state.NextTicket++;
+        state.HardStateNs = state.NowNs;
         Measure(state, state.HardStateTicket);
         outputs.Write(new PersistItem(
             PersistKind.HardState, state.HardStateTicket, state.Term, state.Vote, state.CommitIndex, 0, 0));
@@ -75,6 +76,11 @@ internal static class Durability
         if (ticket <= state.DurableTicket)
         {
             return;
+        }
+
+        if (state.DurableTicket < state.HardStateTicket && state.HardStateTicket <= ticket)
+        {
+            ElectionTimer.OnHardStateDurable(state);
         }
 
         state.DurableTicket = ticket;

@@ -70,6 +70,8 @@ internal static class Election
         if (granted)
         {
             reply.Header = reply.Header with { Term = term };
+            YieldToBetterRival(state, message.Header.From, body);
+            ElectionTimer.OnPreVoteGranted(state, message.Header.From);
         }
         else if (!IsUpToDate(state, body))
         {
@@ -98,6 +100,12 @@ internal static class Election
         }
 
         bool isCurrent = state.Role == Role.PreCandidate && message.Header.Sequence == state.Campaign;
+        if (!isCurrent && body.Granted && state.Role == Role.PreCandidate)
+        {
+            // The grant took longer than the timeout.
+            ElectionTimer.CountElection(state);
+        }
+
         if (!isCurrent || !body.Granted || message.Header.Term != state.Term + 1)
         {
             return ReceiveResult.Stale;
@@ -239,15 +247,22 @@ internal static class Election
     }
 
     /// <summary>Restarts the election timer with a new random timeout.</summary>
-    internal static void RestartTimer(RaftState state) => RestartTimer(state, state.NowNs);
+    internal static void RestartTimer(RaftState state) => ElectionTimer.Restart(state, state.NowNs);
 
-    /// <summary>Restarts the election timer from the time of a tick that is about to happen.</summary>
-    internal static void RestartTimer(RaftState state, long nowNs)
+    /// <summary>Of two replicas that ask for pre-votes at once, one withdraws, or they would split the vote.</summary>
+    private static void YieldToBetterRival(RaftState state, uint rival, in VoteRequestBody body)
     {
-        Invariant.Holds(nowNs >= state.NowNs);
-        state.TrustsLeaderNode = false;
-        state.ElectionTimeoutNs = state.Random.Between(state.Options.ElectionMinNs, state.Options.ElectionMaxNs);
-        state.ElectionDeadlineNs = nowNs + state.ElectionTimeoutNs + state.PriorityDelayNs;
+        bool hasSameLog = body.LastTerm == state.Log.LastTerm && body.LastIndex == state.LastIndex;
+        if (state.Role != Role.PreCandidate || state.Configuration.Find(rival) is not { } other || state.Self < 0)
+        {
+            return;
+        }
+
+        byte priority = state.Configuration.Members[state.Self].Priority;
+        if (!hasSameLog || (other.Priority == priority ? rival < state.Options.Replica : other.Priority > priority))
+        {
+            state.Role = Role.Follower;
+        }
     }
 
     private static bool IsLeaderAlive(RaftState state) =>
@@ -292,6 +307,7 @@ internal static class Election
 
     private static void EnterTerm(RaftState state, ulong term, uint vote)
     {
+        ElectionTimer.CountElection(state);
         state.Term = term;
         state.Vote = vote;
         state.Leader = 0;
@@ -332,6 +348,7 @@ internal static class Election
             state.Term,
             state.Options.Replica,
             state.Grants);
+        state.ElectionsWithoutLeader = 0;
         state.Round = 0;
         state.RoundTurn = 0;
         state.HeartbeatDeadlineNs = state.NowNs + state.Options.HeartbeatNs;

@@ -127,7 +127,7 @@ internal static class FollowerAppend
         state.IsQuiescent = false;
         state.TrustsLeaderNode = false;
         state.MayBeTrusted = false;
-        state.ElectionDeadlineNs = state.NowNs + state.ElectionTimeoutNs + state.PriorityDelayNs;
+        ElectionTimer.OnLeaderHeard(state);
         state.RoundSeen = header.Type == MessageType.AppendEntries
             ? ulong.Max(state.RoundSeen, header.Sequence)
             : state.RoundSeen;

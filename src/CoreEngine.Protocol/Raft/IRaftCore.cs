@@ -68,6 +68,9 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     /// <param name="wasLost">Whether the node was silent or restarted since the last report.</param>
     void PeerChanged(uint peer, PeerLiveness level, bool wasLost);
 
+    /// <summary>Reports that the transport did not accept an append that begins with this entry.</summary>
+    void AppendRefused(uint peer, ulong first);
+
     /// <summary>Asks for an on-demand feature level. The leader enters it once all members support it.</summary>
     void RequestLevel(int level);
 

@@ -17,7 +17,7 @@ internal sealed class Inflights(int messagesMax, int bytesMax)
     /// <summary>
     /// Whether another message may be sent under an additional byte limit. True if the window is empty.
     /// </summary>
-    internal bool HasSpace(int creditBytes) => !IsFull && (Count == 0 || _bytes < creditBytes);
+    internal bool HasSpace(long creditBytes) => !IsFull && (Count == 0 || _bytes < creditBytes);
 
     /// <summary>Records a message with entries up to <paramref name="last"/>.</summary>
     internal void Add(ulong last, int bytes)
@@ -46,6 +46,16 @@ internal sealed class Inflights(int messagesMax, int bytesMax)
 
         Invariant.Holds(_bytes >= 0);
         return before - _bytes;
+    }
+
+    /// <summary>Removes the newest messages, back to the one that holds <paramref name="index"/>.</summary>
+    internal void RemoveFrom(ulong index)
+    {
+        while (Count > 0 && _ring[(_head + Count - 1) % _ring.Length] is var newest && newest.Last >= index)
+        {
+            _bytes -= newest.Bytes;
+            Count--;
+        }
     }
 
     internal void Clear()

@@ -21,6 +21,17 @@ internal enum ProgressState : byte
 /// <summary>The leader's view of one follower (Raft paper, figure 2). Times are monotonic.</summary>
 internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
 {
+    /// <summary>A group that has the link to itself may queue this long a time's worth of entries.</summary>
+    private const long QueueNs = 500_000_000;
+    private const int WindowBytesMin = 1024 * 1024;
+
+    /// <summary>On a shorter path a group's share is enough, and keeps the other groups' latency low.</summary>
+    private const long LongPathNs = 10_000_000;
+
+    /// <summary>The last entry and the size of the probe in flight; 0 unless it has entries.</summary>
+    private ulong _probeLast;
+    private int _probeBytes;
+
     /// <summary>Appends sent but not yet acknowledged as durable. Empty in Probe and Snapshot.</summary>
     internal readonly Inflights Inflights = new(messagesMax, bytesMax);
 
@@ -43,6 +54,12 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
 
     /// <summary>When <see cref="Received"/> last changed or sending resumed. Used to detect lost appends.</summary>
     internal long ReceivedMovedNs { get; private set; }
+
+    /// <summary>When the leader last checked whether its appends were lost.</summary>
+    internal long CheckedNs;
+
+    /// <summary>The transport has refused an append since the follower's last reply.</summary>
+    internal bool IsLinkFull;
 
     /// <summary>In Probe: the single append is in flight.</summary>
     internal bool IsProbeSent;
@@ -93,6 +110,26 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>The term in which that read was requested. In a later term its result is discarded.</summary>
     internal ulong LoadTerm;
 
+    /// <summary>When appends that the follower has not reported are next checked for loss.</summary>
+    internal long CheckDueNs(long timeoutNs) => long.Max(ReceivedMovedNs, CheckedNs) + timeoutNs + RoundTripNs;
+
+    /// <summary>Whether the window has space: twice what the path delivers until an append is acknowledged.</summary>
+    /// <remarks>So a window that limits the rate doubles, and the queue on a slow link stays short.</remarks>
+    /// <param name="shareBytes">The least window; <see cref="int.MaxValue"/> if no other group sends.</param>
+    internal bool HasSpace(int shareBytes)
+    {
+        bool isAlone = shareBytes == int.MaxValue;
+        if (IsLinkFull || Inflights.HasSpace(isAlone ? WindowBytesMin : shareBytes))
+        {
+            return !IsLinkFull;
+        }
+
+        // An append waits for the follower's write in flight, then for its own.
+        long delayNs = RoundTripNs + (2 * 1000L * FlushMicros);
+        long spanNs = isAlone ? (2 * delayNs) + QueueNs : delayNs >= LongPathNs ? 2 * delayNs : 0;
+        return Inflights.HasSpace(path.BytesIn(spanNs));
+    }
+
     /// <summary>Starts a new leadership, assuming that the follower has everything before the given index.</summary>
     internal void Reset(ulong next, long nowNs)
     {
@@ -123,7 +160,20 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
         Received = ulong.Min(Received, next - 1);
         ReceivedMovedNs = nowNs;
         IsProbeSent = false;
+        IsLinkFull = false;
+        _probeLast = 0;
         Inflights.Clear();
+    }
+
+    /// <summary>Starts pipelining after the probe, whose entries a heartbeat may have overtaken.</summary>
+    internal void EndProbe(ulong held)
+    {
+        Invariant.Holds(State == ProgressState.Probe);
+        BecomeReplicate(ulong.Max(held, _probeLast) + 1);
+        if (_probeLast > held)
+        {
+            Inflights.Add(_probeLast, _probeBytes);
+        }
     }
 
     /// <summary>
@@ -169,13 +219,25 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
 
         if (State == ProgressState.Probe)
         {
-            IsProbeSent = true;
+            (IsProbeSent, _probeLast, _probeBytes) = (true, last, bytes);
             return;
         }
 
         Invariant.Holds(last >= Next);
         Inflights.Add(last, bytes);
         Next = last + 1;
+    }
+
+    /// <summary>Undoes <see cref="Sent"/> for the entries from <paramref name="first"/> on.</summary>
+    internal void Unsent(ulong first)
+    {
+        _probeLast = 0;
+        if (State is ProgressState.Replicate or ProgressState.Loading && first < Next)
+        {
+            IsLinkFull = true;
+            Next = ulong.Max(first, Match + 1);
+            Inflights.RemoveFrom(first);
+        }
     }
 
     /// <summary>Records an acknowledgement. Returns true if the match index increased.</summary>

@@ -120,6 +120,28 @@ internal static class Quiescence
         }
     }
 
+    /// <summary>
+    /// Follower: asks a quiescent leader for heartbeats before it forwards proposals, which may take longer than an
+    /// election timeout to arrive.
+    /// </summary>
+    internal static void WakeLeader(RaftState state, Outputs outputs)
+    {
+        if (state.IsQuiescent && state.Role != Role.Leader && state.Leader != 0)
+        {
+            Send(state, state.Leader, QuiesceKind.Wake, 0, outputs);
+        }
+    }
+
+    /// <summary>Follower: gives up a distant leader whose connection has ended.</summary>
+    internal static void OnLinkLost(RaftState state, int member)
+    {
+        if (state.Role != Role.Leader && state.Leader == state.Quorum.ReplicaAt(member)
+            && ElectionTimer.OutlastsTimeout(state.Peers[member].RoundTripNs, state.Options.ElectionMinNs))
+        {
+            LoseLeader(state);
+        }
+    }
+
     /// <summary>Wakes the group if an incoming message requires it. Called before the message is handled.</summary>
     internal static void OnReceive(RaftState state, int member, in MessageHeader header)
     {
@@ -158,11 +180,15 @@ internal static class Quiescence
             case QuiesceKind.Request:
                 return OnRequest(state, member, header, outputs);
             case QuiesceKind.Agree:
-                return OnAgree(state, member, header, body);
+                return OnAgree(state, member, header, body, outputs);
             default:
                 if (Trusts(state, header.From))
                 {
                     LoseLeader(state);
+                }
+                else if (state.Role == Role.Leader)
+                {
+                    Touch(state);
                 }
 
                 return ReceiveResult.Accepted;
@@ -252,7 +278,7 @@ internal static class Quiescence
 
         state.LeaderContactNs = state.NowNs;
         state.TrustsLeaderNode = false;
-        state.ElectionDeadlineNs = state.NowNs + state.ElectionTimeoutNs;
+        ElectionTimer.OnLeaderHeard(state);
         bool hasAll = header.Sequence == state.LastIndex
             && state.CommitIndex == state.LastIndex
             && state.Matched == state.LastIndex
@@ -271,7 +297,8 @@ internal static class Quiescence
         return ReceiveResult.Accepted;
     }
 
-    private static ReceiveResult OnAgree(RaftState state, int member, in MessageHeader header, in QuiesceBody body)
+    private static ReceiveResult OnAgree(
+        RaftState state, int member, in MessageHeader header, in QuiesceBody body, Outputs outputs)
     {
         if (state.Role != Role.Leader)
         {
@@ -290,6 +317,12 @@ internal static class Quiescence
         if (!isIdle)
         {
             return ReceiveResult.Stale;
+        }
+
+        if (!state.WasQuiesceRequested && !HasAgreed(state, peer))
+        {
+            // A heartbeat has followed the request, and wakes the follower. The last word must be a request.
+            Send(state, header.From, QuiesceKind.Request, state.LastIndex, outputs);
         }
 
         peer.AgreedAt = header.Sequence;

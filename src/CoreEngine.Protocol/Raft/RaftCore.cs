@@ -106,7 +106,7 @@ internal sealed class RaftCore : IRaftCore
         && !_state.IsAlone;
 
     /// <inheritdoc/>
-    public void HoldCampaign(long monotonicNs) => Election.RestartTimer(_state, monotonicNs);
+    public void HoldCampaign(long monotonicNs) => ElectionTimer.Restart(_state, monotonicNs);
 
     /// <inheritdoc/>
     public void ReportLoad(bool isCrowded, long noticeDelayNs) =>
@@ -124,6 +124,7 @@ internal sealed class RaftCore : IRaftCore
     /// <inheritdoc/>
     public ProposeResult Propose(ProposalReader proposals, Outputs outputs)
     {
+        Quiescence.WakeLeader(_state, outputs);
         Quiescence.Touch(_state);
         return Replication.Propose(_state, proposals, outputs);
     }
@@ -327,9 +328,13 @@ internal sealed class RaftCore : IRaftCore
             if (!connected)
             {
                 LeaderTransfer.OnLinkLost(_state, peer, outputs);
+                Quiescence.OnLinkLost(_state, member);
             }
         }
     }
+
+    /// <inheritdoc/>
+    public void AppendRefused(uint peer, ulong first) => Replication.OnRefused(_state, peer, first);
 
     /// <inheritdoc/>
     public void PeerChanged(uint peer, PeerLiveness level, bool wasLost) =>
@@ -398,7 +403,11 @@ internal sealed class RaftCore : IRaftCore
         }
 
         bool mayLead = ConfigurationRule.MayCampaign(_state) && CorruptionRules.MayLead(_state);
-        if (mayLead && DiskStepDown.MayCampaign(_state))
+        if (ElectionTimer.WaitsForVote(_state))
+        {
+            _state.ElectionDeadlineNs = _state.NowNs + _state.Options.HeartbeatNs;
+        }
+        else if (mayLead && DiskStepDown.MayCampaign(_state))
         {
             Election.StartPreVote(_state, outputs);
         }

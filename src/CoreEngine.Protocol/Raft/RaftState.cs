@@ -93,6 +93,16 @@ internal sealed class RaftState
     /// <summary>When a replica that is neither leader nor quiescent starts a pre-vote.</summary>
     internal long ElectionDeadlineNs;
 
+    /// <summary>The elections since a leader was last known, up to the number that lengthens the timeout.</summary>
+    internal int ElectionsWithoutLeader;
+
+    /// <summary>The deadline has been moved for another replica's campaign since the timer restarted.</summary>
+    internal bool HasDeferredCampaign;
+
+    /// <summary>When term and vote were last written, and how long the last completed such write took.</summary>
+    internal long HardStateNs;
+    internal long VoteWriteNs;
+
     /// <summary>Added to the election timeout; see <see cref="ElectionPriority"/>.</summary>
     internal long PriorityDelayNs;
 
@@ -283,7 +293,7 @@ internal sealed class RaftState
     /// <summary>Each initial member's digest of the incarnations that it knows; 0 until it knows all.</summary>
     internal uint[]? IncarnationDigests;
 
-    /// <summary>The current limit on entry bytes in flight per follower, in addition to the configured one.</summary>
+    /// <summary>The group's share of each link; see <see cref="Progress.HasSpace"/>.</summary>
     internal int InflightCreditBytes = int.MaxValue;
 
     /// <summary>Another member has completed bootstrap, so only incarnations from such members count.</summary>

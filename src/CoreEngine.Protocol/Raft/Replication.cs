@@ -110,7 +110,7 @@ internal static class Replication
 
         while (peer.State == ProgressState.Replicate
             && peer.Next <= state.LastIndex
-            && peer.Inflights.HasSpace(state.InflightCreditBytes))
+            && peer.HasSpace(state.InflightCreditBytes))
         {
             if (!TrySendEntries(state, member, outputs))
             {
@@ -130,13 +130,15 @@ internal static class Replication
                 continue;
             }
 
-            // A full link drops messages silently. If the follower makes no progress, probe from its last position.
             bool isStuck = peer.State == ProgressState.Replicate
                 && peer.Received + 1 < peer.Next
-                && state.NowNs - peer.ReceivedMovedNs >= state.Options.ElectionMinNs;
+                && state.NowNs >= peer.CheckDueNs(state.Options.ElectionMinNs)
+                && !SnapshotRule.NeedsSnapshot(state, peer);
             if (isStuck)
             {
-                peer.BecomeProbe(ulong.Max(peer.Match, peer.Received) + 1, state.NowNs);
+                // The appends may be slow or lost. An empty one after them is rejected only if they are lost.
+                peer.CheckedNs = state.NowNs;
+                SendAppend(state, i, peer.Next, 0, EntrySource.AfterEntries, outputs);
             }
 
             SendEmpty(state, i, outputs);
@@ -200,6 +202,7 @@ internal static class Replication
 
         peer.Incarnation = body.Incarnation;
         peer.ContactNs = state.NowNs;
+        peer.IsLinkFull = false;
         peer.FlushMicros = body.FlushMicros;
         peer.Level = (int)ulong.Min(header.Correlation, int.MaxValue);
         peer.AcceptsSlowHeartbeats = state.IsCrowded && (header.Flags & SlowHeartbeats.Flag) != 0;
@@ -268,9 +271,9 @@ internal static class Replication
     private static void Advance(RaftState state, Progress peer, ulong received)
     {
         ulong held = ulong.Max(peer.Match, received);
-        if (peer.State == ProgressState.Probe)
+        if (peer.State == ProgressState.Probe && held + 1 >= peer.Next)
         {
-            peer.BecomeReplicate(held + 1);
+            peer.EndProbe(held);
         }
         else if (peer.State == ProgressState.Snapshot && peer.Match >= state.Log.BaseIndex)
         {
@@ -358,12 +361,21 @@ internal static class Replication
         peer.Level = connected ? peer.Level : 0;
         SlowHeartbeats.End(state, peer, state.NowNs);
 
-        // A member that has not replied in this term has Match 0. Probe at the log's base before concluding that it
-        // needs a snapshot (the cliff theorem).
-        peer.BecomeProbe(ulong.Max(peer.Match, state.Log.BaseIndex) + 1, state.NowNs);
+        // What the member holds is unknown, so probe at the end. Its rejection says where its log ends.
+        peer.BecomeProbe(state.LastIndex + 1, state.NowNs);
         if (connected)
         {
             Pump(state, member, outputs);
+        }
+    }
+
+    /// <summary>Takes back an append that the transport refused. It is sent after the follower's next reply.</summary>
+    internal static void OnRefused(RaftState state, uint replica, ulong first)
+    {
+        int member = state.Quorum.IndexOf(replica);
+        if (state.Role == Role.Leader && member >= 0)
+        {
+            state.Peers[member].Unsent(first);
         }
     }
 

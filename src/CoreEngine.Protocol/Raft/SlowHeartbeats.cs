@@ -131,7 +131,7 @@ internal static class SlowHeartbeats
             due = long.Min(due, peer.ContactNs + (Factor * state.Options.HeartbeatNs));
             if (peer.Match < state.LastIndex)
             {
-                due = long.Min(due, peer.ReceivedMovedNs + state.Options.ElectionMinNs);
+                due = long.Min(due, peer.CheckDueNs(state.Options.ElectionMinNs));
             }
         }
 

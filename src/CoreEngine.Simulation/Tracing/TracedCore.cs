@@ -122,6 +122,9 @@ internal sealed class TracedCore : IRaftCore
 
     public void ReportCredit(int inflightBytes) => _core.ReportCredit(inflightBytes);
 
+    /// <inheritdoc/>
+    public void AppendRefused(uint peer, ulong first) => _core.AppendRefused(peer, first);
+
     public void ReportSpace(bool hasSpace) => _core.ReportSpace(hasSpace);
 
     public void Applied(ulong index, Outputs outputs) => _core.Applied(index, outputs);

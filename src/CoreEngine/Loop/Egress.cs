@@ -14,9 +14,16 @@ internal static class Egress
     /// <summary>Sends the messages that may leave now, and holds those that must wait for an fsync.</summary>
     internal static bool Send(ShardContext shard, GroupRuntime group)
     {
+        // After a refused frame of entries, the peer could only reject the following ones.
+        ulong refused = 0;
         foreach (ref readonly OutboundMessage message in group.Outputs.SendNow)
         {
-            Send(shard, group, message);
+            ulong peer = message.Source == EntrySource.None ? 0 : 1UL << (int)(message.Header.To % 64);
+            if ((refused & peer) != 0 || !Send(shard, group, message))
+            {
+                refused |= peer;
+                group.Driver.Refused(message);
+            }
         }
 
         ReadOnlySpan<OutboundMessage> after = group.Outputs.SendAfterDurable;
@@ -29,7 +36,7 @@ internal static class Egress
     }
 
     /// <summary>Sends one message, or drops and counts it if the link is full. The protocol retries.</summary>
-    internal static void Send(ShardContext shard, GroupRuntime group, in OutboundMessage message)
+    internal static bool Send(ShardContext shard, GroupRuntime group, in OutboundMessage message)
     {
         ReadOnlySpan<byte> entries = EntriesOf(group, message);
         MessageHeader header = message.Header;
@@ -43,8 +50,8 @@ internal static class Egress
             header.Sequence,
             GroupIdentity.IsCarriedBy(header.Type) ? group.IdentityHash : header.Correlation);
         ReadOnlySpan<byte> body = message.Body;
-        Lane lane = entries.IsEmpty ? Lane.Control : Lane.Bulk;
-        _ = shard.TrySend(lane, frame, body[..message.BodyLength], entries);
+        Lane lane = message.Source == EntrySource.None ? Lane.Control : Lane.Bulk;
+        return shard.TrySend(lane, frame, body[..message.BodyLength], entries);
     }
 
     private static ReadOnlySpan<byte> EntriesOf(GroupRuntime group, in OutboundMessage message)

@@ -55,6 +55,11 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     {
     }
 
+    /// <summary>The transport has not accepted one of the core's messages.</summary>
+    void Refused(in OutboundMessage message)
+    {
+    }
+
     /// <summary>Runs before the core's tick.</summary>
     void BeginTurn()
     {

@@ -15,9 +15,9 @@ namespace CoreEngine.Raft;
 /// </summary>
 /// <remarks>
 /// A heartbeat carries the sender's boot ID and round, and echoes the newest round received from the addressee. A node
-/// is silent after the minimum election timeout without one, and has restarted if its boot ID changes. A group learns
-/// of a change on its next turn. Idle groups are visited at the rate at which they could elect leaders, so most never
-/// notice a short silence. Shard's thread only.
+/// is silent after the minimum election timeout and a round trip without one, and has restarted if its boot ID changes.
+/// A group learns of a change on its next turn. Idle groups are visited at the rate at which they could elect leaders,
+/// so most never notice a short silence. Shard's thread only.
 /// </remarks>
 internal sealed class NodeLiveness : IShardService, IPeerObserver
 {
@@ -187,6 +187,20 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         return ReceiveResult.Accepted;
     }
 
+    /// <summary>A distant node whose connection has ended is silent at once: it cannot be back in time.</summary>
+    public void LinkChanged(in LinkEvent change)
+    {
+        if (IsOn && !change.Connected && Find(change.Peer) is { } node
+            && ElectionTimer.OutlastsTimeout(_loop.Shard.Paths.RoundTripNs(node.Replica), _timeoutNs))
+        {
+            node.ContactNs = _loop.Shard.Now - (_timeoutNs + PeerPath.RoundTripNsMax);
+            UpdateLiveness(node, hasRestarted: false);
+        }
+    }
+
+    /// <summary>A lost packet delays the heartbeats after it by a round trip.</summary>
+    private long TimeoutOf(Node node) => _timeoutNs + _loop.Shard.Paths.RoundTripNs(node.Replica);
+
     private Node? Find(uint replica)
     {
         foreach (Node known in _nodes)
@@ -244,8 +258,9 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
     private void UpdateLiveness(Node node, bool hasRestarted)
     {
-        bool isReceived = _loop.Shard.Now - node.ContactNs < _timeoutNs;
-        bool isEchoed = _loop.Shard.Now - node.EchoedNs < _timeoutNs;
+        long timeoutNs = TimeoutOf(node);
+        bool isReceived = _loop.Shard.Now - node.ContactNs < timeoutNs;
+        bool isEchoed = _loop.Shard.Now - node.EchoedNs < timeoutNs;
         PeerLiveness level = !isReceived ? PeerLiveness.Silent : isEchoed ? PeerLiveness.Alive : PeerLiveness.OneWay;
         if (level == node.Level && !hasRestarted)
         {

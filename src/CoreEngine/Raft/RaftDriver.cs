@@ -150,6 +150,14 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
     }
 
+    public void Refused(in OutboundMessage message)
+    {
+        if (message is { Header.Type: MessageType.AppendEntries, EntryCount: > 0 })
+        {
+            core.AppendRefused(message.Header.To, message.FirstEntry);
+        }
+    }
+
     public bool Step()
     {
         TakeNodeChanges();

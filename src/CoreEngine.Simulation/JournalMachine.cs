@@ -98,7 +98,7 @@ public sealed class JournalMachine : IKeyedMachine
     /// <summary>When true the machine has no snapshots.</summary>
     internal bool HasNoSnapshots { get; init; }
 
-    /// <summary>Zeroes at the end of each snapshot, which stand for a large state.</summary>
+    /// <summary>Zeroes at the end of each snapshot, which stand for a large state. Not with a host.</summary>
     internal int PaddingBytes { get; init; }
 
     /// <summary>How the next snapshot fails; null if it does not.</summary>
@@ -137,17 +137,17 @@ public sealed class JournalMachine : IKeyedMachine
     {
         (List<(ulong Index, ulong Value)> entries, ulong digest) =
             await JournalSnapshot.ReadAsync(reader, cancellationToken).ConfigureAwait(false);
+        if (PaddingBytes > 0)
+        {
+            await reader.CopyToAsync(System.IO.Stream.Null, cancellationToken).ConfigureAwait(false);
+        }
+
         _entries.Clear();
         _entries.AddRange(entries);
         _digest = digest;
         if (Hosted is not null)
         {
             await Hosted.Machine.RestoreAsync(reader, cancellationToken).ConfigureAwait(false);
-        }
-
-        if (PaddingBytes > 0)
-        {
-            await reader.CopyToAsync(System.IO.Stream.Null, cancellationToken).ConfigureAwait(false);
         }
 
         if (CompletesReader)

@@ -38,6 +38,9 @@ internal sealed class SimulateArguments
     internal Option<bool> Byzantine { get; } =
         Syntax.Option<bool>("--byzantine", "Runs HotStuff clusters in which some replicas lie.");
 
+    internal Option<bool> RealLinks { get; } = Syntax.Option<bool>(
+        "--real-links", "Runs clusters on slow and long links and slow disks, and checks their efficiency.");
+
     internal Option<double?> Minutes { get; } =
         Syntax.Option<double?>("--minutes", "Runs for this many minutes, from a random seed unless --first is given.");
 
@@ -58,7 +61,8 @@ internal sealed class SimulateArguments
     internal void AddTo(Command command)
     {
         Option[] one = [Seed, Plan, Shrink, Steps, Trace, HashEvery, Protocol];
-        Option[] many = [Seeds, First, Seconds, Documents, Byzantine, Minutes, Jobs, Save, Gate, Notes, Hours];
+        Option[] many =
+            [Seeds, First, Seconds, Documents, Byzantine, RealLinks, Minutes, Jobs, Save, Gate, Notes, Hours];
         foreach (Option option in (Option[])[.. one, .. many])
         {
             command.Options.Add(option);

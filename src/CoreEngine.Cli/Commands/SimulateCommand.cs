@@ -65,9 +65,9 @@ internal static class SimulateCommand
         parsed.RequireRange(arguments.Minutes, 0, OptionRange.MinutesMax);
         parsed.RequireRange(arguments.Hours, 0, 1_000_000);
         Syntax.Check(Directory.Exists(directory), $"there is no directory '{directory}' for --save; make it first");
-        if (parsed.GetValue(arguments.Byzantine))
+        if (parsed.GetValue(arguments.Byzantine) || parsed.GetValue(arguments.RealLinks))
         {
-            return RunByzantine(arguments, parsed, faultSeconds);
+            return RunSeries(arguments, parsed, faultSeconds);
         }
 
         if (parsed.GetValue(arguments.Gate))
@@ -91,21 +91,24 @@ internal static class SimulateCommand
         return RunMany(arguments, parsed, faultSeconds);
     }
 
-    private static int RunByzantine(SimulateArguments arguments, ParseResult parsed, int faultSeconds)
+    private static int RunSeries(SimulateArguments arguments, ParseResult parsed, int faultSeconds)
     {
-        Option[] raftOnly =
+        bool hasRealLinks = parsed.GetValue(arguments.RealLinks);
+        Option mode = hasRealLinks ? arguments.RealLinks : arguments.Byzantine;
+        Option[] excluded =
         [
             arguments.Plan, arguments.Shrink, arguments.Steps, arguments.Protocol, arguments.Documents, arguments.Gate,
+            .. hasRealLinks ? (Option[])[arguments.Byzantine, arguments.Seconds] : [],
         ];
-        Option? given = Array.Find(raftOnly, option => parsed.GetResult(option) is { Implicit: false });
-        Syntax.Check(given is null, $"{given?.Name} does not work with --byzantine; omit one of them");
+        Option? given = Array.Find(excluded, option => parsed.GetResult(option) is { Implicit: false });
+        Syntax.Check(given is null, $"{given?.Name} does not work with {mode.Name}; omit one of them");
         if (OneOf(arguments, parsed, faultSeconds) is not { } one)
         {
             return RunMany(arguments, parsed, faultSeconds);
         }
 
         one = one with { Writer = parsed.GetValue(arguments.Trace) ? Console.WriteLine : null };
-        return new ByzantineSeeds(one, 1, TimeSpan.MaxValue).Run(jobs: 1);
+        return new SeedSeries(one, 1, TimeSpan.MaxValue, hasRealLinks).Run(jobs: 1);
     }
 
     private static int RunMany(SimulateArguments arguments, ParseResult parsed, int faultSeconds)
@@ -125,8 +128,9 @@ internal static class SimulateCommand
         };
         TimeSpan limit = soak is { } minutes ? TimeSpan.FromMinutes(minutes) : TimeSpan.MaxValue;
         int jobs = parsed.GetValue(arguments.Jobs);
-        return parsed.GetValue(arguments.Byzantine)
-            ? new ByzantineSeeds(first, count ?? int.MaxValue, limit).Run(jobs)
+        bool hasRealLinks = parsed.GetValue(arguments.RealLinks);
+        return hasRealLinks || parsed.GetValue(arguments.Byzantine)
+            ? new SeedSeries(first, count ?? int.MaxValue, limit, hasRealLinks).Run(jobs)
             : new SeedRange(first, count ?? int.MaxValue, jobs, parsed.GetValue(arguments.Save)!).Run(limit);
     }
 

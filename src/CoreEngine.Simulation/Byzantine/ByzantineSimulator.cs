@@ -8,10 +8,6 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Byzantine;
 
-/// <summary>The result of one seed. <paramref name="Failure"/> is null if no check failed.</summary>
-internal sealed record ByzantineResult(
-    ulong Seed, string? Failure, ulong Hash, long Events, IReadOnlyDictionary<string, long> Counts);
-
 /// <summary>Runs a random HotStuff cluster under faults, heals it, and requires progress while the lies continue.
 /// </summary>
 internal static class ByzantineSimulator
@@ -19,7 +15,7 @@ internal static class ByzantineSimulator
     /// <summary>Enough for several faulty leaders in a row at the longest timeout.</summary>
     private const long ProgressNs = 120 * ByzantineWorld.Second;
 
-    internal static ByzantineResult Run(SimulatorOptions options)
+    internal static RunResult Run(SimulatorOptions options)
     {
         var random = new Prng(options.Seed);
         using var world = new ByzantineWorld(ByzantineOptions.Draw(random), options.Memory);
@@ -44,7 +40,7 @@ internal static class ByzantineSimulator
         world.Count("volumes filled", world.Replicas.Count(static replica => replica.Disk.Overflows > 0));
         world.Count("runs with all volumes filled", world.Replicas.All(static each => each.Disk.Overflows > 0) ? 1 : 0);
         world.Count("dishonest frames received", world.Honest.Sum(static replica => replica.LiesReceived.Sum()));
-        return new ByzantineResult(options.Seed, failure, world.Trace.Hash, world.Trace.Events, world.Counts);
+        return new RunResult(options.Seed, failure, world.Trace.Hash, world.Trace.Events, world.Counts);
     }
 
     private static void Run(ByzantineWorld world, Prng random, long faultsNs)

@@ -16,7 +16,7 @@ public sealed class ByzantineSimulatorTests
     public void RandomClusters_PassEveryCheck()
     {
         using var memory = new SimulationMemory();
-        ByzantineResult[] results = [.. Enumerable.Range(1, 12).Select(seed => Run((ulong)seed, memory))];
+        RunResult[] results = [.. Enumerable.Range(1, 12).Select(seed => Run((ulong)seed, memory))];
         Assert.All(results, result => Assert.True(result.Failure is null, $"seed {result.Seed}: {result.Failure}"));
         Assert.All(
             ["writes Committed", "writes repeated", "reads", "dishonest frames received", "runs with progress"],
@@ -110,7 +110,7 @@ public sealed class ByzantineSimulatorTests
         Assert.True(disk.TryGrow(next, 8192));
     }
 
-    private static ByzantineResult Run(ulong seed, SimulationMemory? memory) =>
+    private static RunResult Run(ulong seed, SimulationMemory? memory) =>
         ByzantineSimulator.Run(new SimulatorOptions { Seed = seed, FaultsNs = 5 * Bft.Second, Memory = memory });
 
     private static void AssertViolation(string monitor, Action run) =>

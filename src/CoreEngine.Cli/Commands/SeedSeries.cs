@@ -6,11 +6,13 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Simulation;
 using CoreEngine.Simulation.Byzantine;
+using CoreEngine.Simulation.Efficiency;
 
 namespace CoreEngine.Cli.Commands;
 
-/// <summary><c>coreengine simulate --byzantine</c>: runs consecutive seeds and reports those that fail.</summary>
-internal sealed class ByzantineSeeds(SimulatorOptions first, int count, TimeSpan limit)
+/// <summary><c>coreengine simulate --byzantine</c> or <c>--real-links</c>: runs consecutive seeds and reports those
+/// that fail.</summary>
+internal sealed class SeedSeries(SimulatorOptions first, int count, TimeSpan limit, bool hasRealLinks)
 {
     private const int MaxFailures = 10;
     private const int SeedsPerLine = 100;
@@ -35,7 +37,8 @@ internal sealed class ByzantineSeeds(SimulatorOptions first, int count, TimeSpan
         using var memory = new SimulationMemory();
         while (NextSeed() is { } seed)
         {
-            ByzantineResult result = ByzantineSimulator.Run(first with { Seed = seed, Memory = memory });
+            SimulatorOptions options = first with { Seed = seed, Memory = memory };
+            RunResult result = hasRealLinks ? TrialRun.Run(options) : ByzantineSimulator.Run(options);
             lock (_lock)
             {
                 Report(result);
@@ -52,7 +55,7 @@ internal sealed class ByzantineSeeds(SimulatorOptions first, int count, TimeSpan
         }
     }
 
-    private void Report(ByzantineResult result)
+    private void Report(RunResult result)
     {
         foreach ((string name, long times) in result.Counts)
         {
@@ -63,7 +66,9 @@ internal sealed class ByzantineSeeds(SimulatorOptions first, int count, TimeSpan
         {
             _failures++;
             Console.WriteLine($"VIOLATION: {result.Failure}");
-            Console.WriteLine($"replay: {SimulateCommand.Replay(first with { Seed = result.Seed })} --byzantine");
+            Console.WriteLine(hasRealLinks
+                ? $"replay: coreengine simulate --real-links --seed {result.Seed} --trace"
+                : $"replay: {SimulateCommand.Replay(first with { Seed = result.Seed })} --byzantine");
         }
 
         if (count == 1)

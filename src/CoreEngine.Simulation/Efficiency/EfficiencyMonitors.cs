@@ -1,0 +1,125 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using CoreEngine.Model;
+using static CoreEngine.Simulation.Efficiency.RealCluster;
+
+namespace CoreEngine.Simulation.Efficiency;
+
+/// <summary>Compares what a run measured with what its links and disks allow.</summary>
+internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
+{
+    /// <summary>How late a timer may end a call.</summary>
+    internal const long GraceNs = Second / 2;
+
+    /// <summary>The first finding of each monitor, by the monitor's name.</summary>
+    internal SortedDictionary<string, string> Findings { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>The terms of all groups, added up.</summary>
+    internal long Terms => cluster.Raft is null
+        ? (long)cluster.Term
+        : cluster.Running.Max(id => cluster.Raft[id].Loop!.Groups.ToArray()
+            .Sum(static group => group.Options.IsLocal ? 0 : (long)group.View.Read().Status.Term));
+
+    /// <summary>Without a fault there is no election, and every call succeeds.</summary>
+    /// <param name="isOverloaded">The load is more than a queue holds or the links carry in time.</param>
+    internal void StableLeader(long termsBefore, bool isOverloaded)
+    {
+        Check("stable leader", Terms - termsBefore, 0, "elections without a fault");
+        List<Call> failed = callers.All.FindAll(call => !call.IsDone && !(isOverloaded
+            && call.Refusal is RefusalCode.QueueFull or RefusalCode.UncommittedFull or RefusalCode.LinkFull));
+        Check("stable leader", failed.Count, 0, $"failed calls without a fault; {failed.FirstOrDefault()}");
+    }
+
+    /// <summary>A member is sent little more than it lacked.</summary>
+    /// <param name="lostBytes">What broken connections may have cost.</param>
+    internal void NoWaste(uint member, long sentBytes, double lackedBytes, double lostBytes = 0) => Check(
+        "no waste",
+        sentBytes,
+        (1.2 * lackedBytes) + lostBytes + (64 * 1024),
+        $"bytes sent to replica {member}, which lacked {lackedBytes:F0}");
+
+    /// <summary>Many callers get 70% of what the bottleneck allows, once the windows have opened.</summary>
+    internal void UseOfLink(Load load, Physics physics, long startNs, long endNs)
+    {
+        List<Call> done = callers.Done;
+        int warmUp = done.Count > 4 * load.Callers ? 2 * load.Callers : 0;
+        long fromNs = warmUp == 0 ? startNs : done[warmUp - 1].EndNs;
+
+        // Calls end in batches, so up to one call of each caller is nearly complete.
+        double calls = done.Count - warmUp + (load.Callers / 2.0);
+        Check(
+            "use of the link",
+            (endNs - fromNs) / 1e6,
+            (1000 * calls / (0.7 * physics.CallsPerSecond)) + (warmUp == 0 ? 1000 * physics.LoneSeconds : 0),
+            $"ms for {done.Count - warmUp} calls, where {physics.CallsPerSecond:F1} a second are possible");
+    }
+
+    /// <summary>A member catches up at 70% of what the bottleneck allows, after some steps to find its place.
+    /// </summary>
+    internal void UseOfLink(uint member, double lackedBytes, Physics physics, long tookNs, int breaks) => Check(
+        "use of the link",
+        tookNs / 1e6,
+        1000 * (physics.CatchUpSeconds(member, lackedBytes) + (breaks * physics.CatchUpSeconds(member, 2 << 20))
+            + ((1 + breaks) * (1 + (6 * physics.StepSeconds))) + breaks),
+        $"ms until replica {member} had the {lackedBytes:F0} bytes that it lacked");
+
+    /// <summary>A lone caller's median call takes the round trips, fsyncs and transfers that it needs.</summary>
+    internal void Latency(Physics physics)
+    {
+        long[] times = [.. callers.Done.Select(static call => call.EndNs - call.StartNs).Order()];
+        Check(
+            "latency",
+            times.Length == 0 ? double.PositiveInfinity : times[times.Length / 2] / 1e6,
+            (1250 * physics.LoneSeconds) + 5,
+            $"ms for the median call, which needs {1000 * physics.LoneSeconds:F1}");
+    }
+
+    /// <summary>Every call ends within its timeout, counted from the call.</summary>
+    internal void Deadline()
+    {
+        if (callers.All.MaxBy(Age) is { } longest)
+        {
+            Check("deadline", Age(longest) / 1e6, (Callers.TimeoutNs + GraceNs) / 1e6, $"ms; {longest}");
+        }
+    }
+
+    /// <summary>A call at a healthy replica succeeds promptly, once the time for recovery has passed.</summary>
+    internal void Recovery(Call call, long faultNs, double allowedSeconds) => Check(
+        "recovery",
+        call.IsDone ? Age(call) / 1e6 : double.PositiveInfinity,
+        1000 * allowedSeconds,
+        $"ms for a write {(call.StartNs - faultNs) / Millisecond} ms after the fault; {call}");
+
+    /// <summary>A group that has work and does not commit says so, in its status and in the log.</summary>
+    internal void HonestStatus(long sinceNs)
+    {
+        bool isReported = cluster.Running.Any(id =>
+            Diagnostics.StallExplainer.Explain(cluster.GroupOf(id).Runtime.Context, cluster.Now).Failing
+                != ProgressCondition.None);
+        bool isLogged = cluster.Log.Exists(line => line.TimeNs >= sinceNs);
+        string silent = isReported ? "log" : "status";
+        Require(
+            "honest status",
+            isReported && isLogged,
+            $"nothing has committed for {(cluster.Now - sinceNs) / Millisecond} ms, and no {silent} says why");
+    }
+
+    /// <summary>A leader that gave up because of its disk has logged that.</summary>
+    internal void HonestStepDown(uint leader, long sinceNs) => Require(
+        "honest status",
+        cluster.Leader == leader || cluster.Log.Exists(line => line.TimeNs >= sinceNs && line.Replica == leader
+            && line.Text.Contains("disk", StringComparison.Ordinal)),
+        $"replica {leader} no longer leads, and its log does not name its disk");
+
+    internal void Check(string monitor, double measured, double allowed, string what) => Require(
+        monitor, measured <= allowed, FormattableString.Invariant($"{measured:0.#} (limit {allowed:0.#}) {what}"));
+
+    internal void Require(string monitor, bool holds, string text)
+    {
+        cluster.Trace.Writer?.Invoke($"{(holds ? "passed" : "FAILED")} {monitor}: {text}");
+        _ = holds || Findings.TryAdd(monitor, text);
+    }
+
+    private long Age(Call call) => (call.EndNs == 0 ? cluster.Now : call.EndNs) - call.StartNs;
+}

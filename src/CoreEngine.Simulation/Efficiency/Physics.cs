@@ -1,0 +1,115 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+
+namespace CoreEngine.Simulation.Efficiency;
+
+/// <summary>What the links and disks allow a load, in seconds and bytes per second, at its worst-placed caller.
+/// </summary>
+internal sealed class Physics(Conditions conditions, Load load, uint leader)
+{
+    /// <summary>The log has four writes of 256 KiB in flight at first.</summary>
+    private const double BytesPerFsync = 1024 * 1024;
+
+    private const double PageBytes = 4096;
+
+    /// <summary>The bytes that one call puts on a link: its command, headers, and in HotStuff two signed blocks.
+    /// </summary>
+    internal double CallBytes => load.Bytes + (conditions.Kind == Replicated.HotStuff ? 1500 : 250);
+
+    /// <summary>The longest round trip, and two of the longest fsyncs: one step of an election.</summary>
+    internal double StepSeconds => Ids.Max(a => Ids.Max(b => RoundTrip(a, b))) + (2 * Ids.Max(id => Disk(id, 0)));
+
+    /// <summary>A lone call, on connections whose windows have closed.</summary>
+    internal double LoneSeconds => Callers.Max(caller => Latency(caller, SlowStartRounds(CallBytes)));
+
+    /// <summary>A call that also waits for all other callers' bytes.</summary>
+    internal double LoadedSeconds => LoneSeconds + (int.Max(0, load.Callers - 1) * CallBytes / Capacity);
+
+    /// <summary>The callers' calls per second. Each call may wait for the batch before it at every stage.</summary>
+    internal double CallsPerSecond
+    {
+        get
+        {
+            // A connection that waits for a slow disk goes idle.
+            int rounds = conditions.FsyncsMs.Max() > 100 ? SlowStartRounds(load.Callers * CallBytes) : 0;
+            double cycle = (2 * Callers.Max(caller => Latency(caller, rounds))) + (load.PauseMs / 2000.0);
+            return Math.Min(Capacity / CallBytes, load.Callers / cycle);
+        }
+    }
+
+    /// <summary>The rate of the narrowest uplink, window or disk between a caller and a quorum.</summary>
+    internal double Capacity => Callers.Min(caller =>
+    {
+        uint source = SourceFor(caller);
+        double quorum = -OfQuorum(source, peer => -Math.Min(WindowRate(source, peer), DiskRate(peer)));
+        double shared = Math.Min(Uplink(source) / (conditions.Replicas - 1), DiskRate(source));
+        return Math.Min(Math.Min(quorum, shared), Math.Min(Uplink(caller), WindowRate(caller, source)));
+    });
+
+    private IEnumerable<uint> Ids => Enumerable.Range(1, conditions.Replicas).Select(static id => (uint)id);
+
+    private IEnumerable<uint> Callers => load.At == 0 ? Ids : [load.At];
+
+    /// <summary>The time to bring a member so many bytes on a new connection, with the bottleneck 70% busy.</summary>
+    internal double CatchUpSeconds(uint member, double bytes) => SourcesOf(member).Max(source =>
+    {
+        double rate = Math.Min(Math.Min(Uplink(source), WindowRate(source, member)), DiskRate(member));
+        rate = Math.Min(rate, new SnapshotOptions().SendBytesPerSecond);
+        return (bytes / (0.7 * rate)) + (SlowStartRounds(bytes) * RoundTrip(source, member));
+    });
+
+    /// <summary>The bytes that are under way to a member when its link breaks.</summary>
+    internal double BytesInFlight(uint member) => SourcesOf(member).Max(source => Math.Min(
+        TcpStream.WindowBytesMax, Uplink(source) * (RoundTrip(source, member) + (conditions.QueueMs / 1000.0))));
+
+    /// <summary>The round trips that pass before a new connection has sent the last of so many bytes.</summary>
+    private static int SlowStartRounds(double bytes) =>
+        (int)Math.Log2((Math.Min(bytes, 2 * TcpStream.WindowBytesMax) / TcpStream.InitialWindowBytes) + 1);
+
+    private double Latency(uint caller, int slowStartRounds)
+    {
+        uint source = SourceFor(caller);
+        double forward = caller == source
+            ? 0
+            : ((1 + (2 * slowStartRounds)) * RoundTrip(caller, source)) + (CallBytes / Uplink(caller));
+        double send = CallBytes * (conditions.Replicas - 1) / Uplink(source);
+        double Round(int rounds, double bytes) => Math.Max(
+            Disk(source, bytes), OfQuorum(source, peer => (rounds * RoundTrip(source, peer)) + Disk(peer, bytes)));
+        return forward + send + conditions.Kind switch
+        {
+            // A block, and then the child whose certificate commits it.
+            Replicated.HotStuff => Round(1 + slowStartRounds, CallBytes) + Round(1, 0),
+
+            // A change leaves only once it is durable.
+            Replicated.Document => Disk(source, CallBytes) + Round(1 + slowStartRounds, CallBytes),
+            _ when load.IsRead => OfQuorum(source, peer => RoundTrip(source, peer)),
+            _ => Round(1 + slowStartRounds, CallBytes),
+        };
+    }
+
+    /// <summary>The cost of the slowest peer in the fastest quorum.</summary>
+    private double OfQuorum(uint source, Func<uint, double> cost)
+    {
+        int count = conditions.Replicas;
+        int quorum = conditions.Kind == Replicated.HotStuff ? count - ((count - 1) / 3) : (count / 2) + 1;
+        return Ids.Where(id => id != source).Select(cost).Order().ElementAt(quorum - 2);
+    }
+
+    private uint SourceFor(uint caller) => conditions.Kind == Replicated.Document ? caller : leader;
+
+    private IEnumerable<uint> SourcesOf(uint member) =>
+        conditions.Kind == Replicated.Raft ? [leader] : Ids.Where(id => id != member);
+
+    private double RoundTrip(uint a, uint b) =>
+        conditions.RoundTripMs(a, b) / 1000 * (1 + (conditions.JitterPercent / 100.0));
+
+    private double Uplink(uint id) => conditions.UplinkBytesPerSecond(id);
+
+    private double WindowRate(uint a, uint b) => TcpStream.WindowBytesMax / RoundTrip(a, b);
+
+    private double Disk(uint id, double bytes) =>
+        (conditions.FsyncMs(id) / 1000) + ((bytes + PageBytes) / conditions.DiskBytesPerSecond(id));
+
+    private double DiskRate(uint id) => BytesPerFsync / Disk(id, BytesPerFsync);
+}

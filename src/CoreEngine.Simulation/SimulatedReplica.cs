@@ -210,7 +210,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
             Snapshots = snapshots,
             Recovery = recovery,
         };
-        Loop = ShardBuilder.Create(setup);
+        Loop = ShardBuilder.Create(setup, watchesPeers: world.Network.Real is not null);
         Machine = MachineMaker();
         uint[] members = [.. InitialMembers()];
         GroupRuntime runtime = GroupOpening.Create(

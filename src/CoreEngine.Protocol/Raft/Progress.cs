@@ -28,8 +28,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>On a shorter path a group's share is enough, and keeps the other groups' latency low.</summary>
     private const long LongPathNs = 10_000_000;
 
-    /// <summary>The last entry and the size of the probe in flight; 0 unless it has entries.</summary>
-    private ulong _probeLast;
+    /// <summary>The size of the probe in flight, if it has entries.</summary>
     private int _probeBytes;
 
     /// <summary>Appends sent but not yet acknowledged as durable. Empty in Probe and Snapshot.</summary>
@@ -54,6 +53,9 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
 
     /// <summary>When <see cref="Received"/> last changed or sending resumed. Used to detect lost appends.</summary>
     internal long ReceivedMovedNs { get; private set; }
+
+    /// <summary>In Probe: the last entry of the append in flight; 0 if it has none.</summary>
+    internal ulong ProbeLast { get; private set; }
 
     /// <summary>When the leader last checked whether its appends were lost.</summary>
     internal long CheckedNs;
@@ -161,7 +163,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
         ReceivedMovedNs = nowNs;
         IsProbeSent = false;
         IsLinkFull = false;
-        _probeLast = 0;
+        ProbeLast = 0;
         Inflights.Clear();
     }
 
@@ -169,10 +171,10 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     internal void EndProbe(ulong held)
     {
         Invariant.Holds(State == ProgressState.Probe);
-        BecomeReplicate(ulong.Max(held, _probeLast) + 1);
-        if (_probeLast > held)
+        BecomeReplicate(ulong.Max(held, ProbeLast) + 1);
+        if (ProbeLast > held)
         {
-            Inflights.Add(_probeLast, _probeBytes);
+            Inflights.Add(ProbeLast, _probeBytes);
         }
     }
 
@@ -219,7 +221,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
 
         if (State == ProgressState.Probe)
         {
-            (IsProbeSent, _probeLast, _probeBytes) = (true, last, bytes);
+            (IsProbeSent, ProbeLast, _probeBytes) = (true, last, bytes);
             return;
         }
 
@@ -231,7 +233,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>Undoes <see cref="Sent"/> for the entries from <paramref name="first"/> on.</summary>
     internal void Unsent(ulong first)
     {
-        _probeLast = 0;
+        ProbeLast = 0;
         if (State is ProgressState.Replicate or ProgressState.Loading && first < Next)
         {
             IsLinkFull = true;

@@ -181,7 +181,8 @@ internal sealed class ByzantineReplica : IDisposable
             Snapshots = snapshots,
             Recovery = recovery,
         };
-        (Loop, Machine, IsRunning) = (ShardBuilder.Create(setup), CreateMachine(), true);
+        Loop = ShardBuilder.Create(setup, watchesPeers: _world.Network.Real is not null);
+        (Machine, IsRunning) = (CreateMachine(), true);
         GroupRuntime runtime = GroupOpening.Create(
             Loop,
             recovery.Find(1),

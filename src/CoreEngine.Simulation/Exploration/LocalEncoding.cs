@@ -138,6 +138,7 @@ internal static class LocalEncoding
         writer.Add(peer.Next);
         writer.Add(peer.Received);
         writer.Add(peer.IsProbeSent);
+        writer.Add(peer.State == ProgressState.Probe ? peer.ProbeLast : 0);
         writer.Add(peer.Incarnation != 0);
         writer.Add((ulong)peer.Inflights.Count);
     }

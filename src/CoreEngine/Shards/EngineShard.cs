@@ -44,13 +44,12 @@ internal sealed class EngineShard : IEngineShard
             Medium = storage.Medium,
             Snapshots = storage.Snapshots,
         };
-        Loop = ShardBuilder.Create(setup);
+        Loop = ShardBuilder.Create(setup, watchesPeers: true);
         RecoveryText = storage.Report;
         OpenReader = storage.OpenReader;
         _openings = new GroupOpenings(Loop, storage.Recovery, Admit);
         Loop.Services.Add(new GroupCatalog(Loop, storage.Recovery, Remove));
         Loop.Services.Add(new GroupReplay(Loop.Shard, Loop.Requests, storage.Recovery, storage.OpenReader));
-        Loop.Services.Add(Loop.PeerMonitor = new PeerMonitor(Loop.Shard));
         if (Number == 0)
         {
             Rpc = new CallService(Loop);

@@ -14,7 +14,8 @@ internal static class ShardBuilder
     /// <summary>The replay of each protocol's own log records.</summary>
     internal static IReadOnlyList<IProtocolRecovery> Recoveries { get; } = [new RaftRecords(), new HotStuffRecords()];
 
-    internal static EngineLoop Create(LoopSetup setup)
+    /// <param name="watchesPeers">Whether to send keep-alives, which measure the round trips.</param>
+    internal static EngineLoop Create(LoopSetup setup, bool watchesPeers = false)
     {
         var loop = new EngineLoop(setup, setup.Recovery.UnknownRanges, setup.Recovery.StateLosses);
         loop.Services.Add(new NodeLiveness(loop));
@@ -27,6 +28,11 @@ internal static class ShardBuilder
         loop.Services.Add(new IncarnationResolver(loop));
         loop.Services.Add(new DocumentTurns(loop));
         loop.Services.Add(new LogReclaimer(loop, setup.Recovery));
+        if (watchesPeers)
+        {
+            loop.Services.Add(loop.PeerMonitor = new PeerMonitor(loop.Shard));
+        }
+
         return loop;
     }
 }

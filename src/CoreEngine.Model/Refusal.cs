@@ -19,7 +19,7 @@ public enum RefusalCode : byte
     /// <summary>The queue of proposals is full. Argument: proposals held.</summary>
     QueueFull,
 
-    /// <summary>The leader has reached its limit of uncommitted entries. Argument: uncommitted bytes.</summary>
+    /// <summary>More is uncommitted than can commit in time, or than the limit. Argument: uncommitted bytes.</summary>
     UncommittedFull,
 
     /// <summary>The command is larger than the limit. Arguments: its bytes, the limit.</summary>
@@ -42,7 +42,8 @@ public enum RefusalCode : byte
     /// <summary>The leader has not yet committed an entry of its own term.</summary>
     NoAnchor,
 
-    /// <summary>The send buffer to the leader is full. Argument: the leader.</summary>
+    /// <summary>The connection to the leader was full or broke, and the call never arrived. Argument: the leader.
+    /// </summary>
     LinkFull,
 
     /// <summary>A disk has no space for another log segment: the Raft leader's, or with HotStuff that of the replica

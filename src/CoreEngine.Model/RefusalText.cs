@@ -69,10 +69,10 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "linearizability",
             "the new leader has not committed in its own term yet; retry"),
         RefusalCode.LinkFull => new(
-            "space in the send buffer to the leader",
+            "a working connection to the leader",
             "when the call would reach the leader",
             "bounded memory",
-            "the send buffer to leader {0} is full; retry"),
+            "the connection to leader {0} was full or broke, and the call never arrived; retry"),
         RefusalCode.LogFull => new(
             "a spare log segment on the disk",
             "whether the entry could be made durable",

@@ -93,7 +93,8 @@ public sealed record EngineOptions
     /// <summary>Why io_uring failed in the first attempt to open the engine; null during that attempt.</summary>
     internal string? UringFailure { get; init; }
 
-    /// <summary>The time after which an undecided proposal returns Unknown. The default is 10 seconds.</summary>
+    /// <summary>The time from the call after which a proposal returns Unknown, or is refused if it is still queued.
+    /// The default is 10 seconds.</summary>
     public TimeSpan ProposalTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>How long disposal waits for leadership transfers and pending proposals. Zero skips the transfers. The

@@ -112,14 +112,15 @@ public sealed class Session : IAsyncDisposable
         }
     }
 
-    /// <summary>Proposes a command with the next sequence, and retries until it is decided.</summary>
+    /// <summary>Proposes a command with the next sequence, and retries until it is decided or
+    /// <see cref="EngineOptions.ProposalTimeout"/> has passed.</summary>
     /// <param name="command">Copied before the call returns; at most <see cref="Limits.EntryBytesMax"/> bytes.</param>
     /// <param name="reply">Receives the state machine's reply.</param>
     /// <param name="cancellationToken">Stops waiting and retrying. The command may still take effect once.</param>
     /// <returns>
-    /// The receipt. It is Unknown if the group stopped, the session expired, or a retry was refused while an earlier
-    /// attempt may still commit. Then pass <see cref="Receipt.Sequence"/> to <see cref="RepeatAsync"/> or
-    /// <see cref="ResolveAsync"/>.
+    /// The receipt. It is Unknown if the call timed out, the group stopped, the session expired, or a retry was refused
+    /// while an earlier attempt may still commit. Then pass <see cref="Receipt.Sequence"/> to <see cref="RepeatAsync"/>
+    /// or <see cref="ResolveAsync"/>.
     /// </returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<Receipt> ProposeAsync(

@@ -41,11 +41,13 @@ internal static class ReadScenarios
     {
         using Script script = Script.Started(new WorldOptions { Seed = seed });
         _ = script.Commit(1);
-        FrameFilter answers = script.Rule(static (in FrameHeader header, ReadOnlySpan<byte> _) =>
-            Frames.Is(header, MessageType.ReadIndexReply, 1, 3) ? FrameFate.Hold : FrameFate.Pass);
+        FrameFilter answers = script.Rule((in FrameHeader header, ReadOnlySpan<byte> _) =>
+            !Frames.Is(header, MessageType.ReadIndexReply, 1, 3) ? FrameFate.Pass
+            : script.World.Network.Held.Count == 0 ? FrameFate.Hold
+            : FrameFate.Drop);
         Task<QueryResult<int>> first = script[3].CountAsync();
         script.Until(() => script.World.Network.Held.Count == 1, "the leader answers the first read");
-        script.Until(() => first.IsCompleted, "the first read is given up", Script.Second);
+        script.Until(() => first.IsCompleted, "the first read is given up", 4 * Script.Second);
         script.Holds(!first.Result.Point.IsGranted, $"a read without an answer was granted");
         _ = script.Commit(1);
         script.Rule(static (in FrameHeader header, ReadOnlySpan<byte> _) =>

@@ -22,8 +22,7 @@ internal static class FollowerReads
 
         bool isShared = state.ForwardedReads.Count > 0 && state.RequestTurn == state.Turn;
         ulong request = isShared ? state.Request : state.Request + 1;
-        var read = new PendingRead(
-            readId, LeaderReads.LocalCaller, request, 0, 0, state.NowNs + state.Options.ElectionMaxNs);
+        var read = new PendingRead(readId, LeaderReads.LocalCaller, request, 0, 0, state.NowNs + TimeoutNs(state));
         if (!state.ForwardedReads.TryAdd(read))
         {
             Refuse(readId, new Refusal(RefusalCode.QueueFull, (ulong)state.ForwardedReads.Count), outputs);
@@ -32,12 +31,23 @@ internal static class FollowerReads
 
         if (!isShared)
         {
-            state.Request = request;
-            state.RequestTurn = state.Turn;
-            ref OutboundMessage message = ref outputs.Send();
-            message.Header = state.HeaderTo(MessageType.ReadIndexRequest, state.Leader, request, readId);
+            Request(state, readId, outputs);
         }
     }
+
+    /// <summary>Asks again for the pending reads, because a request or its reply may be lost.</summary>
+    internal static void RequestAgain(RaftState state, Outputs outputs)
+    {
+        if (state.ForwardedReads.Count > 0 && state.Leader != 0)
+        {
+            Request(state, state.ForwardedReads.Newest.ReadId, outputs);
+        }
+    }
+
+    /// <summary>When a read times out or is requested again.</summary>
+    internal static long Deadline(RaftState state) => state.ForwardedReads.Count > 0 && state.Leader != 0
+        ? long.Min(state.ForwardedReads.DeadlineNs, state.RequestNs + state.Options.ElectionMaxNs)
+        : state.ForwardedReads.DeadlineNs;
 
     internal static ReceiveResult OnReply(RaftState state, in Message message, Outputs outputs)
     {
@@ -69,12 +79,17 @@ internal static class FollowerReads
         return ReceiveResult.Accepted;
     }
 
-    internal static void Expire(RaftState state, Outputs outputs)
+    internal static void Tick(RaftState state, Outputs outputs)
     {
-        while (state.ForwardedReads.Count > 0 && state.ForwardedReads.Oldest.DeadlineNs <= state.NowNs)
+        while (state.ForwardedReads.DeadlineNs <= state.NowNs)
         {
-            ulong timeoutMs = (ulong)(state.Options.ElectionMaxNs / 1_000_000);
+            ulong timeoutMs = (ulong)(TimeoutNs(state) / 1_000_000);
             Refuse(state.ForwardedReads.Take().ReadId, new Refusal(RefusalCode.NoQuorum, timeoutMs), outputs);
+        }
+
+        if (Deadline(state) <= state.NowNs)
+        {
+            RequestAgain(state, outputs);
         }
     }
 
@@ -85,6 +100,15 @@ internal static class FollowerReads
         {
             Refuse(state.ForwardedReads.Take().ReadId, refusal, outputs);
         }
+    }
+
+    private static long TimeoutNs(RaftState state) => LeaderReads.TimeoutsMax * state.Options.ElectionMaxNs;
+
+    private static void Request(RaftState state, ulong readId, Outputs outputs)
+    {
+        (state.Request, state.RequestTurn, state.RequestNs) = (state.Request + 1, state.Turn, state.NowNs);
+        ref OutboundMessage message = ref outputs.Send();
+        message.Header = state.HeaderTo(MessageType.ReadIndexRequest, state.Leader, state.Request, readId);
     }
 
     private static bool IsValid(RaftState state, in ReadIndexReplyBody body) =>

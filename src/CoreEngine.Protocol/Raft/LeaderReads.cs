@@ -9,11 +9,17 @@ namespace CoreEngine.Protocol.Raft;
 /// ReadIndex on the leader (Raft thesis, 6.4). A read completes once an entry of this term is committed and a quorum
 /// has echoed a heartbeat round that started after the read arrived.
 /// </summary>
-/// <remarks>One round is in flight at a time. Reads that arrive meanwhile share the next one.</remarks>
+/// <remarks>Reads that arrive during a round share the next one. It starts when that round ends, or after a fraction of
+/// a heartbeat, so rounds overlap only on a long path.</remarks>
 internal static class LeaderReads
 {
     /// <summary>The sender ID of a local read.</summary>
     internal const uint LocalCaller = 0;
+
+    /// <summary>A read waits at most this many election timeouts. A lost quorum or leader ends it sooner.</summary>
+    internal const int TimeoutsMax = 5;
+
+    private const int RoundsPerHeartbeat = 5;
 
     /// <summary>Queues a read from a local caller or another replica.</summary>
     /// <param name="isOfKey">Whether it reads one key, and so need not wait for the no-op entry to commit.</param>
@@ -27,7 +33,8 @@ internal static class LeaderReads
         bool isInFlight = Confirmed(state) < state.Round;
         ulong round = isShared ? state.Round : state.Round + 1;
         ulong index = state.HasCommittedInTerm ? state.CommitIndex : 0;
-        var read = new PendingRead(readId, from, sequence, index, round, state.NowNs + state.Options.ElectionMaxNs);
+        long timeoutNs = (state.HasCommittedInTerm ? TimeoutsMax : 1) * state.Options.ElectionMaxNs;
+        var read = new PendingRead(readId, from, sequence, index, round, state.NowNs + timeoutNs);
         bool isOfLimbo = isOfKey && !state.HasCommittedInTerm;
         if (isOfLimbo && state.KeyReads == ReadQueue.None)
         {
@@ -78,7 +85,7 @@ internal static class LeaderReads
         }
 
         ulong confirmed = Confirmed(state);
-        if (confirmed >= state.Round && NewestRound(state) > state.Round)
+        if (NewestRound(state) > state.Round && (confirmed >= state.Round || state.NowNs >= RoundDueNs(state)))
         {
             StartRound(state, outputs);
             confirmed = Confirmed(state);
@@ -95,22 +102,28 @@ internal static class LeaderReads
         }
     }
 
-    /// <summary>When the oldest single-key read times out.</summary>
-    internal static long KeyDeadline(RaftState state) =>
-        state.KeyReads.Count > 0 ? state.KeyReads.Oldest.DeadlineNs : long.MaxValue;
+    /// <summary>When a read times out or the next round is due.</summary>
+    internal static long Deadline(RaftState state) => long.Min(
+        long.Min(state.Reads.DeadlineNs, state.KeyReads.DeadlineNs),
+        NewestRound(state) > state.Round ? RoundDueNs(state) : long.MaxValue);
 
-    internal static void Expire(RaftState state, Outputs outputs)
+    internal static void Tick(RaftState state, Outputs outputs)
     {
-        while (state.Reads.Count > 0 && state.Reads.Oldest.DeadlineNs <= state.NowNs)
+        if (NewestRound(state) > state.Round && state.NowNs >= RoundDueNs(state))
         {
-            ulong timeoutMs = (ulong)(state.Options.ElectionMaxNs / 1_000_000);
+            StartRound(state, outputs);
+        }
+
+        while (state.Reads.DeadlineNs <= state.NowNs)
+        {
+            ulong timeoutMs = (ulong)(TimeoutsMax * state.Options.ElectionMaxNs / 1_000_000);
             Refusal refusal = state.HasCommittedInTerm
                 ? new Refusal(RefusalCode.NoQuorum, timeoutMs)
                 : new Refusal(RefusalCode.NoAnchor);
             Refuse(state, state.Reads.Take(), refusal, outputs);
         }
 
-        while (KeyDeadline(state) <= state.NowNs)
+        while (state.KeyReads.DeadlineNs <= state.NowNs)
         {
             ulong timeoutMs = (ulong)(state.Options.ElectionMaxNs / 1_000_000);
             Refuse(state, state.KeyReads.Take(), new Refusal(RefusalCode.NoQuorum, timeoutMs), outputs);
@@ -137,8 +150,13 @@ internal static class LeaderReads
         return state.KeyReads.Count > 0 ? ulong.Max(newest, state.KeyReads.Newest.Round) : newest;
     }
 
+    /// <summary>On a crowded shard rounds are slow because of the load, which more of them would raise.</summary>
+    private static long RoundDueNs(RaftState state) =>
+        state.RoundStartNs + (state.Options.HeartbeatNs / (state.IsCrowded ? 1 : RoundsPerHeartbeat));
+
     private static void StartRound(RaftState state, Outputs outputs)
     {
+        state.RoundStartNs = state.NowNs;
         state.Round++;
         state.RoundTurn = state.Turn;
         Replication.Heartbeat(state, outputs);

@@ -63,9 +63,8 @@ internal sealed class RaftCore : IRaftCore
             deadline = CorruptionRules.NeedsRepair(_state) ? long.Min(deadline, _state.Repair.DeadlineNs) : deadline;
             deadline = _state.IsNoticeOwed ? long.Min(deadline, _state.NoticeDeadlineNs) : deadline;
             deadline = long.Min(deadline, long.Min(Lease.Deadline(_state), ClosedTime.Deadline(_state)));
-            deadline = long.Min(deadline, LeaderReads.KeyDeadline(_state));
-            ReadQueue reads = _state.Role == Role.Leader ? _state.Reads : _state.ForwardedReads;
-            return reads.Count > 0 ? long.Min(deadline, reads.Oldest.DeadlineNs) : deadline;
+            return long.Min(
+                deadline, _state.Role == Role.Leader ? LeaderReads.Deadline(_state) : FollowerReads.Deadline(_state));
         }
     }
 
@@ -330,6 +329,10 @@ internal sealed class RaftCore : IRaftCore
                 LeaderTransfer.OnLinkLost(_state, peer, outputs);
                 Quiescence.OnLinkLost(_state, member);
             }
+            else if (peer == _state.Leader)
+            {
+                FollowerReads.RequestAgain(_state, outputs);
+            }
         }
     }
 
@@ -370,7 +373,7 @@ internal sealed class RaftCore : IRaftCore
         }
 
         SlowFlush.TryYield(_state, outputs);
-        LeaderReads.Expire(_state, outputs);
+        LeaderReads.Tick(_state, outputs);
         Lease.Tick(_state, outputs);
         ClosedTime.Tick(_state, outputs);
         if (SlowHeartbeats.IsDue(_state))
@@ -390,7 +393,7 @@ internal sealed class RaftCore : IRaftCore
 
     private void TickFollower(Outputs outputs)
     {
-        FollowerReads.Expire(_state, outputs);
+        FollowerReads.Tick(_state, outputs);
         if (Bootstrap.IsPending(_state))
         {
             Bootstrap.Tick(_state, outputs);

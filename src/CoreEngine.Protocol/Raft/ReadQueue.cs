@@ -29,6 +29,9 @@ internal sealed class ReadQueue(int readsMax)
     /// <summary>The queue must not be empty.</summary>
     internal ref readonly PendingRead Newest => ref _ring[(_head + Count - 1) % _ring.Length];
 
+    /// <summary>When the oldest read times out.</summary>
+    internal long DeadlineNs => Count > 0 ? Oldest.DeadlineNs : long.MaxValue;
+
     internal bool TryAdd(in PendingRead read)
     {
         if (Count == readsMax)

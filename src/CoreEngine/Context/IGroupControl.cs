@@ -15,6 +15,9 @@ internal interface IGroupControl
     /// <summary>Any thread, at shutdown: ends the batch that is being applied.</summary>
     void Interrupt();
 
+    /// <summary>The proposals that were just queued have been waiting since an earlier time.</summary>
+    void ProposalsWaited(long sinceNs);
+
     /// <summary>Callers will be resumed at the end of this turn and are likely to propose again.</summary>
     void ProposalsCompleted();
 }

@@ -54,7 +54,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     internal void Add(ReadOnlySpan<byte> proposals, ReadOnlySpan<byte> approval)
     {
         OwnBatch batch = _free.TryPop(out OwnBatch? free) ? free : new OwnBatch();
-        (batch.Number, batch.Deadline) = (++LastCreated, loop.Shard.Now + loop.Shard.ProposalTimeoutNs);
+        (batch.Number, batch.Deadline) = (++LastCreated, group.Proposals.HeadDeadline);
         batch.Body.Clear();
         CommandBatch.WriteHeader(batch.Body, group.Context.BootId, batch.Number, approval);
         Func<ReadOnlySpan<byte>, bool>? validator = group.Options.Byzantine!.ValidateCommand;
@@ -164,7 +164,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
             }
             else if (group.Slots.Find(correlation) is { Stage: ProposalStage.Queued } source)
             {
-                loop.Proposals.Leave(source, ProposalStage.InLog);
+                loop.Proposals.Leave(source, ProposalStage.InLog, batch.Deadline);
                 (source.Details.LastIndex, source.Details.LastTerm) = (index, term);
                 group.Pending.Add(new PendingEntry(index, term, correlation));
             }

@@ -306,7 +306,9 @@ internal sealed class EngineLoop
     {
         long deadline = long.Min(Shard.Now + 1_000_000_000, long.Min(Schedule.NextDeadline, Services.NextDeadline));
         deadline = long.Min(deadline, long.Min(Shard.Log.Compression.NextDeadline, BatchDelay.Until));
-        bool isTimed = Proposals.HasTimeouts || Schedule.Active.Count > 0;
+
+        // Small proposals do not wake a shard whose write is in flight, and that write may hang.
+        bool isTimed = Proposals.HasTimeouts || Schedule.Active.Count > 0 || Shard.Log.InFlight > 0;
         deadline = isTimed ? long.Min(deadline, _timersAt) : deadline;
         return Shard.Completions.IsWaiting ? long.Min(deadline, Shard.Now + Completions.RescuePeriodNs) : deadline;
     }

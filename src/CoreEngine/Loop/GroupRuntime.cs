@@ -195,6 +195,12 @@ internal sealed class GroupRuntime : IGroupControl
 
     public void Interrupt() => Applier.Interrupt();
 
+    public void ProposalsWaited(long sinceNs)
+    {
+        Proposals.UpdateAge();
+        Proposals.Age.Backdate(sinceNs);
+    }
+
     public void ProposalsCompleted() => _loop.BatchDelay.ProposalsCompleted();
 
     /// <summary>Any thread: the status of the other members, or none if the group has stopped.</summary>

@@ -240,7 +240,8 @@ internal sealed class GroupSchedule
         for (int i = 0; i < groups.Count; i++)
         {
             GroupRuntime group = groups[i];
-            _deadlines.Set(group, DeadlineOf(group));
+            long waitEnd = GroupWork.WaitEnd(group);
+            _deadlines.Set(group, long.Min(DeadlineOf(group), waitEnd > loop.Shard.Now ? waitEnd : long.MaxValue));
             UpdateLed(group);
             ulong end = group.Schedule.AwaitedEnd = GroupWork.AwaitedEnd(group);
 

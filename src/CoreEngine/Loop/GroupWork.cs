@@ -3,6 +3,10 @@ namespace CoreEngine.Loop;
 /// <summary>Decides whether a group has work now, and when its proposals are dequeued.</summary>
 internal sealed class GroupWork(EngineLoop loop)
 {
+    /// <summary>The longest wait for a write in flight. The other replicas can commit without this disk.</summary>
+    private const long LeaderWaitNs = 100_000_000;
+    private const long FollowerWaitNs = 5_000_000;
+
     /// <summary>
     /// Group commit: a small batch waits for the write in flight, because tiny batches are costly for the disk and the
     /// followers. If other groups keep the log busy, a group waits only for its own write. <see cref="BatchDelay"/> may
@@ -14,12 +18,22 @@ internal sealed class GroupWork(EngineLoop loop)
         return bytes > 0 && group.QueueHeldSince == 0
             && (bytes >= loop.Shard.Log.Options.SubmitBytesMin || group.Inbox.SkipsBatchDelay
                 || loop.Shard.Log.IsWriteBlocked
-                || ((loop.Shard.Log.InFlight == 0 || IsOnlyBehindOthers(group)) && !loop.BatchDelay.Holds(group)));
+                || ((loop.Shard.Log.InFlight == 0 || IsOnlyBehindOthers(group) || loop.Shard.Now >= WaitEnd(group))
+                    && !loop.BatchDelay.Holds(group)));
     }
+
+    /// <summary>When queued proposals stop waiting for the write in flight. Monotonic nanoseconds.</summary>
+    internal static long WaitEnd(GroupRuntime group) => group.Proposals.Age.SinceNs == 0
+        ? long.MaxValue
+        : group.Proposals.Age.SinceNs + (group.IsLeader ? LeaderWaitNs : FollowerWaitNs);
+
+    /// <summary>Any thread: a follower's first queued proposal needs a turn, which starts its short wait.</summary>
+    internal static bool StartsWait(GroupRuntime group) => !group.IsLeader && group.Proposals.Age.SinceNs == 0;
 
     /// <summary>Passes a group's queued proposals to its driver, if they are due.</summary>
     internal bool TakeProposals(GroupRuntime group)
     {
+        group.Proposals.UpdateAge();
         if (!MayTakeProposals(group) && group.QueueHeldSince == 0)
         {
             return false;
@@ -37,7 +51,8 @@ internal sealed class GroupWork(EngineLoop loop)
 
     /// <summary>Whether callers have queued work that the group can start now.</summary>
     internal bool HasWork(GroupRuntime group) =>
-        group.Reads.CanDrain || MayTakeProposals(group) || group.Driver.HasWork;
+        group.Reads.CanDrain || MayTakeProposals(group) || group.Driver.HasWork
+        || (StartsWait(group) && group.Queue.Bytes > 0);
 
     /// <summary>Whether the group has work left at the end of a turn, and must stay active.</summary>
     internal bool HasUnfinished(GroupRuntime group) => group.Fault is null

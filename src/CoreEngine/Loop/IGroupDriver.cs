@@ -68,6 +68,11 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     /// <summary>The only entry point for the group's frames. Invalid ones are dropped and counted.</summary>
     void Receive(in FrameHeader header, ReadOnlySpan<byte> body);
 
+    /// <summary>A link has changed while forwarded proposals are undecided. The group may be quiescent.</summary>
+    void ForwardLinkChanged(in LinkEvent change)
+    {
+    }
+
     /// <summary>Runs before reads are passed to the core. Returns true if any work was done.</summary>
     bool Step();
 

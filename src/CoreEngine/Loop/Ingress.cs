@@ -46,9 +46,12 @@ internal static class Ingress
     {
         bool any = false;
         int credit = GroupCredits.TurnBytesMax;
+        AdmissionWindow? window = WindowOf(loop, group);
         while (group.Queue.Bytes > 0 && credit > 0)
         {
-            Span<byte> batch = group.Queue.Peek(ProposalBatchBytesMax);
+            long room = window?.Room ?? long.MaxValue;
+            int bytesMax = int.Min(ProposalBatchBytesMax, group.Proposals.Age.OldestBytes);
+            Span<byte> batch = group.Queue.Peek((int)long.Clamp(room, 0, bytesMax));
             if (batch.IsEmpty)
             {
                 break;
@@ -61,16 +64,16 @@ internal static class Ingress
                 return true;
             }
 
-            int taken = group.Driver.Submit(batch, out Refusal refusal);
-            any |= taken > 0;
+            int taken = Submit(group, window, batch, out Refusal refusal);
             if (taken == 0)
             {
-                Hold(loop, group, refusal);
-                return any;
+                return Hold(loop, group, refusal) || any;
             }
 
+            any = true;
             group.QueueHeldSince = 0;
             group.Queue.Consume(taken);
+            group.Proposals.UpdateAge();
             credit -= taken;
         }
 
@@ -81,21 +84,9 @@ internal static class Ingress
     internal static void RefuseAll(GroupRuntime group, Refusal refusal)
     {
         group.QueueHeldSince = 0;
-        while (true)
+        while (TryRefuse(group, int.MaxValue, refusal))
         {
-            Span<byte> batch = group.Queue.Peek(int.MaxValue);
-            if (batch.IsEmpty)
-            {
-                return;
-            }
-
-            var reader = new ProposalReader(batch);
-            while (reader.TryRead(out Proposal proposal))
-            {
-                group.Proposals.Decide(proposal.Origin.Correlation, Receipts.Refused(refusal), default);
-            }
-
-            group.Queue.Consume(batch.Length);
+            // The queue may wrap around, or span several rings.
         }
     }
 
@@ -124,7 +115,12 @@ internal static class Ingress
         loop.Services.LinkChanged(change);
         foreach (GroupRuntime group in loop.Groups)
         {
-            // A quiescent group has nothing in flight that could be lost.
+            if (group.Proposals.Forwarded > 0)
+            {
+                group.Driver.ForwardLinkChanged(change);
+            }
+
+            // A quiescent core has nothing in flight that could be lost.
             if (group.Fault is null && !group.Driver.IsQuiescent)
             {
                 loop.Activate(group);
@@ -190,20 +186,82 @@ internal static class Ingress
         group.Driver.Receive(header, body);
     }
 
-    /// <summary>Keeps a blocked queue until a timeout: a leader may be elected, or followers catch up.</summary>
-    private static void Hold(EngineLoop loop, GroupRuntime group, Refusal refusal)
+    /// <summary>Null with HotStuff, and without a leader, when the driver's refusal says more.</summary>
+    private static AdmissionWindow? WindowOf(EngineLoop loop, GroupRuntime group)
     {
-        if (group.QueueHeldSince == 0)
+        if (loop.Shard.IsByzantine || group.Core.Status is not { Leader: not 0, Term: var term })
         {
-            group.QueueHeldSince = loop.Shard.Now;
+            return null;
         }
 
+        AdmissionWindow window = group.Proposals.Window ??= new(group.Proposals);
+        window.Follow(term);
+        return window;
+    }
+
+    private static int Submit(GroupRuntime group, AdmissionWindow? window, Span<byte> batch, out Refusal refusal)
+    {
+        if (window is { Outstanding: > 0 } && batch.Length > window.Room)
+        {
+            refusal = new Refusal(RefusalCode.UncommittedFull, (ulong)window.Outstanding);
+            return 0;
+        }
+
+        int taken = group.Driver.Submit(batch, out refusal);
+        if (taken > 0 && new ProposalReader(batch).TryRead(out Proposal first))
+        {
+            window?.Add(first.Origin.Correlation, taken);
+        }
+
+        return taken;
+    }
+
+    /// <summary>Keeps a blocked queue for a while: a leader may be elected, or followers catch up.</summary>
+    /// <returns>True if proposals were refused.</returns>
+    private static bool Hold(EngineLoop loop, GroupRuntime group, Refusal refusal)
+    {
+        ShardContext shard = loop.Shard;
+        group.QueueHeldSince = group.QueueHeldSince == 0 ? shard.Now : group.QueueHeldSince;
         bool leaderless = refusal.Code is RefusalCode.NoLeader or RefusalCode.NotLeader
             or RefusalCode.NotSigningMember or RefusalCode.TooFewReachable;
-        long timeoutNs = leaderless ? loop.Shard.LeaderlessTimeoutNs : loop.Shard.ProposalTimeoutNs;
-        if (loop.Shard.Now - group.QueueHeldSince >= timeoutNs || !group.Options.Forward && leaderless)
+        if (leaderless && (shard.Now - group.QueueHeldSince >= shard.LeaderlessTimeoutNs || !group.Options.Forward))
         {
             RefuseAll(group, BootstrapWait.Annotate(group.Context, refusal));
+            return true;
         }
+
+        // Under overload, a proposal that left the queue any later would end as Unknown.
+        long patienceNs = refusal.Code is RefusalCode.UncommittedFull or RefusalCode.QueueFull
+            ? group.Proposals.Window?.PatienceNs ?? (shard.ProposalTimeoutNs / 2)
+            : shard.ProposalTimeoutNs;
+        ref QueueAge age = ref group.Proposals.Age;
+        bool any = false;
+        while (age.SinceNs != 0 && shard.Now - age.SinceNs >= patienceNs
+            && TryRefuse(group, age.OldestBytes, BootstrapWait.Annotate(group.Context, refusal)))
+        {
+            any = true;
+        }
+
+        group.QueueHeldSince = any && age.SinceNs == 0 ? 0 : group.QueueHeldSince;
+        return any;
+    }
+
+    private static bool TryRefuse(GroupRuntime group, int bytesMax, Refusal refusal)
+    {
+        Span<byte> batch = group.Queue.Peek(bytesMax);
+        if (batch.IsEmpty)
+        {
+            return false;
+        }
+
+        var reader = new ProposalReader(batch);
+        while (reader.TryRead(out Proposal proposal))
+        {
+            group.Proposals.Decide(proposal.Origin.Correlation, Receipts.Refused(refusal), default);
+        }
+
+        group.Queue.Consume(batch.Length);
+        group.Proposals.UpdateAge();
+        return true;
     }
 }

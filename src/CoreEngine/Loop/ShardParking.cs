@@ -50,7 +50,8 @@ internal sealed class ShardParking(EngineLoop loop)
         }
 
         bool isFullBatch = group.Queue.Bytes >= loop.Shard.Log.Options.SubmitBytesMin;
-        bool isWanted = parked == ParkedForAll || group.Inbox.SkipsBatchDelay;
+        bool isWanted = parked == ParkedForAll || group.Inbox.SkipsBatchDelay
+            || (parked == ParkedForFullBatch && GroupWork.StartsWait(group));
         if (isFullBatch || (isWanted && !loop.Shard.Completions.TryCoalesceWake()))
         {
             Unpark();

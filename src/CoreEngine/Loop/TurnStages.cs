@@ -267,6 +267,7 @@ internal sealed class TurnStages(EngineLoop loop)
         group.Outputs.Clear();
         group.KeyTable.Check();
         bool any = group.Applier.Step();
+        group.Proposals.Window?.Update(group.IsLeader);
         any |= group.Fault is null && group.Feed?.Step() == true;
         any |= group.Snapshots.Step();
         group.Checkpoints?.Step();

@@ -3,13 +3,15 @@ using System.Runtime.CompilerServices;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Proposals;
 
 /// <summary>One group's proposals, from the queue to their outcome.</summary>
 internal sealed class GroupProposals
 {
+    /// <summary>Current after <see cref="UpdateAge"/>.</summary>
+    internal QueueAge Age;
+
     internal GroupProposals(GroupContext context, ProposalTracker tracker)
     {
         Context = context;
@@ -33,6 +35,15 @@ internal sealed class GroupProposals
 
     internal PendingEntries Pending { get; }
 
+    /// <summary>Null until the first proposal, and with HotStuff, which limits its open batches instead.</summary>
+    internal AdmissionWindow? Window { get; set; }
+
+    /// <summary>Null until a link to the leader has broken under forwarded proposals.</summary>
+    internal ForwardFence? Fence { get; set; }
+
+    /// <summary>When the proposals at the head of the queue time out. Monotonic nanoseconds.</summary>
+    internal long HeadDeadline => (Age.SinceNs == 0 ? Shard.Now : Age.SinceNs) + Shard.ProposalTimeoutNs;
+
     /// <summary>The group is listed in <see cref="ProposingGroups"/>, which alone sets this.</summary>
     internal bool IsProposing { get; set; }
 
@@ -42,19 +53,21 @@ internal sealed class GroupProposals
     /// <summary>The number of undecided proposals in this replica's log that are not on the fast path.</summary>
     internal int TrackedInLog { get; set; }
 
-    /// <summary>Returns a dequeued proposal's source; null for a retry that was decided meanwhile.</summary>
+    internal void UpdateAge() => Age.Update(Queue, Shard.Now, Shard.ProposalTimeoutNs);
+
+    /// <summary>Returns a dequeued proposal's source; null if it was queued again and decided meanwhile.</summary>
     internal ProposalSource? Dequeue(in Proposal proposal)
     {
         ProposalSource? source = Slots.Find(proposal.Origin.Correlation);
         if (source is not { Stage: ProposalStage.Queued })
         {
-            Invariant.Holds((proposal.Kind & EntryFlags.Key) != EntryFlags.None);
             return null;
         }
 
         if (source.Retry is { } retry)
         {
             retry.Attempts++;
+            retry.Deadline = long.Min(retry.Deadline, HeadDeadline);
         }
 
         return source;
@@ -77,8 +90,9 @@ internal sealed class GroupProposals
             return;
         }
 
-        if (source.Stage is ProposalStage.InLog or ProposalStage.Forwarded)
+        if (source.Stage is ProposalStage.InLog or ProposalStage.Forwarded || source.Details.IsRequeued)
         {
+            source.Details.IsRequeued = false;
             Tracker.AddTrackedInLog(source, source.Stage == ProposalStage.InLog ? -1 : 0);
             Tracker.Undecided.Remove(source);
         }

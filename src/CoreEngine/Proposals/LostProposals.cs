@@ -1,10 +1,12 @@
 using CoreEngine.Context;
+using CoreEngine.Model;
 
 namespace CoreEngine.Proposals;
 
 /// <summary>Stops waiting for proposals that a failed leader or connection has lost, before their timeout.</summary>
-/// <remarks>A session's proposal is retried and any other ends as Unknown, exactly as after the timeout, so a wrong
-/// suspicion is harmless. Proposals are scanned only after a term or a connection has changed.</remarks>
+/// <remarks>A session's proposal is retried and any other ends as Unknown, so a wrong suspicion is harmless. Only one
+/// that the leader has fenced off is refused. Proposals are scanned only after a term or a connection has changed.
+/// </remarks>
 internal sealed class LostProposals(ShardContext shard)
 {
     private long _viewChanges;
@@ -13,8 +15,7 @@ internal sealed class LostProposals(ShardContext shard)
 
     internal void Expire(UndecidedProposals undecided)
     {
-        bool hasLinkChanged = _linksChangedNs != shard.LinksChangedNs;
-        if (!_needsScan && !hasLinkChanged && _viewChanges == shard.Counters.ViewChanges)
+        if (!_needsScan && _linksChangedNs == shard.LinksChangedNs && _viewChanges == shard.Counters.ViewChanges)
         {
             return;
         }
@@ -24,36 +25,43 @@ internal sealed class LostProposals(ShardContext shard)
         while (next is { } source)
         {
             next = source.Details.Later;
-            if (source.Retry is not null || source.Stage == ProposalStage.Forwarded)
+            if (source.Stage == ProposalStage.Forwarded || source is { Stage: ProposalStage.InLog, Retry: not null })
             {
-                _needsScan |= Check(source, hasLinkChanged);
+                _needsScan |= Check(source);
             }
         }
     }
 
     /// <returns>True if the proposal must be checked again.</returns>
-    private bool Check(ProposalSource source, bool hasLinkChanged)
+    private bool Check(ProposalSource source)
     {
-        GroupContext group = source.Owner!.Group.Context;
+        GroupProposals group = source.Owner!.Group;
         ProposalDetails details = source.Details;
-        bool isForwarded = source.Stage == ProposalStage.Forwarded;
         bool isRetried = source.Retry is not null;
-        if (details.SuspectedSince == 0)
+        (ulong term, ForwardFence? fence) =
+            source.Stage == ProposalStage.Forwarded ? (details.ForwardedTerm, group.Fence) : (details.LastTerm, null);
+        if (fence?.IsLost(details) == true)
         {
-            ulong term = isForwarded ? details.ForwardedTerm : details.LastTerm;
-            bool isSuspect = HasAppliedLaterTerm(group, term) || (hasLinkChanged && isForwarded && isRetried);
-            details.SuspectedSince = isSuspect ? shard.Now : 0;
-            return isSuspect || term < group.Core.Status.Term;
+            var refusal = new Refusal(RefusalCode.LinkFull, group.Context.Core.Status.Leader);
+            group.Decide(source, isRetried ? Receipts.Unknown() : Receipts.Refused(refusal), default);
+            return false;
         }
 
-        // A leader that handed over in good order may still return the proposal.
+        if (!HasAppliedLaterTerm(group.Context, term) && fence?.IsInDoubt(details) != true)
+        {
+            details.SuspectedSince = 0;
+            return term < group.Context.Core.Status.Term;
+        }
+
+        // A leader that handed over in good order may still return the proposal, and a fence may be answered.
         long graceNs = isRetried ? ShardContext.Nanoseconds(shard.Options.ElectionMin) : shard.LeaderlessTimeoutNs;
+        details.SuspectedSince = details.SuspectedSince == 0 ? shard.Now : details.SuspectedSince;
         if (shard.Now - details.SuspectedSince < graceNs)
         {
             return true;
         }
 
-        source.Owner.Group.Decide(source, Receipts.Unknown(), default);
+        group.Decide(source, Receipts.Unknown(), default);
         return false;
     }
 

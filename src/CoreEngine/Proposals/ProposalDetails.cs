@@ -29,8 +29,8 @@ internal sealed class ProposalDetails
     /// <summary>Since when this attempt appears to be lost; 0 if it does not. Monotonic nanoseconds.</summary>
     internal long SuspectedSince { get; set; }
 
-    /// <summary>The leader sent it back, so it keeps its deadline when it leaves the queue again.</summary>
-    internal bool IsReturned { get; set; }
+    /// <summary>It is back in the queue, but still listed as undecided with its first deadline.</summary>
+    internal bool IsRequeued { get; set; }
 
     /// <summary>The index of its newest entry. A retried proposal may be in the log more than once.</summary>
     internal ulong LastIndex { get; set; }

@@ -32,6 +32,12 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
     /// <summary>The ring that the shard reads: the same one or a predecessor.</summary>
     private ProposalRing? _reading;
 
+    /// <summary>The bytes consumed from rings that have been released.</summary>
+    private long _consumedBefore;
+
+    /// <summary>The reader's thread: the position of the head. It never decreases.</summary>
+    internal long Consumed => _consumedBefore + (_reading?.Consumed ?? 0);
+
     /// <summary>Largest command that fits.</summary>
     internal int PayloadBytesMax => ProposalRing.PayloadBytesMax(capacity);
 
@@ -117,6 +123,7 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
                 return batch;
             }
 
+            _consumedBefore += ring.Consumed;
             Volatile.Write(ref _reading, ring.Next);
             memory.Return(ring.Memory);
         }
@@ -138,6 +145,7 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
                 return;
             }
 
+            _consumedBefore += ring.Consumed;
             Volatile.Write(ref _writing, null);
             Volatile.Write(ref _reading, null);
             memory.Return(ring.Memory);

@@ -76,6 +76,9 @@ internal sealed class ProposalRing
     /// <summary>Bytes claimed and not yet consumed. Exact only for the reader, while no thread writes.</summary>
     internal long Bytes => (Volatile.Read(ref _tail.Value) & ~Closed) - Volatile.Read(ref _head.Value);
 
+    /// <summary>The reader's thread: the bytes consumed so far, including padding.</summary>
+    internal long Consumed => _head.Value;
+
     /// <summary>The ring is closed and fully consumed, so no writer is still using it.</summary>
     internal bool IsDrained => Volatile.Read(ref _tail.Value) == (_head.Value | Closed);
 

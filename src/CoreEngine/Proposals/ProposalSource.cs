@@ -128,7 +128,6 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
         ref ProposalCell cell = ref Cell;
         Invariant.Holds(cell.Stage != ProposalStage.Free);
         Invariant.Holds(receipt.ReplyLength == reply.Length);
-        Details.IsReturned = false;
         Details.Receipt = receipt;
         cell.HasReceipt = true;
         KeepReply(reply);

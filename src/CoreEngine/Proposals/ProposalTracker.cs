@@ -32,18 +32,20 @@ internal sealed class ProposalTracker(ShardContext shard)
     /// <summary>Any thread: the memory of the groups' queues.</summary>
     internal RingMemory RingMemory { get; } = new();
 
-    /// <summary>Tracks a proposal that has left its queue, and starts its timeout.</summary>
-    internal void Leave(ProposalSource source, ProposalStage stage)
+    /// <summary>Tracks a proposal that has left its queue. One that has left it before keeps its deadline.</summary>
+    internal void Leave(ProposalSource source, ProposalStage stage, long deadline)
     {
         Invariant.Holds(stage is ProposalStage.InLog or ProposalStage.Forwarded);
         source.Stage = stage;
         AddTrackedInLog(source, stage == ProposalStage.InLog ? 1 : 0);
-        source.Details.Deadline = source.Details.IsReturned
-            ? source.Details.Deadline
-            : shard.Now + shard.ProposalTimeoutNs;
-        source.Details.IsReturned = false;
+        if (!source.Details.IsRequeued)
+        {
+            source.Details.Deadline = deadline;
+            Undecided.Add(source);
+        }
+
+        source.Details.IsRequeued = false;
         source.Details.SuspectedSince = 0;
-        Undecided.Add(source);
     }
 
     /// <summary>Counts proposals in the log off the fast path. See <see cref="PendingEntries.Undecided"/>.</summary>
@@ -53,7 +55,7 @@ internal sealed class ProposalTracker(ShardContext shard)
         Undecided.TrackedInLog += change;
     }
 
-    /// <summary>Completes timed-out proposals as Unknown, and retries those of sessions.</summary>
+    /// <summary>Completes timed-out proposals as Unknown, and retries the lost ones of sessions.</summary>
     internal void Expire()
     {
         Proposing.Expire(shard.Now);
@@ -85,7 +87,7 @@ internal sealed class ProposalTracker(ShardContext shard)
         {
             ProposalSource source = next;
             next = source.Details.Later;
-            if (source.Owner == group.Slots)
+            if (source.Owner == group.Slots && !source.Details.IsRequeued)
             {
                 End(source);
             }

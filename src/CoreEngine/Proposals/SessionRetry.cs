@@ -7,7 +7,7 @@ namespace CoreEngine.Proposals;
 /// <summary>Retries a session's proposal under the same sequence number until the log decides it.</summary>
 /// <remarks>
 /// An earlier copy may still be in flight; the session table lets at most one take effect. Retries also end if the
-/// group stops or the caller cancels.
+/// call times out, the group stops or the caller cancels.
 /// </remarks>
 internal static class SessionRetry
 {
@@ -57,6 +57,8 @@ internal static class SessionRetry
         if (group.Queue.TryEnqueue(source.Correlation, retry.Identity, retry.Command))
         {
             source.Stage = ProposalStage.Queued;
+            (source.Details.Deadline, source.Details.IsRequeued) = (retry.Deadline, true);
+            group.Tracker.Undecided.Add(source);
             group.Context.Control.Signal();
             group.Shard.TurnAgain = true;
         }
@@ -68,7 +70,8 @@ internal static class SessionRetry
     }
 
     private static bool MayRetry(GroupProposals group, ProposalSource source) =>
-        group.Context.Fault is null && !group.Context.IsClosing && !source.IsAbandoned;
+        group.Context.Fault is null && !group.Context.IsClosing && !source.IsAbandoned
+        && group.Shard.Now < source.Retry!.Deadline;
 
     /// <summary>
     /// A refusal of the first attempt is final, since no copy is in flight. The exception is an entry that another
@@ -102,7 +105,10 @@ internal sealed class RetryState
     /// <summary>The number of times that the proposal has left the queue, less those that it was sent back.</summary>
     internal int Attempts { get; set; }
 
-    /// <summary>An earlier attempt timed out and may still commit.</summary>
+    /// <summary>When the call times out; unlimited until it first leaves the queue. Monotonic nanoseconds.</summary>
+    internal long Deadline { get; set; }
+
+    /// <summary>An earlier attempt was given up and may still commit.</summary>
     internal bool MayCommit { get; set; }
 
     internal ulong Sequence => Identity.Sequence;
@@ -124,6 +130,7 @@ internal sealed class RetryState
         Owner = owner;
         Identity = identity;
         Attempts = 0;
+        Deadline = long.MaxValue;
         MayCommit = false;
         if (_command.Length < command.Length)
         {

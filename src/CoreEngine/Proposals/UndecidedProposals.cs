@@ -8,6 +8,9 @@ internal sealed class UndecidedProposals
 {
     private ProposalSource? _last;
 
+    /// <summary>The proposal added last, while it is listed. A batch that has waited long belongs behind it.</summary>
+    private ProposalSource? _added;
+
     /// <summary>The proposal with the earliest deadline; null if the list is empty.</summary>
     internal ProposalSource? First { get; private set; }
 
@@ -21,7 +24,9 @@ internal sealed class UndecidedProposals
 
     internal void Add(ProposalSource source)
     {
-        ProposalSource? earlier = _last;
+        ProposalSource? earlier = _added?.Details.Deadline == source.Details.Deadline
+            && _added.Details.Later?.Details.Deadline > source.Details.Deadline ? _added : _last;
+        _added = source;
         while (earlier is not null && earlier.Details.Deadline > source.Details.Deadline)
         {
             earlier = earlier.Details.Earlier;
@@ -49,6 +54,7 @@ internal sealed class UndecidedProposals
     {
         Invariant.Holds(Count > 0);
         Count--;
+        _added = _added == source ? null : _added;
         Link(source.Details.Earlier, source.Details.Later);
         if (First == source)
         {

@@ -41,6 +41,20 @@ internal sealed class ForwardDeduplicator
         return true;
     }
 
+    /// <summary>The sequence of the last frame that was recorded for a boot ID; 0 if there is none.</summary>
+    internal ulong LastOf(int slot, ulong bootId)
+    {
+        for (int i = slot * BootsKept; i < int.Min((slot + 1) * BootsKept, _seen.Length); i++)
+        {
+            if (_seen[i].BootId == bootId)
+            {
+                return _seen[i].Sequence;
+            }
+        }
+
+        return 0;
+    }
+
     /// <summary>Clears a slot that now belongs to another replica.</summary>
     internal void Forget(int slot)
     {

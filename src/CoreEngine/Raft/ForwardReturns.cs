@@ -108,7 +108,6 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
             return;
         }
 
-        loop.Proposals.Undecided.Remove(source);
         group.Proposals.Forwarded--;
         Invariant.Holds(group.Proposals.Forwarded >= 0);
         if (source.Retry is { } retry)
@@ -117,6 +116,6 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
         }
 
         source.Stage = ProposalStage.Queued;
-        source.Details.IsReturned = true;
+        source.Details.IsRequeued = true;
     }
 }

@@ -18,7 +18,8 @@ namespace CoreEngine.Raft;
 /// queue's layout, with the origin filled in. Accepted proposals get no reply: the origin recognizes them when it
 /// applies them. Those that another leader might accept are sent back (<see cref="ForwardReturns"/>). Other refusals go
 /// in a ForwardReply, whose header repeats the Forward frame's sequence and boot ID: <c>u64 code | u64 first | u64
-/// second | u64 correlation ...</c>.
+/// second | u64 correlation ...</c>. An empty Forward frame is a <see cref="ForwardFence"/>. Its reply has no
+/// correlations, and the last frame that was received in <c>first</c>.
 /// </remarks>
 internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore core, EarlyAcknowledger early)
 {
@@ -27,6 +28,12 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
     private readonly ForwardDeduplicator _seen = new();
     private readonly PeerSlots _senders = new();
     private ulong _framesSent;
+
+    /// <summary>The receiver of the last frame.</summary>
+    private uint _leader;
+
+    /// <summary>The last term in which a sender's frames were forgotten. No fence is answered in it.</summary>
+    private ulong _forgetfulTerm;
 
     internal ForwardReturns Returns { get; } = new(loop, group);
 
@@ -40,23 +47,19 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
 
         Rewrite(batch);
-        _framesSent++;
         ulong term = core.Status.Term;
-        var header = new FrameHeader(
-            (byte)MessageType.Forward, 0, group.Id, loop.Shard.Replica, leader, term, _framesSent,
-            group.Context.BootId);
-        if (!loop.Shard.Transport.TrySend(leader, Lane.Bulk, header, batch, default))
+        if (!TrySend(leader, term, batch))
         {
             return 0;
         }
 
-        loop.Shard.FlushNeeded = true;
+        long deadline = group.Proposals.HeadDeadline;
         var reader = new ProposalReader(batch);
         while (reader.TryRead(out Proposal proposal))
         {
             if (group.Proposals.Dequeue(proposal) is { } source)
             {
-                loop.Proposals.Leave(source, ProposalStage.Forwarded);
+                loop.Proposals.Leave(source, ProposalStage.Forwarded, deadline);
                 source.Details.ForwardedIn = _framesSent;
                 source.Details.ForwardedTerm = term;
                 group.Proposals.Forwarded++;
@@ -64,6 +67,25 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
 
         return batch.Length;
+    }
+
+    /// <summary>Finds out which frames a broken link to the leader has lost. Precedes any frame on the new link.
+    /// </summary>
+    internal void LinkChanged(in LinkEvent change)
+    {
+        if (change.Peer != _leader)
+        {
+            return;
+        }
+
+        ForwardFence fence = group.Proposals.Fence ??= new();
+        fence.LinkBroke(_framesSent);
+        if (change.Connected)
+        {
+            // Without an answer, the proposals end as Unknown.
+            _ = TrySend(_leader, core.Status.Term, default);
+            fence.Sent(_framesSent);
+        }
     }
 
     /// <summary>Handles a Forward on the leader or a ForwardReply on the origin. Drops malformed frames.</summary>
@@ -75,13 +97,19 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             return;
         }
 
+        if (body.IsEmpty)
+        {
+            loop.Shard.Counters.Count(AnswerFence(header));
+            return;
+        }
+
         if (!IsValid(body, header.From, out int count))
         {
             loop.Shard.Counters.Count(ReceiveResult.Malformed);
             return;
         }
 
-        if (!IsNew(header))
+        if (!IsNew(header, out _))
         {
             loop.Shard.Counters.Count(ReceiveResult.Stale);
             return;
@@ -103,9 +131,40 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         new ProposalReader(batch).TryRead(out Proposal first)
         && EntryIdentity.Read(first.Kind, first.Payload) == ReleaseEntry.Identity;
 
-    /// <returns>False for a duplicate, an overtaken frame, or a frame from a non-member.</returns>
-    private bool IsNew(in FrameHeader header)
+    private bool TrySend(uint leader, ulong term, ReadOnlySpan<byte> batch)
     {
+        var header = new FrameHeader(
+            (byte)MessageType.Forward, 0, group.Id, loop.Shard.Replica, leader, term, ++_framesSent,
+            group.Context.BootId);
+        bool isSent = loop.Shard.Transport.TrySend(leader, Lane.Bulk, header, batch, default);
+        loop.Shard.FlushNeeded |= isSent;
+        _leader = isSent ? leader : _leader;
+        return isSent;
+    }
+
+    /// <summary>Only the leader of the fence's term is sure not to have restarted since the earlier frames.</summary>
+    private ReceiveResult AnswerFence(in FrameHeader header)
+    {
+        if (!IsNew(header, out ulong last) || core.Status.Role != Role.Leader || core.Status.Term != header.Term
+            || header.Term == _forgetfulTerm)
+        {
+            return ReceiveResult.Stale;
+        }
+
+        Span<byte> reply = stackalloc byte[ReplyHeaderBytes];
+        RefusalCodec.Write(reply, new Refusal(RefusalCode.LinkFull, last));
+        _ = loop.Shard.TrySend(Lane.Control, ReplyTo(header), reply);
+        return ReceiveResult.Accepted;
+    }
+
+    private FrameHeader ReplyTo(in FrameHeader header) =>
+        header with { Type = (byte)MessageType.ForwardReply, From = loop.Shard.Replica, To = header.From };
+
+    /// <param name="last">The sequence of the sender's last frame before this one.</param>
+    /// <returns>False for a duplicate, an overtaken frame, or a frame from a non-member.</returns>
+    private bool IsNew(in FrameHeader header, out ulong last)
+    {
+        last = 0;
         if (group.Suffix.Configurations.Latest.IndexOf(header.From) < 0)
         {
             return false;
@@ -115,8 +174,10 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         if (isReused)
         {
             _seen.Forget(slot);
+            _forgetfulTerm = core.Status.Term;
         }
 
+        last = _seen.LastOf(slot, header.Correlation);
         return _seen.IsNew(slot, header.Correlation, header.Sequence);
     }
 
@@ -182,12 +243,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             }
         }
 
-        FrameHeader replyHeader = header with
-        {
-            Type = (byte)MessageType.ForwardReply,
-            From = loop.Shard.Replica,
-            To = header.From,
-        };
+        FrameHeader replyHeader = ReplyTo(header);
 
         // The overload that causes a refusal often fills the bulk lane too.
         if (loop.Shard.Transport.TrySend(header.From, Lane.Bulk, replyHeader, reply[..length], default)
@@ -215,6 +271,12 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         if (namesFrame && header.Correlation != group.Context.BootId)
         {
             return ReceiveResult.Stale;
+        }
+
+        if (namesFrame && body.Length == ReplyHeaderBytes)
+        {
+            bool isAwaited = group.Proposals.Fence?.TryAnswer(header.Sequence, header.Term, refusal.First) == true;
+            return isAwaited ? ReceiveResult.Accepted : ReceiveResult.Stale;
         }
 
         for (body = body[ReplyHeaderBytes..]; !body.IsEmpty; body = body[sizeof(ulong)..])

@@ -172,6 +172,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public int Submit(Span<byte> batch, out Refusal refusal) => Submitter.Submit(batch, out refusal);
 
+    public void ForwardLinkChanged(in LinkEvent change) => Submitter.Forwarding.LinkChanged(change);
+
     public void RequestLevel(int level) => core.RequestLevel(level);
 
     public bool TryStage(in PersistItem item) => RaftRecords.TryStage(loop, group.Context, item);

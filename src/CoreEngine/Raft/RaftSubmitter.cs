@@ -28,7 +28,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
     private int Accept(ReadOnlySpan<byte> batch, in ProposeResult result)
     {
         var reader = new ProposalReader(batch);
-        long deadline = loop.Shard.Now + loop.Shard.ProposalTimeoutNs;
+        long deadline = group.Proposals.HeadDeadline;
         for (int i = 0; i < result.Accepted; i++)
         {
             ulong index = result.FirstIndex + (ulong)i;
@@ -65,7 +65,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
             return;
         }
 
-        loop.Proposals.Leave(source, ProposalStage.InLog);
+        loop.Proposals.Leave(source, ProposalStage.InLog, group.Proposals.HeadDeadline);
         source.Details.LastIndex = index;
         source.Details.LastTerm = term;
         group.Pending.Add(new PendingEntry(index, term, proposal.Origin.Correlation));

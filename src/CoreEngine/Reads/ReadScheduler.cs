@@ -16,7 +16,10 @@ namespace CoreEngine.Reads;
 /// <remarks>Shard's thread only. Batches in flight are bounded here, and reads by the group's queue.</remarks>
 internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 {
-    private const int BatchesMax = 64;
+    /// <summary>Beyond this many in flight, batches are paced, so that the rest last for a long round trip.</summary>
+    private const int UnpacedBatches = 64;
+    private const int BatchesMax = 160;
+    private const long PaceNs = 10_000_000;
     private const int ImmediateMax = 32 * 1024;
 
     private static readonly int Classes = Enum.GetValues<ReadClass>().Length;
@@ -28,6 +31,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     /// <summary>The reads that found every batch in use. They wait here, where their deadlines are seen.</summary>
     private ReadBatch? _backlog;
     private ulong _nextId;
+    private long _pacedUntilNs;
     private RefreshSchedule? _refreshes;
     private bool _isRefreshing;
 
@@ -47,7 +51,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     /// <summary>When the next turn is needed. Monotonic nanoseconds.</summary>
     internal long Deadline => long.Min(
         long.Min(_indexed?.DeadlineNs ?? long.MaxValue, CallerDeadlineNs),
-        long.Min(ApplyDeadlineNs, RefreshDueNs));
+        long.Min(long.Min(ApplyDeadlineNs, RefreshDueNs), BacklogDueNs));
 
     /// <summary>Whether a batch is waiting for a leader, which each turn must check for.</summary>
     internal bool IsHeld
@@ -71,7 +75,10 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
     private long RefreshDueNs => _isRefreshing || _refreshes is null ? long.MaxValue : _refreshes.DueNs;
 
-    private bool HasFreeBatch => _batches.Count < BatchesMax;
+    private bool HasFreeBatch =>
+        _batches.Count < UnpacedBatches || (_batches.Count < BatchesMax && shard.Now >= _pacedUntilNs);
+
+    private long BacklogDueNs => Backlogged > 0 && _batches.Count < BatchesMax ? _pacedUntilNs : long.MaxValue;
 
     private int Backlogged => _backlog?.Count ?? 0;
 
@@ -98,7 +105,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
     }
 
-    /// <summary>The earliest deadline that a caller has set for a read in a batch or in the backlog.</summary>
+    /// <summary>The earliest deadline of a read in a batch or in the backlog.</summary>
     private long CallerDeadlineNs
     {
         get
@@ -130,7 +137,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         while (Inbox.TryDequeue(out IReadRequest? request))
         {
             Read read = request!.Level;
-            request.DeadlineNs = read.TimeoutNs == 0 ? long.MaxValue : shard.Now + read.TimeoutNs;
+            request.DeadlineNs = shard.Now + TimeoutOf(read);
             if (read.Level == ReadLevel.Stale || read.HasStaleFallback)
             {
                 _refreshes ??= new(ShardContext.Nanoseconds(shard.Options.Heartbeat));
@@ -291,6 +298,9 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
     }
 
+    private long TimeoutOf(in Read read) =>
+        read.TimeoutNs != 0 ? read.TimeoutNs : long.Max(shard.ProposalTimeoutNs, shard.LeaderlessTimeoutNs);
+
     private bool HasLeaderFor(ReadBatch batch) =>
         group.Core.Status is { Leader: not 0 } status && status.Term != batch.RequestedTerm;
 
@@ -428,7 +438,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
             ready.Add(request.Level.Level == ReadLevel.Stale
                 ? Immediate(request)
-                : new ReadyRead(request, ReadResult.Refused(batch.Overdue(group, request.Level.TimeoutNs))));
+                : new ReadyRead(request, ReadResult.Refused(batch.Overdue(group, TimeoutOf(request.Level)))));
         }
     }
 
@@ -473,6 +483,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         ReadBatch batch = FreeBatches.Count > 0 ? FreeBatches.Pop() : new ReadBatch();
         batch.Reset(++_nextId, kind, nowNs);
         _batches.Add(batch);
+        _pacedUntilNs = nowNs + PaceNs;
         return batch;
     }
 }

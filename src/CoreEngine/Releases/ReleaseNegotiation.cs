@@ -83,6 +83,7 @@ internal sealed class ReleaseNegotiation(
         {
             ReportLaggards(ledger);
             gate.Open();
+            group.Control.ProposalsWaited(_waitingSinceNs == 0 ? _shard.Now : _waitingSinceNs);
         }
         else
         {

@@ -189,14 +189,28 @@ public sealed class ReadTests
     }
 
     [Fact]
-    public void Reads_UnansweredFollowerReadsEndWithinTheTimeout()
+    public void Reads_UnansweredFollowerReadsAreRequestedAgainAndEndWithinTheTimeout()
     {
         var cluster = new Cluster(3);
         cluster.Elect(1);
         cluster.Read(2, 1);
         cluster.Drop(m => m.Type == MessageType.ReadIndexRequest);
         cluster.Run(620);
-        Assert.Equal(RefusalCode.NoQuorum, cluster.Outcome(2, 1).Refusal.Code);
+        Assert.True(cluster.Outcome(2, 1).Proof.IsValid);
+
+        // The leader's heartbeats arrive, but no request does.
+        cluster.Read(2, 3);
+        for (int i = 0; i < 300; i++)
+        {
+            cluster[2].NowNs += 10_000_000;
+            cluster[2].Tick();
+            cluster.Drop(m => m.Type == MessageType.ReadIndexRequest);
+            cluster[1].NowNs += 10_000_000;
+            cluster[1].Tick();
+            cluster.Settle();
+        }
+
+        Assert.Equal(RefusalCode.NoQuorum, cluster.Outcome(2, 3).Refusal.Code);
         cluster.Read(2, 2);
         cluster.Drop();
         cluster[1].Crash();

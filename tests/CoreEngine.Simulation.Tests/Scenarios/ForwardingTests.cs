@@ -56,6 +56,50 @@ public sealed class ForwardingTests
         Assert.Equal(expected, script.Complete(proposal).Outcome);
     }
 
+    [Theory]
+    [InlineData(true, Outcome.Refused)]
+    [InlineData(false, Outcome.Unknown)]
+    public void Writes_lost_with_the_connection_end_soon_after_it_is_back(bool isFenceAnswered, Outcome expected)
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = 1 });
+        World world = script.World;
+        ulong session = script.OpenSession(2);
+        FrameFilter hold = script.Rule(static (in header, _) =>
+            Frames.Is(header, MessageType.Forward) ? FrameFate.Hold : FrameFate.Pass);
+        Task<Receipt> retried = world.Sessions.ProposeAsync(script[2], session, 1, world.NextValue(), isRetried: true);
+        Task<Receipt> plain = script[2].ProposeAsync(world.NextValue());
+        script.Until(() => script[2].Runtime.Proposals.Forwarded == 2, "both are forwarded");
+        script.Lift(hold);
+
+        // A leader of an older release drops the fence.
+        _ = script.Rule((in header, body) =>
+            Frames.Is(header, MessageType.Forward) && body.IsEmpty && !isFenceAnswered ? FrameFate.Drop : default);
+        world.Network.Disconnect(1, 2);
+        world.Network.Connect(1, 2);
+        Assert.Equal(Outcome.Committed, script.Complete(retried, withinSeconds: 1).Outcome);
+        Assert.Equal(expected, script.Complete(plain, withinSeconds: 1).Outcome);
+
+        ulong last = script[1].Core.LastIndex;
+        Assert.NotEqual(0, script.DeliverHeld(static _ => true));
+        script.Throughout(Script.Second, () => script[1].Core.LastIndex == last, "late frames are dropped");
+    }
+
+    [Fact]
+    public void A_session_sends_once_on_a_live_connection_and_ends_within_the_timeout()
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = 1, ProposalTimeoutMs = 1500 });
+        World world = script.World;
+        ulong session = script.OpenSession(2);
+        _ = script.Rule(static (in header, _) =>
+            Frames.Is(header, MessageType.Forward) ? FrameFate.Hold : FrameFate.Pass);
+        Task<Receipt> retried = world.Sessions.ProposeAsync(script[2], session, 1, world.NextValue(), isRetried: true);
+        world.RunFor(Script.Millisecond);
+        world.Network.Disconnect(2, 3);
+        world.Network.Connect(2, 3);
+        Assert.Equal(Outcome.Unknown, script.Complete(retried, withinSeconds: 2).Outcome);
+        _ = Assert.Single(world.Network.Held);
+    }
+
     [Fact]
     public void A_removed_replica_cannot_change_the_membership()
     {

@@ -125,6 +125,9 @@ internal readonly record struct CoreStatus(
 /// <param name="IsQuiescent">Whether silence is expected; see <see cref="Raft.Quiescence"/>.</param>
 /// <param name="FullReplica">HotStuff: the replica whose full disk stops this one's writes, or 0.</param>
 /// <param name="MissingInitialMembers">The initial members that bootstrap waits for, one bit each in ID order.</param>
+/// <param name="DiskLagsSinceNs">Since when the disk has lacked a committed entry, or 0.</param>
+/// <param name="Unreached">A leader that commits nothing: the voters that get no entries, by member index.</param>
+/// <param name="StalledDisks">Likewise, the voters whose disks complete nothing.</param>
 internal readonly record struct CoreProgress(
     long QuorumContactNs,
     long DiskWaitsSinceNs,
@@ -135,7 +138,10 @@ internal readonly record struct CoreProgress(
     bool IsLeased = false,
     bool IsQuiescent = false,
     uint FullReplica = 0,
-    ulong MissingInitialMembers = 0);
+    ulong MissingInitialMembers = 0,
+    long DiskLagsSinceNs = 0,
+    ulong Unreached = 0,
+    ulong StalledDisks = 0);
 
 /// <summary>A replica's role in its group.</summary>
 internal enum Role : byte

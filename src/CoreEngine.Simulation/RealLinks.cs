@@ -83,6 +83,10 @@ internal sealed class RealLinks
     /// <summary>All bytes that have left one replica for another, with frame headers.</summary>
     internal long BytesSent(uint from, uint to) => _routes[(from, to)].Bytes;
 
+    /// <summary>The bytes that have left on the current bulk connection.</summary>
+    internal ulong BulkBytesSent(uint from, uint to) =>
+        _routes.TryGetValue((from, to), out Route? route) ? (ulong)route.Lanes[(int)Lane.Bulk].SentBytes : 0;
+
     /// <summary>The bytes of bulk frames and large control frames that have left for a replica, from anyone.</summary>
     internal long DataBytesTo(uint to) => _routes.Where(pair => pair.Key.Item2 == to).Sum(static p => p.Value.Data);
 

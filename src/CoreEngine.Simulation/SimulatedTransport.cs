@@ -70,6 +70,8 @@ internal sealed class SimulatedTransport(
         return true;
     }
 
+    public ulong BulkBytesFrom(uint peer) => network.Real?.BulkBytesSent(peer, replica) ?? 0;
+
     public void Flush() => network.Real?.Flush(replica);
 
     public bool TryReceive(out FrameHeader header, out ReadOnlySpan<byte> body)

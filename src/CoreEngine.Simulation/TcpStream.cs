@@ -37,6 +37,8 @@ internal sealed class TcpStream(uint from, uint to, Lane lane)
     /// <summary>When bytes first waited for the stall to end, or 0.</summary>
     internal long BlockedSinceNs { get; set; }
 
+    internal long SentBytes => _sent;
+
     internal long UnsentBytes => _written - _sent;
 
     /// <summary>How many bytes the window admits now.</summary>

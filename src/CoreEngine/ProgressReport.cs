@@ -11,7 +11,7 @@ public enum ProgressCondition : byte
     /// <summary>There is no leader.</summary>
     Authority = 1,
 
-    /// <summary>Too few voters are reachable.</summary>
+    /// <summary>Too few voters are reachable, or store the leader's entries.</summary>
     Quorum = 2,
 
     /// <summary>The disk is not completing writes.</summary>

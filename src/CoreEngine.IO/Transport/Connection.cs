@@ -56,6 +56,9 @@ internal sealed class Connection : IConnection
     public long QueuedBytes => _outbound.QueuedBytes;
 
     /// <inheritdoc/>
+    public ulong ReceivedBytes => _inbound.Received;
+
+    /// <inheritdoc/>
     public bool Waiting => _inbound.Waiting;
 
     /// <inheritdoc/>

@@ -23,6 +23,9 @@ internal interface IConnection
     /// <summary>Unsent bytes, for tests and metrics.</summary>
     long QueuedBytes { get; }
 
+    /// <summary>The bytes received so far, including those of an incomplete frame. Shard's thread.</summary>
+    ulong ReceivedBytes { get; }
+
     /// <summary>Whether <see cref="TryRead"/> may make progress. Shard's thread.</summary>
     bool Waiting { get; }
 

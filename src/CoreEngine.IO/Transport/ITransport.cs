@@ -35,6 +35,10 @@ internal interface ITransport : IDisposable
     /// <returns>False if the link is down or its queue is full. The frame is then dropped.</returns>
     bool TrySend(uint peer, Lane lane, in FrameHeader header, ReadOnlySpan<byte> body, ReadOnlySpan<byte> records);
 
+    /// <summary>A count that changes whenever bulk bytes arrive from a peer, even within a frame; 0 if unknown.
+    /// </summary>
+    ulong BulkBytesFrom(uint peer) => 0;
+
     /// <summary>Adds a peer or changes its address. A transport that needs no addresses ignores this.</summary>
     void SetPeer(uint peer, EndPoint address)
     {

@@ -44,7 +44,7 @@ internal sealed class Inbound
         _pipe = pipe;
     }
 
-    /// <summary>Bytes received on all ports, for the <see cref="MovePoint"/>. Receive thread only.</summary>
+    /// <summary>Bytes received on all ports, for the <see cref="MovePoint"/>. The receive thread writes it.</summary>
     internal ulong Received { get; private set; }
 
     /// <summary>Whether <see cref="TryRead"/> may make progress.</summary>

@@ -160,6 +160,9 @@ internal sealed class PipeTransport : ITransport
     }
 
     /// <inheritdoc/>
+    public ulong BulkBytesFrom(uint peer) => Find(peer)?.Adopted?[Lane.Bulk].ReceivedBytes ?? 0;
+
+    /// <inheritdoc/>
     public bool TrySend(
         uint peer, Lane lane, in FrameHeader header, ReadOnlySpan<byte> body, ReadOnlySpan<byte> records)
     {

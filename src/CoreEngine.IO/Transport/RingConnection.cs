@@ -105,6 +105,9 @@ internal sealed class RingConnection : IConnection
     public bool IsMoving => _ports.IsMoving;
 
     /// <inheritdoc/>
+    public ulong ReceivedBytes { get; private set; }
+
+    /// <inheritdoc/>
     public bool Waiting => _tls?.Waiting ?? _inbound.Waiting;
 
     /// <inheritdoc/>
@@ -236,6 +239,7 @@ internal sealed class RingConnection : IConnection
     internal void Received(int buffer, int length)
     {
         _inbound.Add(buffer, length);
+        ReceivedBytes += (ulong)length;
         if (!_isPaused && IsBacklogged(1))
         {
             _isPaused = true;

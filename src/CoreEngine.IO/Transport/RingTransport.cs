@@ -105,6 +105,9 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
     public void DialPeer(uint peer) => _links.DialPeer(peer);
 
     /// <inheritdoc/>
+    public ulong BulkBytesFrom(uint peer) => _links.BulkBytesFrom(peer);
+
+    /// <inheritdoc/>
     public bool TrySend(
         uint peer, Lane lane, in FrameHeader header, ReadOnlySpan<byte> body, ReadOnlySpan<byte> records) =>
         _links.TrySend(peer, lane, header, body, records);

@@ -64,6 +64,9 @@ internal sealed class HotStuffCore
     /// <summary>A term has timed out, and no later leader has had a block certified yet.</summary>
     internal bool IsChangingLeader => _state.Safety.HighTC.View.Term >= ulong.Max(_state.HighQC.View.Term, 1);
 
+    /// <summary>The current term began with a timeout certificate.</summary>
+    internal bool FollowsTimeout => _state.Term > 1 && _state.Safety.HighTC.View.Term + 1 == _state.Term;
+
     /// <summary>The core does not vote, because its stored state has batches that its safety record lacks.</summary>
     internal bool HasOutdatedRecord { get; private set; }
 

@@ -16,15 +16,23 @@ internal static class CheckQuorum
         return SlowHeartbeats.CoverAll(state) ? 0 : state.NowNs - ContactNs(state);
     }
 
-    /// <summary>Steps down, and returns true, after an election timeout without contact.</summary>
+    /// <summary>
+    /// The silence that ends a leadership. Replies can be late by a queue, a retransmission and the fsync of a term.
+    /// </summary>
+    internal static long TimeoutNs(RaftState state) => long.Max(
+        state.Options.ElectionMaxNs,
+        state.Options.ElectionMinNs + (4 * state.RoundTripNs) + (2 * DiskStepDown.UsualFlushNs(state)));
+
+    /// <summary>Steps down, and returns true, after <see cref="TimeoutNs"/> without contact.</summary>
     internal static bool TryStepDown(RaftState state, Outputs outputs)
     {
-        if (SilenceNs(state) < state.Options.ElectionMaxNs)
+        long silenceNs = SilenceNs(state);
+        if (silenceNs < state.Options.ElectionMaxNs || silenceNs < TimeoutNs(state))
         {
             return false;
         }
 
-        ulong timeoutMs = (ulong)(state.Options.ElectionMaxNs / 1_000_000);
+        ulong timeoutMs = (ulong)(TimeoutNs(state) / 1_000_000);
         Election.LeaveLeadership(state, new Refusal(RefusalCode.NoQuorum, timeoutMs), outputs);
         return true;
     }

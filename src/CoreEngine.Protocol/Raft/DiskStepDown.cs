@@ -45,10 +45,11 @@ internal static class DiskStepDown
             return false;
         }
 
-        if (IsStalled(state))
+        NoteOthers(state);
+        if (IsStalled(state) && state.NowNs - state.Stall.OthersStalledNs >= state.Options.StallNs)
         {
             ulong stallMs = (ulong)(state.Options.StallNs / 1_000_000);
-            Election.LeaveLeadership(state, new Refusal(RefusalCode.DiskStalled, stallMs), outputs);
+            Handover.StepDown(state, StepDownCause.DiskStalled, new Refusal(RefusalCode.DiskStalled, stallMs), outputs);
             return true;
         }
 
@@ -78,6 +79,21 @@ internal static class DiskStepDown
         return !IsStalled(state) && (state.HasSpace || state.NowNs - state.LeaderContactNs >= state.Options.StallNs);
     }
 
+    /// <summary>The usual time for a write, bounded so that a sick disk cannot stretch timeouts without end.</summary>
+    internal static long UsualFlushNs(RaftState state) => long.Min(state.Flush.UsualNs, state.Options.StallNs);
+
+    /// <summary>If the followers' disks are stalled too, no vote can become durable, so the leader stays.</summary>
+    private static void NoteOthers(RaftState state)
+    {
+        bool isSuspect = state.NowNs - state.DiskProgressNs >= state.Options.StallNs / 2;
+        ulong stalled = isSuspect ? CommitStall.StalledDisks(state) : 0;
+        if (stalled != 0 && !state.Quorum.IsElectionQuorum(CommitStall.Everyone(state) & ~stalled & ~state.SelfBit))
+        {
+            state.Stall.OthersStalledNs = state.NowNs;
+        }
+    }
+
+    // A write may wait for the one before it and for a new segment's header.
     private static bool IsStalled(RaftState state) =>
-        state.NowNs - state.DiskProgressNs >= state.Options.StallNs;
+        state.NowNs - state.DiskProgressNs >= long.Max(state.Options.StallNs, 4 * UsualFlushNs(state));
 }

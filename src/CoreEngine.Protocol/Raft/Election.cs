@@ -230,6 +230,7 @@ internal static class Election
     internal static void LeaveLeadership(RaftState state, Refusal refusal, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
+        RoleCauses.RecordStepDown(state, refusal.Code);
         outputs.CancelEntries();
         LeaderReads.RefuseAll(state, refusal, outputs);
         state.Role = Role.Follower;

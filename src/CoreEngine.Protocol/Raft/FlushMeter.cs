@@ -19,12 +19,16 @@ internal sealed class FlushMeter
     private uint[] _ring = [];
     private ulong _ticket;
     private long _startNs;
+    private uint _medianMicros;
 
     /// <summary>Writes measured so far.</summary>
     internal long Count { get; private set; }
 
     /// <summary>The median in microseconds, 1 or more; 0 while there are too few samples.</summary>
-    internal uint MedianMicros { get; private set; }
+    internal uint MedianMicros => Count < SamplesMin ? 0 : _medianMicros;
+
+    /// <summary>The median of however few samples there are; 0 before the first.</summary>
+    internal long UsualNs => _medianMicros * NsPerMicro;
 
     internal bool IsMeasuring => _ticket != 0;
 
@@ -55,7 +59,7 @@ internal sealed class FlushMeter
 
         _ring[Count % Samples] = (uint)long.Clamp((nowNs - _startNs) / NsPerMicro, 1, uint.MaxValue);
         Count++;
-        MedianMicros = Count < SamplesMin ? 0 : Median();
+        _medianMicros = Median();
     }
 
     private uint Median()

@@ -110,6 +110,15 @@ internal static class FollowerAppend
         }
     }
 
+    /// <summary>Tells the leader that forwarded proposals are overdue; see <see cref="CommitStall"/>.</summary>
+    internal static void ReportOverdue(RaftState state, Outputs outputs)
+    {
+        if (state.Role == Role.Follower && state.Leader != 0 && !CorruptionRules.NeedsRepair(state))
+        {
+            Reply(state, state.Leader, AppendVerdict.Fits, 0, outputs, flags: CommitStall.OverdueFlag);
+        }
+    }
+
     private static void Follow(RaftState state, in MessageHeader header, Outputs outputs)
     {
         if (header.Term > state.Term)
@@ -127,6 +136,7 @@ internal static class FollowerAppend
         state.IsQuiescent = false;
         state.TrustsLeaderNode = false;
         state.MayBeTrusted = false;
+        state.Stall.IsLeaderLost = false;
         ElectionTimer.OnLeaderHeard(state);
         state.RoundSeen = header.Type == MessageType.AppendEntries
             ? ulong.Max(state.RoundSeen, header.Sequence)
@@ -275,7 +285,8 @@ internal static class FollowerAppend
         AppendVerdict verdict,
         ulong rejectedPrev,
         Outputs outputs,
-        ulong rejectedTerm = 0)
+        ulong rejectedTerm = 0,
+        ushort flags = 0)
     {
         ulong hint = 0;
         ulong ackIndex = 0;
@@ -292,12 +303,13 @@ internal static class FollowerAppend
             state.Acknowledged = ackIndex;
         }
 
+        flags |= CommitStall.ReplyFlags(state);
         ref OutboundMessage message = ref Durability.Reply(state, outputs);
         ulong round = verdict == AppendVerdict.OldTerm ? 0 : state.RoundSeen;
         ulong hintTerm = state.Log.TermAt(hint);
         message.Header = state.HeaderTo(MessageType.AppendReply, leader, round, (ulong)state.Options.Level) with
         {
-            Flags = state.TrustsLeaderNode ? SlowHeartbeats.Flag : default,
+            Flags = (ushort)(flags | (state.TrustsLeaderNode ? SlowHeartbeats.Flag : 0)),
         };
         uint flush = state.Flush.MedianMicros;
         new AppendReplyBody(state.Incarnation, ackIndex, received, verdict, rejectedPrev, hint, hintTerm, flush)

@@ -35,6 +35,15 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     /// <param name="noticeDelayNs">How long a commit notice may wait for the next entries; 0 for the default.</param>
     void ReportLoad(bool isCrowded, long noticeDelayNs);
 
+    /// <summary>Reports, before a heartbeat, whether bulk bytes have arrived from its sender since the last.</summary>
+    void ReportReceiving(bool isReceiving);
+
+    /// <inheritdoc cref="FollowerAppend.ReportOverdue"/>
+    void ReportOverdue(Outputs outputs);
+
+    /// <inheritdoc cref="RoleCauses"/>
+    RoleCauses Causes { get; }
+
     /// <inheritdoc cref="SlowHeartbeats.DefersDurable"/>
     bool DefersDurable { get; }
 

@@ -102,6 +102,19 @@ internal static class LeaderTransfer
         return default;
     }
 
+    /// <summary>Starts a transfer on the leader's own initiative, unless one is open or no target is fit.</summary>
+    internal static void Yield(RaftState state, uint target, StepDownCause cause, Outputs outputs)
+    {
+        if (TryBegin(state, target, UsualNs(state), outputs).Code == RefusalCode.None)
+        {
+            state.Transfer.Cause = cause;
+        }
+    }
+
+    /// <summary>Enough time for the target to catch up, persist its vote and ask for the others.</summary>
+    internal static long UsualNs(RaftState state) =>
+        state.Options.ElectionMaxNs + (4 * state.RoundTripNs) + (6000 * (long)SlowFlush.SlowerHalfMicros(state));
+
     /// <summary>Handles a follower's transfer request or the leader's refusal of one.</summary>
     internal static ReceiveResult OnTransfer(RaftState state, in Message message, Outputs outputs)
     {
@@ -170,6 +183,7 @@ internal static class LeaderTransfer
 
         FollowerReads.RefuseAll(state, new Refusal(RefusalCode.NoLeader), outputs);
         Election.StartVote(state, isTransfer: true, outputs);
+        state.Transfer.CampaignTerm = state.Term;
         return ReceiveResult.Accepted;
     }
 
@@ -303,6 +317,10 @@ internal static class LeaderTransfer
     internal static bool MayLead(RaftState state, int member) =>
         member >= 0 && state.Configuration.Members[member] is { Kind: MemberKind.Voter, MayLead: true };
 
+    internal static bool IsInContact(RaftState state, int member) =>
+        state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[member])
+        < state.Options.ElectionMinNs + (2 * state.Peers[member].RoundTripNs);
+
     private static bool IsFit(RaftState state, int member) =>
         member != state.Self && MayLead(state, member) && IsInContact(state, member)
         && state.Peers[member].Incarnation != 0;
@@ -312,9 +330,6 @@ internal static class LeaderTransfer
             ? one.Match > other.Match
             : one.FlushMicros < other.FlushMicros;
 
-    private static bool IsInContact(RaftState state, int member) =>
-        state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[member]) < state.Options.ElectionMinNs;
-
     private static void Open(RaftState state, uint wanted, long withinNs)
     {
         TransferState transfer = state.Transfer;
@@ -323,6 +338,7 @@ internal static class LeaderTransfer
         transfer.Id = 0;
         transfer.Requester = 0;
         transfer.RequestId = 0;
+        transfer.Cause = StepDownCause.Requested;
         transfer.Wanted = wanted;
         transfer.Target = 0;
         transfer.From = state.Leader;

@@ -81,6 +81,12 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>The follower's last reported median fsync latency; 0 if unknown.</summary>
     internal uint FlushMicros;
 
+    /// <summary>When a reply last showed that entries arrive, or that none is missing.</summary>
+    internal long ReachedNs;
+
+    /// <summary>Since when its replies have shown entries waiting for its disk and none completing, or 0.</summary>
+    internal long DiskWaitsSinceNs;
+
     /// <summary>The feature level that the follower reported in this term; 0 if unknown or disconnected.</summary>
     internal int Level;
 

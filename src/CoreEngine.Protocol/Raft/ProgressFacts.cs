@@ -19,6 +19,9 @@ internal static class ProgressFacts
     {
         bool waits = state.DurableTicket + 1 < state.NextTicket;
         long contactNs = SlowHeartbeats.CoverAll(state) ? state.NowNs : QuorumContactNs(state);
+        long longNs = state.Options.ElectionMaxNs;
+        bool isStuck = CommitStall.HasWaited(state, longNs);
+        ulong ownDisk = state.NowNs - state.DiskProgressNs >= longNs ? state.SelfBit : 0;
         return new CoreProgress(
             contactNs,
             waits ? state.DiskProgressNs : 0,
@@ -28,7 +31,10 @@ internal static class ProgressFacts
             state.CommitProof.Stamp,
             Lease.Holds(state, state.NowNs),
             state.IsQuiescent || (contactNs == state.NowNs && SlowHeartbeats.AreOn(state)),
-            MissingInitialMembers: Bootstrap.IsPending(state) ? MissingInitialMembers(state) : 0);
+            MissingInitialMembers: Bootstrap.IsPending(state) ? MissingInitialMembers(state) : 0,
+            DiskLagsSinceNs: DiskLag.SinceNs(state),
+            Unreached: isStuck ? CommitStall.UnreachedFor(state, state.Options.CommitStallNs / 2) : 0,
+            StalledDisks: isStuck ? CommitStall.StalledDisks(state) | ownDisk : 0);
     }
 
     internal static PeerProgress OfPeer(RaftState state, uint replica)

@@ -380,6 +380,7 @@ internal static class Quiescence
         Invariant.Holds(state.Role != Role.Leader);
         state.IsQuiescent = false;
         state.TrustsLeaderNode = false;
+        state.Stall.IsLeaderLost = true;
         state.LeaderContactNs = state.NowNs - state.Options.ElectionMinNs;
         long spread = state.Options.ElectionMaxNs - state.Options.ElectionMinNs;
         state.ElectionDeadlineNs = state.NowNs + state.Random.Between(0, spread);

@@ -77,6 +77,7 @@ internal sealed class RaftCore : IRaftCore
         _state.WallNs = _time.Advance(monotonicNs, wallNs, _state.Clock.Last, _state.Role == Role.Leader);
         _state.Log.BeginTurn(UnneededThrough());
         DiskStepDown.BeginTurn(_state);
+        DiskLag.BeginTurn(_state);
         if (_state.Turn++ == 0)
         {
             Election.RestartTimer(_state);
@@ -110,6 +111,15 @@ internal sealed class RaftCore : IRaftCore
     /// <inheritdoc/>
     public void ReportLoad(bool isCrowded, long noticeDelayNs) =>
         (_state.IsCrowded, _state.BusyNoticeDelayNs) = (isCrowded, noticeDelayNs);
+
+    /// <inheritdoc/>
+    public void ReportReceiving(bool isReceiving) => _state.Stall.IsReceiving = isReceiving;
+
+    /// <inheritdoc/>
+    public void ReportOverdue(Outputs outputs) => FollowerAppend.ReportOverdue(_state, outputs);
+
+    /// <inheritdoc/>
+    public RoleCauses Causes => RoleCauses.Of(_state);
 
     /// <inheritdoc/>
     public bool DefersDurable => SlowHeartbeats.DefersDurable(_state);
@@ -362,12 +372,14 @@ internal sealed class RaftCore : IRaftCore
             return;
         }
 
+        CommitStall.Observe(_state);
         if (CheckQuorum.TryStepDown(_state, outputs) || DiskStepDown.TryStepDown(_state, outputs))
         {
             return;
         }
 
-        if (MembershipChange.Advance(_state, outputs))
+        if (MembershipChange.Advance(_state, outputs) || DiskLag.TryStepDown(_state, outputs)
+            || CommitStall.TryStepDown(_state, outputs))
         {
             return;
         }
@@ -410,7 +422,7 @@ internal sealed class RaftCore : IRaftCore
         {
             _state.ElectionDeadlineNs = _state.NowNs + _state.Options.HeartbeatNs;
         }
-        else if (mayLead && DiskStepDown.MayCampaign(_state))
+        else if (mayLead && DiskStepDown.MayCampaign(_state) && !Handover.IsStandingBack(_state))
         {
             Election.StartPreVote(_state, outputs);
         }

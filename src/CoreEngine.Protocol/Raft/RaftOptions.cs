@@ -65,6 +65,9 @@ internal sealed record RaftOptions
         init;
     }
 
+    /// <summary>The least time for which a leader stays whose entries reach no quorum.</summary>
+    internal long CommitStallNs { get; init; } = 2400 * NsPerMs;
+
     /// <summary>
     /// A leader whose fsync is this many times slower than its peers' transfers leadership. 0 turns the measurement
     /// off.

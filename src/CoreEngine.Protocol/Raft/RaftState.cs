@@ -161,6 +161,8 @@ internal sealed class RaftState
     /// <summary>How long a leader with a full disk stays. Doubles with each such step-down.</summary>
     internal long FullTimeoutNs;
 
+    internal StallState Stall;
+
     /// <summary>The leadership transfer in progress, if any.</summary>
     internal readonly TransferState Transfer = new();
 

@@ -204,6 +204,7 @@ internal static class Replication
         peer.ContactNs = state.NowNs;
         peer.IsLinkFull = false;
         peer.FlushMicros = body.FlushMicros;
+        CommitStall.OnReply(state, peer, header.Flags, body);
         peer.Level = (int)ulong.Min(header.Correlation, int.MaxValue);
         peer.AcceptsSlowHeartbeats = state.IsCrowded && (header.Flags & SlowHeartbeats.Flag) != 0;
         peer.RoundEchoed = ulong.Max(peer.RoundEchoed, header.Sequence);

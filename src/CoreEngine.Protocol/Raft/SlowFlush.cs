@@ -69,14 +69,14 @@ internal static class SlowFlush
         uint flush = member < 0 ? 0 : state.Peers[member].FlushMicros;
         if (flush != 0 && state.Flush.MedianMicros >= (ulong)state.Options.SlowFlushFactor * flush)
         {
-            _ = LeaderTransfer.TryBegin(state, target, state.Options.ElectionMaxNs, outputs);
+            LeaderTransfer.Yield(state, target, StepDownCause.SlowFlush, outputs);
         }
     }
 
     /// <summary>
     /// The lowest latency in the slower half of the peers; 0 unless most are in contact and report one.
     /// </summary>
-    private static ulong SlowerHalfMicros(RaftState state)
+    internal static ulong SlowerHalfMicros(RaftState state)
     {
         Span<uint> known = stackalloc uint[Limits.ReplicasMax];
         int count = 0;
@@ -89,9 +89,7 @@ internal static class SlowFlush
             }
 
             peers++;
-            bool isInContact =
-                state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[i]) < state.Options.ElectionMinNs;
-            if (isInContact && state.Peers[i].FlushMicros != 0)
+            if (LeaderTransfer.IsInContact(state, i) && state.Peers[i].FlushMicros != 0)
             {
                 known[count++] = state.Peers[i].FlushMicros;
             }

@@ -3,7 +3,7 @@ namespace CoreEngine.Protocol.Raft;
 /// <summary>A leadership transfer in progress. A replica has at most one.</summary>
 internal sealed class TransferState
 {
-    /// <summary>Whether a transfer is in progress. Otherwise only the barrier fields are meaningful.</summary>
+    /// <summary>Whether a transfer is in progress. Otherwise only the last four fields are meaningful.</summary>
     internal bool IsOpen;
 
     /// <summary>The local caller's transfer ID; 0 if another replica or the leader itself started it.</summary>
@@ -12,6 +12,9 @@ internal sealed class TransferState
     /// <summary>The replica that forwarded the request and its transfer ID; 0 for a local request.</summary>
     internal uint Requester;
     internal ulong RequestId;
+
+    /// <summary>Leader: why it hands over.</summary>
+    internal StepDownCause Cause;
 
     /// <summary>The requested leader; 0 for any other member.</summary>
     internal uint Wanted;
@@ -43,4 +46,10 @@ internal sealed class TransferState
     /// </summary>
     internal ulong BarrierIndex;
     internal ulong BarrierTerm;
+
+    /// <summary>The target, if this replica's last leadership ended in a transfer; otherwise 0.</summary>
+    internal uint Successor;
+
+    /// <summary>The last term in which this replica campaigned because of TimeoutNow, or 0.</summary>
+    internal ulong CampaignTerm;
 }

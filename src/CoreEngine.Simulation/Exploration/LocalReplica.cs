@@ -59,6 +59,7 @@ internal sealed partial class LocalReplica
 
             // Clocks leap here: what a slow disk costs in time is not explored.
             StallNs = long.MaxValue / 2,
+            CommitStallNs = long.MaxValue / 64,
             SlowFlushFactor = 0,
             AppendEntriesMax = bounds.AppendEntriesMax,
         };

@@ -24,13 +24,17 @@ internal sealed class AuthorityChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
+
+        // A measurement may have shortened the timeout since the tick.
+        long timeoutNs = long.Max(CheckQuorum.TimeoutNs(core), _standing[replica.Id].TimeoutNs);
         _standing[replica.Id] = new Standing(
             replica.BootId,
             core.Term,
             core.Role == Role.Follower ? core.Leader : 0,
             core.LeaderContactNs,
             core.HardStateTicket <= core.DurableTicket,
-            core.IsQuiescent || core.TrustsLeaderNode);
+            core.IsQuiescent || core.TrustsLeaderNode,
+            CheckQuorum.TimeoutNs(core));
         if (core.Role == Role.Candidate && _campaigns[replica.Id].Term != core.Term)
         {
             // Its requests leave when its vote is durable: by then it may count by other members.
@@ -45,7 +49,7 @@ internal sealed class AuthorityChecker(World world)
         {
             world.Check(
                 Monitor.CheckQuorum,
-                Majorities.Commit(core.Configuration, HeardOf(core)),
+                Majorities.Commit(core.Configuration, HeardOf(core, timeoutNs)),
                 $"replica {replica.Id} leads term {core.Term}, and no quorum has answered for an election timeout");
         }
     }
@@ -90,13 +94,13 @@ internal sealed class AuthorityChecker(World world)
     private static bool Leads(SimulatedReplica replica, ulong term) => replica.IsLeader && replica.Core.Term == term;
 
     /// <summary>Who has answered within an election timeout, by the leader's own notes.</summary>
-    private static ulong HeardOf(RaftState core)
+    private static ulong HeardOf(RaftState core, long timeoutNs)
     {
         ulong heard = 0;
         for (int i = 0; i < core.Peers.Length; i++)
         {
             bool isHeard = i == core.Self
-                || core.NowNs - SlowHeartbeats.ContactNs(core, core.Peers[i]) < core.Options.ElectionMaxNs;
+                || core.NowNs - SlowHeartbeats.ContactNs(core, core.Peers[i]) < timeoutNs;
             heard |= isHeard ? 1UL << i : 0;
         }
 
@@ -105,5 +109,5 @@ internal sealed class AuthorityChecker(World world)
 
     /// <summary>How a replica stood when its last turn had ended.</summary>
     private readonly record struct Standing(
-        int BootId, ulong Term, uint Leader, long HeardNs, bool IsDurable, bool TrustsNode);
+        int BootId, ulong Term, uint Leader, long HeardNs, bool IsDurable, bool TrustsNode, long TimeoutNs);
 }

@@ -116,6 +116,17 @@ internal sealed class TracedCore : IRaftCore
 
     public void ReportLoad(bool isCrowded, long noticeDelayNs) => _core.ReportLoad(isCrowded, noticeDelayNs);
 
+    public void ReportReceiving(bool isReceiving) => _core.ReportReceiving(isReceiving);
+
+    public void ReportOverdue(Outputs outputs)
+    {
+        Before();
+        _core.ReportOverdue(outputs);
+        After(outputs);
+    }
+
+    public RoleCauses Causes => _core.Causes;
+
     public bool DefersDurable => _core.DefersDurable;
 
     public bool HasSlowHeartbeats => _core.HasSlowHeartbeats;

@@ -20,6 +20,8 @@ internal sealed class TracedTransport(ITransport transport, ProtocolTracer trace
         return transport.TrySend(peer, lane, header, body, records);
     }
 
+    public ulong BulkBytesFrom(uint peer) => transport.BulkBytesFrom(peer);
+
     public void SetPeer(uint peer, EndPoint address) => transport.SetPeer(peer, address);
 
     public void ForgetPeer(uint peer) => transport.ForgetPeer(peer);

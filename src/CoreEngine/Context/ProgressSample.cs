@@ -8,17 +8,19 @@ namespace CoreEngine.Context;
 /// <param name="ApplyWaitsSinceNs">Since when committed entries have waited with none being applied.</param>
 /// <param name="QueueHeldSinceNs">Since when the proposal queue has been blocked.</param>
 /// <param name="IsLogFull">The disk has no space for another segment.</param>
+/// <param name="CommitWaitsSinceNs">Since when work has waited for a known leader with nothing committed.</param>
 internal readonly record struct ProgressSample(
     long TurnNs,
     long LeaderlessSinceNs,
     long ApplyWaitsSinceNs,
     long QueueHeldSinceNs,
     bool IsLogFull,
-    CoreProgress Core)
+    CoreProgress Core,
+    long CommitWaitsSinceNs = 0)
 {
     /// <summary>The sample that follows this one.</summary>
     internal ProgressSample Next(
-        long nowNs, in FrontierValues before, GroupContext group, uint leader, long queueHeldSinceNs)
+        long nowNs, in FrontierValues before, GroupContext group, uint leader, long queueHeldSinceNs, bool hasWork)
     {
         FrontierValues at = group.Frontiers.Values;
         bool waits = at.Applied < at.Committed;
@@ -29,7 +31,8 @@ internal readonly record struct ProgressSample(
             !waits ? 0 : hasMoved ? nowNs : Since(ApplyWaitsSinceNs, nowNs),
             queueHeldSinceNs,
             group.Shard.IsLogFull,
-            group.Core.Progress);
+            group.Core.Progress,
+            !hasWork || leader == 0 ? 0 : at.Committed != before.Committed ? nowNs : Since(CommitWaitsSinceNs, nowNs));
     }
 
     private static long Since(long known, long nowNs) => known != 0 ? known : nowNs;

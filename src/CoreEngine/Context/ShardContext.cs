@@ -16,6 +16,8 @@ namespace CoreEngine.Context;
 /// <remarks>Shard's thread only, unless a member says otherwise.</remarks>
 internal sealed class ShardContext
 {
+    private const long CommitStallNsMin = 2_000_000_000;
+
     /// <summary>Returns monotonic nanoseconds; simulated time in the simulator.</summary>
     private readonly Func<long> _clock;
 
@@ -39,6 +41,8 @@ internal sealed class ShardContext
         Invariant.Holds(Scratch.Length >= Limits.FrameBytesMax);
         ProposalTimeoutNs = Nanoseconds(setup.Options.ProposalTimeout);
         LeaderlessTimeoutNs = 2 * Nanoseconds(setup.Options.ElectionMax);
+        CommitStallNs = long.Max(CommitStallNsMin, 4 * Nanoseconds(setup.Options.ElectionMax));
+        LogWait = new LogWait(this);
     }
 
     /// <summary>The open groups, in the order in which they were opened.</summary>
@@ -89,6 +93,11 @@ internal sealed class ShardContext
 
     /// <summary>How long a proposal waits in the queue for a leader: two maximum election timeouts.</summary>
     internal long LeaderlessTimeoutNs { get; }
+
+    /// <summary>How long commits or log writes may stand still before that is reported.</summary>
+    internal long CommitStallNs { get; }
+
+    internal LogWait LogWait { get; }
 
     /// <summary>Monotonic nanoseconds, read once per turn.</summary>
     internal long Now { get; private set; }

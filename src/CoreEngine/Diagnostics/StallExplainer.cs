@@ -62,6 +62,7 @@ internal static class StallExplainer
 
         long stalledNs = failing == ProgressCondition.None ? 0 : nowNs - since;
         return ExplainMembers(group, sample.Core, failing, since, nowNs)
+            ?? ExplainWaits(group, status, sample, failing, blockedSince != 0 ? blockedSince : nowNs)
             ?? Report(failing, stalledNs, Text(failing, at, status, sample));
     }
 
@@ -130,6 +131,34 @@ internal static class StallExplainer
         }
 
         return null;
+    }
+
+    /// <summary>Names the causes that take seconds to show, unless one that comes earlier in the chain fails.</summary>
+    private static ProgressReport? ExplainWaits(
+        GroupContext group, in CoreStatus status, in ProgressSample sample, ProgressCondition failing, long nowNs)
+    {
+        if (failing is not (ProgressCondition.None or ProgressCondition.Room) || sample.IsLogFull
+            || sample.Core.FullReplica != 0)
+        {
+            return null;
+        }
+
+        (long logNs, long timeoutNs) = (group.Shard.LogWait.SinceNs, group.Shard.CommitStallNs);
+        if (IsOver(logNs, timeoutNs / 2, nowNs))
+        {
+            return Report(ProgressCondition.Medium, nowNs - logNs, "this replica's disk is stalled; check the disk");
+        }
+
+        if (IsOver(sample.Core.DiskLagsSinceNs, timeoutNs, nowNs))
+        {
+            const string Text = "this replica's disk is seconds behind the others; check whether it is throttled";
+            return Report(ProgressCondition.Medium, nowNs - sample.Core.DiskLagsSinceNs, Text);
+        }
+
+        long sinceNs = sample.CommitWaitsSinceNs;
+        return IsOver(sinceNs, CommitWait.TimeoutNs(group), nowNs)
+            ? Report(ProgressCondition.Quorum, nowNs - sinceNs, CommitWait.Describe(group, status, sample.Core))
+            : null;
     }
 
     private static ProgressReport Report(ProgressCondition failing, long forNs, string statement) =>

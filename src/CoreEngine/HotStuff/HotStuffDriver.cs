@@ -242,6 +242,13 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         return last;
     }
 
+    public bool AwaitsCommit => Batches.HasWaiters;
+
+    public string? ExplainRole(in CoreStatus before) =>
+        _group.Core.Status.Term != before.Term && Consensus.Core.FollowsTimeout ? "a quorum timed out the last term"
+        : _group.Core.Status.Leader != 0 ? null
+        : Links.HasQuorum ? "the leader is unreachable or does not vote" : "no quorum is reachable";
+
     public PeerProgress ProgressOf(uint replica) =>
         Links.Peers.Find(peer => peer.Replica == replica) is { ValidUntilNs: not 0 } report
             ? new PeerProgress(

@@ -139,6 +139,7 @@ internal sealed class EngineLoop
         bool any = Requests.Run();
         bool hasLogMoved = Reap();
         BatchDelay.LogMoved();
+        Shard.LogWait.Update();
         Latencies?.LogMoved(Shard.Log.DurableEnd, Shard.Now);
         any |= hasLogMoved;
         bool timersDue = Shard.Now >= _timersAt;

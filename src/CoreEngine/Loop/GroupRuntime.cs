@@ -276,10 +276,11 @@ internal sealed class GroupRuntime : IGroupControl
 
         Inbox.Compressor.Agreed(Suffix.Configurations.Base);
         FrontierValues frontiers = Frontiers.Values;
-        ProgressSample sample =
-            View.Sample.Next(_loop.Shard.Now, _lastFrontiers, Context, status.Leader, QueueHeldSince);
+        ProgressSample sample = View.Sample.Next(
+            _loop.Shard.Now, _lastFrontiers, Context, status.Leader, QueueHeldSince, Driver.AwaitsCommit);
         _lastFrontiers = frontiers;
         BootstrapWait.Log(_loop.Shard, Context, View.Sample, sample);
+        CommitWait.Log(Context, status, View.Sample, sample);
         _loop.Shard.Counters.Count(View.Sample.Core, sample.Core);
         View.Publish(frontiers, status, sample);
         Waiters.Advance(Frontiers.Values);
@@ -295,17 +296,8 @@ internal sealed class GroupRuntime : IGroupControl
 
     private void ReportRole(in CoreStatus status)
     {
-        string cause = status.Leader == 0 && Options.Byzantine is null ? SilenceOf(_lastStatus) : "";
+        string cause = Driver.ExplainRole(_lastStatus) is { } reason ? $"; {reason}" : "";
         Context.Report(LogEvent.RoleChanged, $"{status.Role} in term {status.Term}, leader {status.Leader}{cause}");
-    }
-
-    /// <summary>How long a former leader has not heard from a quorum, or a former follower from its leader.</summary>
-    private string SilenceOf(in CoreStatus before)
-    {
-        (string source, long contactNs) = before.Role == Role.Leader
-            ? ("a quorum", Core.Progress.QuorumContactNs)
-            : ($"leader {before.Leader}", Driver.ProgressOf(before.Leader).ContactNs);
-        return contactNs == 0 ? "" : $"; last heard from {source} {(_loop.Shard.Now - contactNs) / 1_000_000} ms ago";
     }
 
     private PeerStatus StatusOf(uint replica)

@@ -37,6 +37,9 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     /// <summary>Any thread. A bound on the group's fault tolerance from causes other than lost connections.</summary>
     int RemainingFaults => int.MaxValue;
 
+    /// <summary>This replica has work that waits for a commit.</summary>
+    bool AwaitsCommit { get; }
+
     /// <summary>Copies of corrupt entries are not durable yet.</summary>
     bool IsRewriting { get; }
 
@@ -104,6 +107,9 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     /// <summary>Writes copies of entries that are corrupt on disk but still in memory.</summary>
     /// <returns>The last index copied; below <paramref name="first"/> if none can be copied now.</returns>
     ulong Rewrite(ulong first, ulong last);
+
+    /// <summary>Why the role, term or leader has changed since an earlier status; null if that is plain.</summary>
+    string? ExplainRole(in CoreStatus before);
 
     /// <summary>What this replica knows about another member.</summary>
     PeerProgress ProgressOf(uint replica);

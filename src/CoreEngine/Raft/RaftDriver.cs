@@ -37,8 +37,19 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     private long _nodesVersion;
     private bool _isStopped;
 
-    public long Deadline =>
-        long.Min(Sessions?.Deadline ?? long.MaxValue, _memberChanges?.DeadlineAfter(loop.Shard.Now) ?? long.MaxValue);
+    /// <summary>The transport's count of bulk bytes from the leader, at its last heartbeat.</summary>
+    private ulong _bulkBytes;
+
+    /// <summary>The earliest time to tell the leader again that forwarded proposals are overdue.</summary>
+    private long _overdueAtNs;
+
+    // Even a quiescent follower must notice that its forwarded proposals do not commit.
+    public long Deadline => long.Min(
+        long.Min(Sessions?.Deadline ?? long.MaxValue, _memberChanges?.DeadlineAfter(loop.Shard.Now) ?? long.MaxValue),
+        group.Proposals.Forwarded > 0 ? loop.Shard.Now + (loop.Shard.LeaderlessTimeoutNs / 2) : long.MaxValue);
+
+    public bool AwaitsCommit =>
+        group.IsLeader ? group.Frontiers.Committed < group.Suffix.LastIndex : group.Proposals.Forwarded > 0;
 
     public bool HasWork => Volatile.Read(ref _transfers) is { HasUnsubmitted: true };
 
@@ -142,6 +153,9 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
             case MessageType.FoundRequest or MessageType.FoundReply:
                 ReceiveBootstrap(header, body);
                 break;
+            case MessageType.AppendEntries when body.Length == AppendEntriesBody.Bytes:
+                ReceiveHeartbeat(header, body);
+                break;
             case MessageType.AppendEntries when LacksSpaceFor(header, body):
                 break;
             default:
@@ -165,6 +179,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         _memberChanges?.Advance();
         bool any = Sessions?.Expire() == true;
         _early?.Release();
+        ReportIfOverdue();
         return any;
     }
 
@@ -207,6 +222,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     }
 
     public ulong Rewrite(ulong first, ulong last) => core.Rewrite(first, last, group.Outputs);
+
+    public string? ExplainRole(in CoreStatus before) => RoleReasons.Describe(group.Context, core, before);
 
     public PeerProgress ProgressOf(uint replica) => core.ProgressOf(replica);
 
@@ -254,6 +271,24 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
 
         Volatile.Read(ref _transfers)?.EndAll(refusal);
+    }
+
+    private void ReceiveHeartbeat(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        ulong bytes = loop.Shard.Transport.BulkBytesFrom(header.From);
+        core.ReportReceiving(bytes != _bulkBytes);
+        _bulkBytes = bytes;
+        _ = PassToCore(header, body);
+    }
+
+    private void ReportIfOverdue()
+    {
+        (ShardContext shard, long sinceNs) = (loop.Shard, group.View.Sample.CommitWaitsSinceNs);
+        if (sinceNs != 0 && shard.Now >= long.Max(sinceNs + (shard.CommitStallNs / 2), _overdueAtNs))
+        {
+            _overdueAtNs = shard.Now + shard.ProposalTimeoutNs;
+            core.ReportOverdue(group.Outputs);
+        }
     }
 
     /// <summary>Whether a follower must ignore a frame of entries to keep log space for trim markers.</summary>

@@ -54,6 +54,7 @@ internal sealed class RaftFactory : IProtocolFactory
             ElectionMinNs = Nanoseconds(loop.Shard.Options.ElectionMin),
             ElectionMaxNs = Nanoseconds(loop.Shard.Options.ElectionMax),
             StallNs = StallNs(loop.Shard.Options),
+            CommitStallNs = loop.Shard.CommitStallNs,
             QuiesceAfterNs = Nanoseconds(loop.Shard.Options.QuiesceAfter),
             Seed = unchecked(seed + (options.Group * 0x9E3779B97F4A7C15UL) + loop.Shard.Replica),
             Contract = descriptor.Contract,

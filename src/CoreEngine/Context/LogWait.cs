@@ -34,7 +34,8 @@ internal sealed class LogWait(ShardContext shard)
         {
             _isReported = true;
             shard.Options.Report(
-                LogEvent.DiskStalled, $"disk: no log write has completed for {waitedNs / 1_000_000} ms; check the disk");
+                LogEvent.DiskStalled,
+                $"disk: no log write has completed for {waitedNs / 1_000_000} ms; check the disk");
         }
 
         bool wasOverdue = IsOverdue;

@@ -31,7 +31,7 @@ public sealed class ReleasedDataTests : IDisposable
     {
         await CheckAsync(archive, static () => { });
 
-        // Both releases must refuse the directory from now on, because they would replay the new changes wrongly.
+        // 0.1.0 and 0.2.0 must refuse the directory from now on, because they would replay the new changes wrongly.
         byte[] bytes = await File.ReadAllBytesAsync(Path.Combine(_root, LogFormat.SuperblockFile));
         Assert.True(Superblock.TryChoose(bytes, out Superblock superblock, out _, out _));
         Assert.Equal(LogFormat.TimedDocuments, superblock.Features & LogFormat.TimedDocuments);
@@ -40,12 +40,13 @@ public sealed class ReleasedDataTests : IDisposable
 
     [FakeTimeTheory]
     [MemberData(nameof(Archives), "typed sql-scripts documents replay recipes signed-raft hotstuff")]
+    [MemberData(nameof(Archives), "versions transactions web-farm")]
     public Task A_crashed_application_opens_with_the_same_state(string archive) =>
         CheckAsync(archive, static () => { });
 
     /// <summary>In a cluster, the other replicas keep their databases.</summary>
     [FakeTimeTheory]
-    [MemberData(nameof(Archives), "typed sql-scripts hotstuff")]
+    [MemberData(nameof(Archives), "typed sql-scripts hotstuff versions")]
     public Task A_deleted_database_is_rebuilt_with_the_same_rows(string archive) =>
         CheckAsync(archive, () => Delete("*-1.db*"));
 
@@ -58,7 +59,7 @@ public sealed class ReleasedDataTests : IDisposable
     });
 
     [FakeTimeTheory]
-    [MemberData(nameof(Archives), "typed documents recipes")]
+    [MemberData(nameof(Archives), "typed documents recipes versions transactions")]
     public Task A_backup_restores_to_the_same_state(string archive) => CheckAsync(archive, () =>
     {
         Directory.Delete(Path.Combine(_root, "replica-1"), recursive: true);

@@ -7,7 +7,8 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 name=${1:?name the commit of the release}
 tree=$(cd "${2:?name the checkout of the release}" && pwd)
 shift 2
-[ $# != 0 ] || set -- log snapshot typed sql-scripts documents replay recipes signed-raft hotstuff
+[ $# != 0 ] || set -- log snapshot typed sql-scripts documents replay recipes signed-raft hotstuff \
+    versions transactions web-farm
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -26,14 +27,14 @@ cat >"$work/src/Samples.csproj" <<PROJECT
     <RestoreAdditionalProjectSources>$tree/out/packages</RestoreAdditionalProjectSources>
   </PropertyGroup>
   <ItemGroup>
-    <PackageReference Include="CoreEngine.Recipes;CoreEngine.Crypto" Version="*" />
+    <PackageReference Include="CoreEngine.Recipes;CoreEngine.Crypto;CoreEngine.Yjs" Version="*" />
     <PackageReference Include="Microsoft.Data.Sqlite" Version="$sqlite" />
   </ItemGroup>
 </Project>
 PROJECT
 dotnet build "$work/src" -c Release -o "$work/bin" -v q --nologo --disable-build-servers
 
-# Sessions and keys expire by the wall clock. ReleasedDataTests uses the second of these times.
+# Sessions and keys expire by the wall clock. ReleasedDataTests uses the time of the check below.
 run_at() {
     TZ=UTC FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 \
         faketime -m "2026-01-01 $1" dotnet "$work/bin/Samples.dll" "${@:2}"
@@ -42,15 +43,18 @@ run_at() {
 for sample in "$@"; do
     data=$work/$sample
     mkdir "$data"
+    written=00:00:00 backed_up=00:30:00
     case $sample in
+        # A store retains outcomes for ten minutes.
+        transactions) written=00:58:00 backed_up=00:59:00 ;;
         signed-raft) "$tree/out/coreengine" keys --replicas 3 --dir "$data/keys" ;;
         hotstuff) "$tree/out/coreengine" keys --replicas 4 --dir "$data/keys" ;;
     esac
-    run_at 00:00:00 write "$sample" "$data"
+    run_at "$written" write "$sample" "$data"
     case $sample in
-        typed | documents | recipes)
+        typed | documents | recipes | versions | transactions)
             cp -R "$data" "$data.copy"
-            run_at 00:30:00 back-up "$sample" "$data.copy"
+            run_at "$backed_up" back-up "$sample" "$data.copy"
             cp "$data.copy/backup" "$data"
             ;;
     esac

@@ -17,16 +17,22 @@ internal sealed class UpgradeRun
     internal const long LagBytes = 80 << 20;
     private const int TransactionAttemptsMax = 10;
 
+    private static readonly Version FirstWithHotStuff = new(0, 2);
+    private static readonly Version FirstWithDeadlines = new(0, 2);
+    private static readonly Version FirstWithTransactions = new(0, 3);
+    private static readonly Version FirstThatFreesVolumes = new(0, 3);
+
     private readonly Stage _stage;
+    private readonly Version _release;
     private readonly OverwriteLoad _overwrites;
     private long _bytesDue;
     private long _session;
     private long _sequence = 1;
-    private bool _isFirstRelease;
 
-    private UpgradeRun(Stage stage)
+    private UpgradeRun(Stage stage, Version release)
     {
         _stage = stage;
+        _release = release;
         _overwrites = new OverwriteLoad(stage.Cluster);
     }
 
@@ -35,34 +41,38 @@ internal sealed class UpgradeRun
     /// <summary>Returns a summary, or throws <see cref="ClusterException"/>.</summary>
     internal static async Task<string> RunAsync(string releasedTool, Action<string> say)
     {
-        (string raft, bool hasHotStuff) = await RunRaftAsync(releasedTool, say);
-        if (!hasHotStuff)
+        (string raft, Version release) = await RunRaftAsync(releasedTool, say);
+        if (release < FirstWithHotStuff)
         {
             return raft;
         }
 
-        await HotStuffUpgradeRun.RecoverFullDisksAsync(releasedTool, say);
+        if (release < FirstThatFreesVolumes)
+        {
+            await HotStuffUpgradeRun.RecoverFullDisksAsync(releasedTool, say);
+        }
+
         return $"Raft: {raft}. HotStuff: {await HotStuffUpgradeRun.RunAsync(releasedTool, say)}";
     }
 
-    private static async Task<(string Verdict, bool HasHotStuff)> RunRaftAsync(string releasedTool, Action<string> say)
+    private static async Task<(string Verdict, Version Release)> RunRaftAsync(string releasedTool, Action<string> say)
     {
         using var stage = new Stage();
         await stage.StartAsync(ClusterShape.WithDefaultOptions() with { Tool = releasedTool }, pipeline: 1);
         say("three released replicas are serving");
-        var run = new UpgradeRun(stage);
+        RespReply info = await stage.Cluster.CallAsync(stage.Cluster.Replica(1), ["INFO"]);
+        string[] version = info.String!.Split("coreengine_version:")[1].Split('.');
+        var run = new UpgradeRun(stage, Version.Parse($"{version[0]}.{version[1]}"));
         await run._overwrites.DuringAsync(() => Volatile.Read(ref run._bytesDue), () => run.UpgradeAsync(say));
         string verdict = await stage.JudgeAsync();
         await run._overwrites.VerifyAsync();
         await run.ContinueSessionAsync(stage.Cluster.Replica(1));
-        return (verdict, !run._isFirstRelease);
+        return (verdict, run._release);
     }
 
     private async Task UpgradeAsync(Action<string> say)
     {
         await OpenSessionAsync();
-        RespReply info = await Cluster.CallAsync(Cluster.Replica(1), ["INFO"]);
-        _isFirstRelease = info.Text.Span.IndexOf("coreengine_version:0.1."u8) >= 0;
         foreach (ServerProcess replica in Cluster.Replicas)
         {
             await replica.StopCleanlyAsync();
@@ -104,7 +114,7 @@ internal sealed class UpgradeRun
     private async Task CheckNewCommandsAsync(ServerProcess upgraded)
     {
         string[] command = ["SET", "expiring", "1", "EX", "3600"];
-        if (!_isFirstRelease || upgraded == Cluster.Replicas[^1])
+        if (_release >= FirstWithDeadlines || upgraded == Cluster.Replicas[^1])
         {
             await Cluster.CallAsync(upgraded, command);
             return;
@@ -118,10 +128,11 @@ internal sealed class UpgradeRun
         }
     }
 
-    /// <summary>No release knows transactions, so they must be refused until the last replica is upgraded.</summary>
+    /// <summary>Beside a release without transactions, they must be refused until the last replica is upgraded.
+    /// </summary>
     private async Task CheckTransactionAsync(ServerProcess upgraded)
     {
-        bool isLast = upgraded == Cluster.Replicas[^1];
+        bool mustApply = _release >= FirstWithTransactions || upgraded == Cluster.Replicas[^1];
         for (int attempt = 1; ; attempt++)
         {
             using RespConnection connection = await Cluster.ConnectAsync(upgraded);
@@ -129,7 +140,7 @@ internal sealed class UpgradeRun
             await connection.CallAsync("SET", "in-transaction", "1");
             RespReply reply = await connection.CallAsync("EXEC");
             bool isApplied = reply.Type == RespReplyType.Array;
-            if (isLast ? isApplied : reply.IsError("UPGRADING"u8))
+            if (mustApply ? isApplied : reply.IsError("UPGRADING"u8))
             {
                 return;
             }

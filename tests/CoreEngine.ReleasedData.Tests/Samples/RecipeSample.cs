@@ -88,7 +88,8 @@ internal sealed class RecipeSample : ISample
 
     private static async Task WriteOutboxAsync(Replica replica, IGroup<Till> till, int half)
     {
-        Expect(1L + (3 * half), (await till.ProposeAsync(new Stock { Item = "tea", Amount = 1 }, Key(half))).Reply);
+        var tea = new Stock { Item = "tea", Amount = 1 };
+        Expect(CommandStatus.Applied, (await till.ProposeAsync(tea, Key(half))).Status);
         Expect(CommandStatus.Applied, (await till.ProposeAsync(new Stock { Item = $"bad {half}", Amount = 1 })).Status);
         Expect(CommandStatus.Applied, (await till.ProposeAsync(Basket.Of("tea", 15))).Status);
         Expect(CommandStatus.Rejected, (await till.ProposeAsync(new Stock { Item = "tea", Amount = -1 })).Status);
@@ -172,7 +173,7 @@ internal sealed class RecipeSample : ISample
                 throw new CommandRejectedException("negative");
             }
 
-            // A basket that was not read as empty would change all later invoice numbers.
+            // A basket that is not read as the release read it would change all later invoice numbers.
             State += 1 + ((command as Basket)?.Discount ?? 0);
             Emit((command as Stock)?.Item ?? "basket", $"invoice {State}");
             return State;

@@ -32,9 +32,13 @@ internal interface ISample
 /// <summary>An engine, and the files and objects of its application.</summary>
 internal sealed class Replica(Engine engine, string root) : IAsyncDisposable
 {
+    internal const string RestoredFile = "restored";
+
     private readonly List<IDisposable> _machines = [];
 
     internal Engine Engine => engine;
+
+    internal bool IsRestored => File.Exists(PathOf(RestoredFile));
 
     public async ValueTask DisposeAsync()
     {
@@ -85,6 +89,7 @@ internal static class SampleCluster
         {
             await using FileStream backup = File.OpenRead(Path.Combine(root, "backup"));
             _ = await Engine.RestoreAsync(backup, options.Single());
+            await File.WriteAllTextAsync(Path.Combine(root, Replica.RestoredFile), string.Empty);
         }
 
         for (int restarts = 0; restarts < 3; restarts++)

@@ -1,0 +1,101 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Text.Json.Nodes;
+using System.Threading.Tasks;
+using Microsoft.Data.Sqlite;
+using static CoreEngine.ReleasedData.Tests.Samples.SampleCluster;
+using static CoreEngine.ReleasedData.Tests.Samples.SampleDirectory;
+
+namespace CoreEngine.ReleasedData.Tests.Samples;
+
+/// <summary>An in-memory and a SQLite state machine whose version rose to 1 before their snapshot, and to 2 after it.
+/// Each version has a migration.</summary>
+internal sealed class VersionSample : ISample
+{
+    private const int Latest = 2;
+
+    public Task OpenAsync(IReadOnlyList<Replica> replicas) => OpenAsync(replicas[0], Latest);
+
+    public async Task WriteAsync(IReadOnlyList<Replica> replicas)
+    {
+        for (int version = 0; version <= Latest; version++)
+        {
+            foreach (IGroup<TypedStateMachine<long, long>> group in await OpenAsync(replicas[0], version))
+            {
+                Expect(CommandStatus.Applied, (await group.ProposeAsync(3L)).Status);
+                if (version == 1)
+                {
+                    await SnapshotAsync(group.Group);
+                }
+
+                Expect(CommandStatus.Applied, (await group.ProposeAsync(4L)).Status);
+                Expect(5, group.Group.FeatureLevel);
+                if (version < Latest)
+                {
+                    await replicas[0].Engine.CloseGroupAsync(group.Machine is Points ? 1u : 2u);
+                    (group.Machine as IDisposable)?.Dispose();
+                }
+            }
+        }
+    }
+
+    public async Task CheckAsync(IReadOnlyList<Replica> replicas, int restarts)
+    {
+        foreach (IGroup<TypedStateMachine<long, long>> group in await OpenAsync(replicas[0], Latest))
+        {
+            Console.WriteLine($"{group.Group.Name}: {await group.ProposeAsync(5L)}");
+            if (restarts == 1)
+            {
+                await SnapshotAsync(group.Group);
+            }
+        }
+    }
+
+    private static async Task<IGroup<TypedStateMachine<long, long>>[]> OpenAsync(Replica replica, int version)
+    {
+        IGroup<TypedStateMachine<long, long>>[] groups =
+        [
+            await replica.OpenAsync("memory", new Points(version), new() { Group = 1 }),
+            await replica.OpenAsync("sql", new SqlPoints(replica.DatabaseOf("sql"), version), new() { Group = 2 }),
+        ];
+        foreach (IGroup<TypedStateMachine<long, long>> group in groups)
+        {
+            await UntilAsync(async () => version ==
+                await QueryAsync(group.Group.As<IStateMachine>(), _ => group.Machine.ActiveApplicationVersion));
+        }
+
+        return groups;
+    }
+
+    /// <summary>The state is stored multiplied by two for each migration.</summary>
+    private sealed class Points(int version) : StateMachine<long, long, long>(0, ShopJson.Default)
+    {
+        protected override int ApplicationVersion => version;
+
+        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
+            [.. Enumerable.Repeat<Func<JsonNode?, JsonNode?>>(static old => 2 * (long)old!, version)];
+
+        protected override void OnVersionRaised(int previousVersion, CommandContext context) => State *= 100;
+
+        protected override long Apply(long command, CommandContext context) =>
+            (State += (command * (1 + context.ApplicationVersion)) << version) >> version;
+    }
+
+    private sealed class SqlPoints(string database, int version)
+        : SqliteStateMachine<long, long>(() => new SqliteConnection(database), ShopJson.Default)
+    {
+        protected override string Schema => "CREATE TABLE points (amount INTEGER NOT NULL)";
+
+        protected override IReadOnlyDictionary<int, string> SchemaMigrations => Enumerable.Range(1, version)
+            .ToDictionary(
+                static number => number,
+                static number => $"ALTER TABLE points ADD added{number}; UPDATE points SET amount = amount * 100");
+
+        protected override long Apply(long command, CommandContext context)
+        {
+            _ = Execute("INSERT INTO points (amount) VALUES ($1)", command * (1 + context.ApplicationVersion));
+            return Query("SELECT sum(amount) FROM points", static row => row.GetInt64(0))[0];
+        }
+    }
+}

@@ -23,14 +23,20 @@ internal sealed class FaultingRing(IIoRing ring) : IIoRing
     /// <summary>Operations under way that are to fail, by the token that the ring beneath knows.</summary>
     private readonly Dictionary<ulong, (ulong Token, int Errno)> _failing = [];
 
+    private readonly Queue<(IoOp Op, ulong Token)> _hanging = [];
+
     /// <summary>Counts down from the end, which no owner of operations uses.</summary>
     private ulong _nextToken = ulong.MaxValue;
     private bool _isBroken;
+    private bool _isHung;
 
     public string Description => ring.Description;
 
     /// <summary>Any thread: the medium breaks, and every write fails.</summary>
     internal void Break() => Volatile.Write(ref _isBroken, true);
+
+    /// <summary>Any thread: while the medium hangs, no write starts.</summary>
+    internal void Hang(bool isHung) => Volatile.Write(ref _isHung, isHung);
 
     /// <summary>One operation fails; those after it do not.</summary>
     /// <param name="kind">Its kind.</param>
@@ -44,6 +50,12 @@ internal sealed class FaultingRing(IIoRing ring) : IIoRing
 
     public bool TryEnqueue(in IoOp op, ulong token)
     {
+        if (op.Kind == IoKind.Write && Volatile.Read(ref _isHung))
+        {
+            _hanging.Enqueue((op, token));
+            return true;
+        }
+
         bool isArmed = _faults.TryGetValue(op.Kind, out Fault fault);
         bool isBroken = op.Kind == IoKind.Write && Volatile.Read(ref _isBroken);
         bool isTaken = isBroken ? TryFail(in op, token, BrokenMedium)
@@ -70,6 +82,11 @@ internal sealed class FaultingRing(IIoRing ring) : IIoRing
 
     public int SubmitAndReap(Span<IoEvent> events, long timeoutNs)
     {
+        while (!Volatile.Read(ref _isHung) && _hanging.TryPeek(out var write) && ring.TryEnqueue(write.Op, write.Token))
+        {
+            _ = _hanging.Dequeue();
+        }
+
         int count = ring.SubmitAndReap(events, timeoutNs);
         foreach (ref IoEvent ended in events[..count])
         {

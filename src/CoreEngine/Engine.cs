@@ -57,8 +57,13 @@ public sealed partial class Engine : IAsyncDisposable
         .. (FaultTolerance is null
                 ? Replicas.Except([Replica]).Select(_host.Loop.PeerMonitor!.StatusOf)
                 : _host.Shards.ToArray().SelectMany(static shard => shard.Meter.Peers))
-            .OrderBy(static peer => (peer.Replica, peer.IsReachable)).DistinctBy(static peer => peer.Replica),
+            .OrderBy(static peer => (peer.Replica, peer.IsReachable)).DistinctBy(static peer => peer.Replica)
+            .Select(WithAllShards),
     ];
+
+    /// <summary>How long a log write has recently taken to become durable, on the slowest shard. While a write takes
+    /// longer than that, as on a hung disk, this is its age. Null before the first write.</summary>
+    public TimeSpan? DiskLatency => _host.Shards.ToArray().Max(static shard => shard.Meter.DiskLatency);
 
     /// <summary>How many more replicas can fail, in the worst case, before one of this replica's groups loses its
     /// quorum. It is -1 if a quorum is unreachable from here, and null until a group has formed.</summary>
@@ -300,4 +305,18 @@ public sealed partial class Engine : IAsyncDisposable
     /// </exception>
     /// <exception cref="InvalidOperationException">Called from inside <see cref="IStateMachine.Apply"/>.</exception>
     public ValueTask DisposeAsync() => _host.DisposeAsync();
+
+    /// <summary>Each shard has connections of its own, so their rates add up.</summary>
+    private ReplicaStatus WithAllShards(ReplicaStatus peer)
+    {
+        ReplicaStatus[] all = peer.IsReachable
+            ? Array.ConvertAll(_host.Shards.ToArray(), shard => shard.Loop.PeerMonitor!.StatusOf(peer.Replica))
+            : [];
+        return peer with
+        {
+            RoundTrip = all.Max(static one => one.RoundTrip),
+            DeliveryRate = all.Sum(static one => one.DeliveryRate) is > 0 and var rate ? rate : null,
+            ReceiveRate = peer.IsReachable ? all.Sum(static one => one.ReceiveRate) : null,
+        };
+    }
 }

@@ -2,10 +2,25 @@ using System;
 
 namespace CoreEngine;
 
-/// <summary>Whether another replica is reachable from this one. See <see cref="Engine.Peers"/>.</summary>
+/// <summary>Whether another replica is reachable from this one, and how fast. See <see cref="Engine.Peers"/>.
+/// </summary>
 /// <param name="Replica">The other replica's ID.</param>
 /// <param name="IsReachable">Whether it is connected and has sent something in the last three seconds.</param>
 /// <param name="Since">
 /// When it became reachable, or else the time of its last message or of this engine's start.
 /// </param>
-public sealed record ReplicaStatus(uint Replica, bool IsReachable, DateTimeOffset Since);
+public sealed record ReplicaStatus(uint Replica, bool IsReachable, DateTimeOffset Since)
+{
+    /// <summary>The recent round trip, including both replicas' delay in answering, up to two seconds. Null if the peer
+    /// is unreachable, has not answered yet, or runs 0.3.0 or earlier.</summary>
+    public TimeSpan? RoundTrip { get; init; }
+
+    /// <summary>The highest rate, in bytes per second, at which the peer acknowledged the data last sent to it. It
+    /// shows the path's capacity only if the load filled the path. Null if the peer is unreachable or has acknowledged
+    /// nothing, as between followers.</summary>
+    public long? DeliveryRate { get; init; }
+
+    /// <summary>The bytes per second that arrived from the peer in the last few seconds. Null if it is unreachable.
+    /// </summary>
+    public long? ReceiveRate { get; init; }
+}

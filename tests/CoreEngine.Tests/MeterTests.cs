@@ -23,6 +23,7 @@ public sealed class MeterTests
         "coreengine.damage.repaired",
         "coreengine.digest.divergences",
         "coreengine.digest.ties",
+        "coreengine.disk.latency",
         "coreengine.elections",
         "coreengine.fault_tolerance",
         "coreengine.feed.consumers",
@@ -103,7 +104,12 @@ public sealed class MeterTests
         await UntilAsync(
             () => histograms.All(name => values.ContainsKey($"coreengine.{name}.duration")));
         listener.RecordObservableInstruments();
-        Assert.Equal(Named, values.Keys.Order(StringComparer.Ordinal));
+
+        // A single replica has no peers, but other tests' engines have. PeerMonitorTests checks those metrics.
+        Assert.Equal(Named, values.Keys
+            .Where(static name => !name.StartsWith("coreengine.peer.", StringComparison.Ordinal))
+            .Order(StringComparer.Ordinal));
+        Assert.InRange(values["coreengine.disk.latency"], 1e-7, 600);
         Assert.True(values["coreengine.proposals"] >= 50);
         Assert.True(values["coreengine.applied"] >= 50);
         Assert.True(values["coreengine.elections"] >= 1);

@@ -1,4 +1,6 @@
 using System;
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
 using System.Linq;
 using System.Net;
 using System.Net.Sockets;
@@ -11,7 +13,7 @@ using Xunit;
 
 namespace CoreEngine.Tests;
 
-/// <summary>Checks the peers and the fault tolerance that each replica reports.</summary>
+/// <summary>Checks what each replica reports of its peers, its fault tolerance and its disk.</summary>
 public sealed class PeerMonitorTests
 {
     [Theory]
@@ -39,10 +41,97 @@ public sealed class PeerMonitorTests
             && engine.Peers.All(peer => peer.IsReachable == (peer.Replica != follower))));
         Assert.All(others, engine => Assert.InRange(
             engine.Peers.Single(peer => peer.Replica == follower).Since, cut.AddSeconds(-10), cut.AddSeconds(1)));
+        Assert.All(others, engine => Assert.True(engine.Peers.Single(peer => peer.Replica == follower)
+            is { RoundTrip: null, DeliveryRate: null, ReceiveRate: null }));
 
         Volatile.Write(ref silent, 0);
         await UntilAsync(() => others.All(static engine => engine.FaultTolerance == 1));
         Assert.All(others, engine => Assert.True(engine.Peers.Single(peer => peer.Replica == follower).Since > cut));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Leaders_and_followers_report_round_trips_and_rates_in_status_and_metrics(int shards)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, options => options with { Shards = shards });
+        await UntilAsync(async () =>
+        {
+            _ = await cluster.Group(1).ProposeAsync(RecordingMachine.Command(1, 50_000));
+            uint leader = cluster.Group(1).Status.Leader;
+            return cluster.Engine(1).Replicas.All(id => cluster.Engine(id).Peers.Count(peer =>
+                peer is { RoundTrip.Ticks: > 0, ReceiveRate: > 0 }
+                && (id != leader || peer.DeliveryRate > 10_000)
+                && (peer.Replica != leader || peer.ReceiveRate > 10_000)) == 2);
+        });
+
+        var seen = new ConcurrentDictionary<string, double>();
+        using var listener = new MeterListener
+        {
+            InstrumentPublished = static (instrument, self) =>
+            {
+                if (instrument.Name.StartsWith("coreengine.peer.", StringComparison.Ordinal))
+                {
+                    self.EnableMeasurementEvents(instrument);
+                }
+            },
+        };
+        listener.SetMeasurementEventCallback<double>(
+            (source, value, tags, _) => seen[$"{source.Name} {tags[0].Key}={tags[0].Value}"] = value);
+        listener.Start();
+        string[] names = ["round_trip", "delivery_rate", "receive_rate"];
+        await UntilAsync(() =>
+        {
+            listener.RecordObservableInstruments();
+            uint follower = (cluster.Group(1).Status.Leader % 3) + 1;
+            return names.All(name => seen.TryGetValue($"coreengine.peer.{name} peer.id={follower}", out double value)
+                && value > 0);
+        });
+    }
+
+    [Fact]
+    public async Task Engines_with_only_documents_report_their_paths_and_disks()
+    {
+        await using Cluster cluster = Cluster.Unformatted(2, static options => options);
+        cluster.Format(1);
+        cluster.Format(2);
+        Engine[] engines = [await cluster.OpenEngineAsync(1), await cluster.OpenEngineAsync(2)];
+        Document document = await engines[0].Documents.OpenAsync("notes");
+        int written = 0;
+        await UntilAsync(async () =>
+        {
+            string text = new((char)('a' + (written++ % 26)), 50_000);
+            _ = await document.CommitAsync(new DocumentChange().Set(document.Register("note"), text));
+            return engines[1].Peers is [{ ReceiveRate: > 10_000 }] && engines.All(
+                static engine => engine is { DiskLatency.Ticks: > 0, Peers: [{ RoundTrip.Ticks: > 0 }] });
+        });
+    }
+
+    [Fact]
+    public async Task The_disk_latency_grows_while_a_write_hangs_and_falls_afterwards()
+    {
+        FaultingRing? disk = null;
+        await using Cluster cluster = await Cluster.OpenAsync(1, options => options with
+        {
+            Taps = new(static core => core, static inner => inner) { Ring = (_, ring) => disk = new(ring) },
+        });
+        _ = await cluster.CommitAsync(1);
+        Engine engine = cluster.Engine(1);
+        TimeSpan hung = engine.DiskLatency!.Value + TimeSpan.FromSeconds(1);
+        disk!.Hang(true);
+        Task write = cluster.Group(1).ProposeAsync(RecordingMachine.Command(2)).AsTask();
+        try
+        {
+            await UntilAsync(() => engine.DiskLatency > hung);
+        }
+        finally
+        {
+            disk.Hang(false);
+        }
+
+        await write;
+        await UntilAsync(async () =>
+            (await cluster.CommitAsync(3)).Outcome == Outcome.Committed && engine.DiskLatency < hung / 8);
     }
 
     [Fact]

@@ -329,6 +329,22 @@ internal static class AdminCommand
         writer.WriteString("explanation", progress.Statement);
         writer.WriteString("problems", string.Join("; ", server.Group.Problems.DefaultIfEmpty("none")));
         SignatureAdmin.WriteStatus(writer, server);
+        writer.WriteNumber("disk_latency_ms", engine.DiskLatency?.TotalMilliseconds ?? 0);
+        writer.WriteStartArray("peers");
+        foreach (ReplicaStatus peer in engine.Peers)
+        {
+            writer.WriteStartObject();
+            writer.WriteNumber("replica", peer.Replica);
+            writer.WriteBoolean("reachable", peer.IsReachable);
+            foreach ((string name, double? value) in ServerReport.FiguresOf(peer).Where(static it => it.Value >= 0))
+            {
+                writer.WriteNumber(name, value!.Value);
+            }
+
+            writer.WriteEndObject();
+        }
+
+        writer.WriteEndArray();
     }
 
     internal static AdminReply Json(Action<Utf8JsonWriter> write)

@@ -56,6 +56,14 @@ internal static class ServerReport
         return text.ToString();
     }
 
+    /// <summary>What was measured of the path to a peer. An unknown figure is null.</summary>
+    internal static (string Name, double? Value)[] FiguresOf(ReplicaStatus peer) =>
+    [
+        ("round_trip_ms", peer.RoundTrip?.TotalMilliseconds),
+        ("delivery_rate", peer.DeliveryRate),
+        ("receive_rate", peer.ReceiveRate),
+    ];
+
     private static bool IsWanted(string section, string[] wanted) =>
         wanted is [] || wanted.Select(static word => word.ToLowerInvariant())
             .Any(name => name == section || name is "all" or "default" or "everything");
@@ -96,11 +104,23 @@ internal static class ServerReport
         {
             Add(text, name, value is bool flag ? Convert.ToInt32(flag) : value);
         }
+
+        foreach (ReplicaStatus peer in server.Engine.Host.Peers)
+        {
+            Add(
+                text,
+                string.Create(CultureInfo.InvariantCulture, $"replica{peer.Replica}"),
+                $"reachable={(peer.IsReachable ? '1' : '0')}" + string.Concat(
+                    from figure in FiguresOf(peer)
+                    where figure.Value is not null
+                    select string.Create(CultureInfo.InvariantCulture, $",{figure.Name}={figure.Value}")));
+        }
     }
 
     private static void AddDurability(StringBuilder text, ServerState server)
     {
         Add(text, "acknowledgement", server.Group.Durability);
+        Add(text, "disk_latency_ms", server.Engine.Host.DiskLatency?.TotalMilliseconds ?? 0);
         Add(text, "backends", server.Engine.Host.Backends);
         Add(text, "recovery", server.Engine.Host.Recovery);
         Add(text, "scrub", server.Engine.Host.Scrub);

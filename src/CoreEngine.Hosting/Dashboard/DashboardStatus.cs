@@ -64,7 +64,10 @@ internal sealed record DashboardStatus(
             all.Count(static row => row.Health == GroupHealth.Stopped),
             engine.Host.ClusterName,
             engine.FaultTolerance,
-            engine.Peers);
+            engine.DiskLatency?.TotalMilliseconds,
+            [.. engine.Peers.Select(static it => new PeerRow(
+                it.Replica, it.IsReachable, it.Since, it.RoundTrip?.TotalMilliseconds, it.DeliveryRate,
+                it.ReceiveRate))]);
         GroupPage page = PageOf(all, $"{query["filter"]}", int.TryParse(query["page"], out int at) ? at : 0, pageSize);
         GroupRow? selected = uint.TryParse(query["group"], out uint id) ? Array.Find(all, row => row.Id == id) : null;
         selected ??= page.Rows.FirstOrDefault();
@@ -120,7 +123,10 @@ internal sealed record DashboardStatus(
 
 internal sealed record EngineSummary(
     uint Replica, string Cluster, string? Fault, int Groups, int Leading, int Degraded, int Stalled, int Stopped,
-    string? ClusterName, int? FaultTolerance, IReadOnlyList<ReplicaStatus> Peers);
+    string? ClusterName, int? FaultTolerance, double? DiskLatencyMs, PeerRow[] Peers);
+
+internal sealed record PeerRow(
+    uint Replica, bool IsReachable, DateTimeOffset Since, double? RoundTripMs, long? DeliveryRate, long? ReceiveRate);
 
 internal sealed record GroupPage(int Page, int Skipped, int Matches, GroupRow[] Rows);
 

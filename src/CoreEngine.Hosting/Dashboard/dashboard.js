@@ -1,6 +1,7 @@
 // Text from the server reaches the page only through textContent.
 const POLL_MS = 1000;
 const TIMEOUT_MS = 4000;
+const SLOW_DISK_MS = 1000;
 const TONES = { Healthy: "good", Degraded: "warn", Stalled: "warn", Stopped: "bad" };
 
 const $ = id => document.getElementById(id);
@@ -8,6 +9,9 @@ const main = document.querySelector("main");
 const exact = value => value?.toLocaleString("en") ?? "–";
 const short = value => value?.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 }) ?? "–";
 const duration = s => s < 120 ? `${s} s` : s < 7200 ? `${Math.floor(s / 60)} min` : `${Math.floor(s / 3600)} h`;
+const digits = (value, unit) => `${value.toLocaleString("en", { maximumSignificantDigits: 3 })} ${unit}`;
+const delay = ms => ms === null ? "–" : ms < 1000 ? digits(ms, "ms") : digits(ms / 1000, "s");
+const speed = bytes => bytes === null ? "–" : bytes < 1e6 ? digits(bytes / 1e3, "kB/s") : digits(bytes / 1e6, "MB/s");
 
 let page = 0;
 let points = [];
@@ -46,12 +50,16 @@ function showEngine(engine) {
     set($("total-stopped"), exact(engine.stopped), engine.stopped ? "bad" : "");
     const spare = engine.faultTolerance;
     set($("tolerance"), spare < 0 ? "No quorum" : exact(spare), spare < 0 ? "bad" : down ? "warn" : "");
-    $("peers").replaceChildren(...engine.peers.map(({ replica, isReachable, since }) => {
-        const badge = document.createElement("span");
-        const state = `${isReachable ? "reachable" : "unreachable"} since ${new Date(since).toLocaleString()}`;
-        set(badge, `Replica ${replica} ${state}`, `badge ${isReachable ? "good" : "bad"}`);
-        return badge;
-    }));
+    set($("disk"), delay(engine.diskLatencyMs), engine.diskLatencyMs >= SLOW_DISK_MS ? "warn" : "");
+    $("peers").parentElement.hidden = engine.peers.length === 0;
+    fillTable($("peers"), Array(5).fill("span"), engine.peers, (peer, [id, state, roundTrip, delivery, received]) => {
+        const [word, tone] = peer.isReachable ? ["Reachable", "good"] : ["Unreachable", "bad"];
+        set(id, peer.replica);
+        set(state, `${word} since ${new Date(peer.since).toLocaleString()}`, tone);
+        set(roundTrip, delay(peer.roundTripMs));
+        set(delivery, speed(peer.deliveryRate));
+        set(received, speed(peer.receiveRate));
+    });
 }
 
 function showGroups({ engine, groups, selected }) {

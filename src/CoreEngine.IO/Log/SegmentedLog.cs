@@ -159,6 +159,8 @@ internal sealed partial class SegmentedLog : IDisposable
     /// <summary>Batches that became durable since opening.</summary>
     internal ulong BatchesDurable => _firstInFlight;
 
+    internal WriteLatency Latency { get; } = new();
+
     internal LogIndex Index => _index;
 
     /// <summary>The LSN ranges that are known to be corrupt.</summary>
@@ -353,6 +355,7 @@ internal sealed partial class SegmentedLog : IDisposable
         }
 
         _depth.Started();
+        Latency.Started(Now);
         _spares.LogWrote(bytes);
         _previousLsn = staging.Lsn;
         _previousChecksum = staging.Checksum;
@@ -406,6 +409,7 @@ internal sealed partial class SegmentedLog : IDisposable
         bool queued = _ring.TryEnqueue(in write, LogToken.Of(LogTokenKind.Roll, _rolling.Sequence));
         Invariant.Holds(queued);
         _isRolling = true;
+        Latency.Started(Now);
         return true;
     }
 
@@ -413,6 +417,7 @@ internal sealed partial class SegmentedLog : IDisposable
     {
         Invariant.Holds(_isRolling);
         _isRolling = false;
+        Latency.Ended(Now);
         if (FailOn(ErrnoOf(result, _headerPages.Length), LogFormat.SegmentName(_rolling.Sequence), 0, "durable write"))
         {
             return;
@@ -460,6 +465,7 @@ internal sealed partial class SegmentedLog : IDisposable
             Invariant.Holds(end > DurableEnd);
             DurableEnd = end;
             _depth.Ended(BufferOf(_firstInFlight).Pages * LogFormat.PageBytes, Now);
+            Latency.Ended(Now);
             _firstInFlight++;
         }
     }

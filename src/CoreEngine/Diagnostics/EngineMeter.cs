@@ -52,6 +52,7 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         AddCalls();
         AddGroups();
         AddShard();
+        AddPaths();
         _ = _meter.CreateObservableGauge(
             "coreengine.ring.fallback",
             () => Fallbacks(storage),
@@ -62,6 +63,18 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
     internal IEnumerable<GroupRuntime> Groups => _groups;
 
     internal int? FaultTolerance => _groups.Min(_loop.PeerMonitor!.ToleranceOf);
+
+    /// <summary>A shard in application code sees no write end, so that time does not count against the disk.</summary>
+    internal TimeSpan? DiskLatency
+    {
+        get
+        {
+            ShardContext shard = _loop.Shard;
+            long blockedNs = shard.Calls.Inline?.InlineSince ?? shard.Completions.InlineSince;
+            long ns = shard.Log.Latency.At(_loop.IsStopped ? shard.Now : blockedNs != 0 ? blockedNs : shard.FreshNow());
+            return ns == 0 ? null : new TimeSpan(ns / 100);
+        }
+    }
 
     /// <summary>The other members of the shard's groups.</summary>
     internal IEnumerable<ReplicaStatus> Peers => _groups.Where(static group => !group.Options.IsLocal)
@@ -211,6 +224,31 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         Gauge("coreengine.log.full", "1", "1 if the disk has no space for another segment.",
             () => _loop.Shard.IsLogFull ? 1 : 0);
     }
+
+    private void AddPaths()
+    {
+        _ = _meter.CreateObservableGauge<double>(
+            "coreengine.disk.latency",
+            () => DiskLatency is { } latency ? [new Measurement<double>(latency.TotalSeconds, _tags)] : [],
+            "s",
+            "Recent time for a log write, or the age of a write in flight that takes longer.");
+        PerPeer("coreengine.peer.round_trip", "s", "Recent round trip.", static peer => peer.RoundTrip?.TotalSeconds);
+        PerPeer("coreengine.peer.delivery_rate", "By/s", "Highest rate at which the peer last acknowledged data.",
+            static peer => peer.DeliveryRate);
+        PerPeer("coreengine.peer.receive_rate", "By/s", "Recent rate of bytes from the peer.",
+            static peer => peer.ReceiveRate);
+    }
+
+    private void PerPeer(string name, string unit, string description, Func<ReplicaStatus, double?> of) =>
+        _ = _meter.CreateObservableGauge(
+            name,
+            () => from peer in _loop.PeerMonitor!.Contacts
+                  let value = of(peer)
+                  where value is not null
+                  let id = peer.Replica.ToString(CultureInfo.InvariantCulture)
+                  select new Measurement<double>(value.Value, [new("peer.id", id), .. _tags]),
+            unit,
+            description);
 
     private Measurement<long>[] Fallbacks(ShardStorage storage) =>
     [

@@ -140,7 +140,7 @@ internal static class Ingress
             return true;
         }
 
-        if (loop.PeerMonitor?.Absorb(header) == true)
+        if (loop.PeerMonitor?.Absorb(header, body.Length) == true)
         {
             return true;
         }

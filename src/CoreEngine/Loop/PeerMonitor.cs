@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Context;
 using CoreEngine.IO.Transport;
@@ -27,6 +28,9 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     private Contact[] _contacts = [];
     private long _nextNs;
 
+    /// <summary>Any thread. The replicas that have been connected to this shard.</summary>
+    internal IEnumerable<ReplicaStatus> Contacts => _contacts.Select(contact => StatusOf(contact.Replica));
+
     public void LinkChanged(in LinkEvent change)
     {
         if (change.Connected)
@@ -46,6 +50,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         foreach (Contact contact in shard.Now < _nextNs ? [] : _contacts)
         {
             _nextNs = shard.Now + PeriodNs;
+            contact.EndPeriod(shard.Now);
             Send(contact.Replica, Ping, (ulong)shard.Now);
         }
 
@@ -53,10 +58,11 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     }
 
     /// <summary>Records any frame. Returns true if it is only a keep-alive.</summary>
-    internal bool Absorb(in FrameHeader header)
+    internal bool Absorb(in FrameHeader header, int bodyBytes)
     {
         Contact? contact = Find(header.From);
         contact?.RecordContact(shard.Now);
+        contact?.PeriodBytes += FrameCodec.HeaderBytes + bodyBytes;
         if (header is not { Type: (byte)MessageType.Call, Sequence: 0, Correlation: 0 })
         {
             return false;
@@ -80,7 +86,12 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         (Contact contact, long now) = (Find(replica) ?? _noContact, shard.FreshNow());
         bool isUp = contact.IsReachable(now);
         long ageNs = now - (isUp ? contact.UpNs : contact.ContactNs);
-        return new(replica, isUp, DateTimeOffset.UtcNow.AddTicks(-ageNs / 100));
+        return new(replica, isUp, DateTimeOffset.UtcNow.AddTicks(-ageNs / 100))
+        {
+            RoundTrip = isUp && shard.Paths.RoundTripNs(replica) is > 0 and var ns ? new TimeSpan(ns / 100) : null,
+            DeliveryRate = isUp && shard.Paths.BytesPerSecond(replica) is > 0 and var rate ? rate : null,
+            ReceiveRate = isUp ? contact.ReceiveRate : null,
+        };
     }
 
     /// <summary>Any thread. See <see cref="Engine.FaultTolerance"/>.</summary>
@@ -159,6 +170,20 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         /// <summary>When the newest ping that the peer has echoed was sent.</summary>
         internal long EchoedNs;
         internal int PingsOwed;
+
+        /// <summary>The bytes received since <see cref="EndPeriod"/>.</summary>
+        internal long PeriodBytes;
+        private long _periodStartNs;
+
+        /// <summary>Bytes per second, smoothed because a large frame counts at once.</summary>
+        internal long ReceiveRate { get; private set; }
+
+        internal void EndPeriod(long nowNs)
+        {
+            long elapsedNs = long.Max(PeriodNs, nowNs - long.Max(_periodStartNs, UpNs));
+            ReceiveRate = ((3 * ReceiveRate) + (long)(PeriodBytes * 1e9 / elapsedNs)) / 4;
+            (_periodStartNs, PeriodBytes) = (nowNs, 0);
+        }
 
         internal bool IsReachable(long nowNs) => IsConnected && nowNs - ContactNs < SilenceNs;
 

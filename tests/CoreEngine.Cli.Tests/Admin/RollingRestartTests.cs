@@ -8,6 +8,7 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
@@ -97,7 +98,16 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
             Assert.Equal("follower", status.RootElement.GetProperty("role").GetString());
             Assert.Equal(leader.Replica, status.RootElement.GetProperty("leader").GetUInt32());
             Assert.Equal("none", status.RootElement.GetProperty("failing").GetString());
+            Assert.True(status.RootElement.GetProperty("disk_latency_ms").GetDouble() > 0);
+            Assert.Equal(
+                new[] { leader.Replica, target.Replica }.Order(),
+                status.RootElement.GetProperty("peers").EnumerateArray()
+                    .Select(static peer => peer.GetProperty("replica").GetUInt32()));
         }
+
+        string pattern = $@"(?s)replica{leader.Replica}:reachable=1,round_trip_ms=[\d.]+,[^\r]*receive_rate=[1-9].*"
+            + @"disk_latency_ms:[\d.]*[1-9]";
+        await UntilAsync(async () => Regex.IsMatch((await connection.CallAsync("INFO")).String!, pattern));
 
         string to = target.Replica.ToString(CultureInfo.InvariantCulture);
         using (JsonDocument done = JsonDocument.Parse(

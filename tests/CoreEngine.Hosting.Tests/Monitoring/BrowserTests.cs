@@ -74,7 +74,9 @@ public sealed class BrowserTests : IAsyncLifetime
         Task load = LoadAsync(groups[..4], 5);
         await ShowsAsync("#members tbody tr:nth-child(1)", "Leader");
         await ShowsAsync("#members tbody tr:nth-child(3)", @"127.0.0.1:\d+Disconnected[1-9]");
-        await ShowsAsync("#peers", "Replica 2 reachable since .*Replica 3 unreachable since");
+        await ShowsAsync("#peers tbody tr:nth-child(1)", @"^2Reachable since .*\d m?s[\d.]+ [kM]B/s[\d.]+ [kM]B/s$");
+        await ShowsAsync("#peers tbody tr:nth-child(2)", "^3Unreachable since .*–––$");
+        await ShowsAsync("#disk", @"^[\d.]+ m?s$");
         await ShowsAsync("#tolerance", "^No quorum$");
         await ShowsAsync("#p99", "[1-9]");
         await ShowsAsync("#applied", "[1-9]");

@@ -96,6 +96,10 @@ public sealed class DashboardTests
         Group group = await cluster.OpenAsync("orders");
         await cluster.ServeAsync(static app => app.MapCoreEngineDashboard());
         await cluster.UntilAsync(async () => await OverviewAsync() == "1 true true");
+        await cluster.UntilAsync(async () => (await StatusAsync(cluster, ""))["engine"] is { } engine
+            && (double?)engine["diskLatencyMs"] > 0
+            && engine["peers"]!.AsArray().All(static it => (double?)it!["roundTripMs"] > 0
+                && (long?)it["receiveRate"] > 0 && it.AsObject().ContainsKey("deliveryRate")));
         await cluster.Engine(3).DisposeAsync();
         await cluster.UntilAsync(async () => await OverviewAsync() == "0 true false");
         await cluster.FaultAsync(group);

@@ -13,6 +13,8 @@
 #   ./build.sh bench [args]     builds, then runs the load tool
 #   ./build.sh bench crdt-peers [sections]
 #                               measures documents beside other CRDT libraries and servers, and at ten times the size
+#   ./build.sh bench regions [sections] [--quick]
+#                               measures clusters on long and thin links and slow disks, beside etcd; needs root
 #   ./build.sh types [args]     builds, then runs the microbenchmarks; args such as --filter '*Page*'
 #   ./build.sh nemesis [--hotstuff] [--fabric] [--minutes M] [--seed S]
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
@@ -242,6 +244,16 @@ crdt_peers() {
     exec "$root/bench/CoreEngine.CrdtBench/bin/$configuration/$framework/CoreEngine.CrdtBench" "$@"
 }
 
+regions() {
+    [ "$(id -u)" = 0 ] || stop "bench regions needs root, for network namespaces and mounts"
+    # RUNLEVEL asks the etcd package not to start its service.
+    RUNLEVEL=1 want "the benchmark cannot run" etcd:etcd-server ip:iproute2 unshare:util-linux mount:mount cc:gcc \
+        /usr/include/fuse3/fuse.h:libfuse3-dev
+    build_project bench/CoreEngine.Load
+    lay_out
+    exec "$root/bench/CoreEngine.Load/bin/$configuration/$framework/CoreEngine.Load" regions "$@"
+}
+
 main() {
     local command=${1:-build} release
     [ $# = 0 ] || shift
@@ -277,6 +289,7 @@ main() {
             ;;
         bench)
             [ "${1:-}" != crdt-peers ] || crdt_peers "${@:2}"
+            [ "${1:-}" != regions ] || regions "${@:2}"
             [ "${1:-}" != cache ] || want "the cache cannot be compared with Redis" redis-server:redis-server
             [ "${1:-}" != http ] || want "the web services cannot be loaded" wrk:wrk
             build

@@ -21,6 +21,7 @@ internal static class Program
         root.Subcommands.Add(GatesCommand.Create());
         root.Subcommands.Add(PeersCommand.Create());
         root.Subcommands.Add(Failover.Create());
+        root.Subcommands.Add(Regions.RegionsCommand.Create());
         root.Subcommands.Add(HostsCommand.Create());
         root.Subcommands.Add(Features.LocksCommand.Create());
         root.Subcommands.Add(FabricCommand.Create());

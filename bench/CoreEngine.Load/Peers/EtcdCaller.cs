@@ -12,11 +12,11 @@ namespace CoreEngine.Load.Peers;
 internal sealed class EtcdCaller
 {
     internal const string Method = "/etcdserverpb.KV/Put";
+    internal const byte KeyField = 1 << 3 | 2;
+    internal const byte ValueField = 2 << 3 | 2;
 
     private const int KeyBytes = 8;
     private const int KeysMax = 100_000;
-    private const byte KeyField = 1 << 3 | 2;
-    private const byte ValueField = 2 << 3 | 2;
 
     private readonly GrpcChannel _channel;
     private readonly Random _chance;
@@ -45,6 +45,9 @@ internal sealed class EtcdCaller
 
     /// <summary>What the server said last when it refused; for people.</summary>
     internal string LastError { get; private set; } = "";
+
+    /// <summary>A field of bytes as protocol buffers write it.</summary>
+    internal static byte[] Field(byte tag, byte[] bytes) => [tag, .. Varint(bytes.Length), .. bytes];
 
     internal void Measure(Latencies? latencies) => Volatile.Write(ref _latencies, latencies);
 

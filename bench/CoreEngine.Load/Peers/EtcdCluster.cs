@@ -42,28 +42,29 @@ internal sealed class EtcdCluster(string directory, CancellationToken stop) : ID
         }
     }
 
+    /// <summary>The command line of one member, whose data goes into a subdirectory of the given one.</summary>
+    internal static string[] Command(string program, int member, string home, IPEndPoint[] peers, IPEndPoint client) =>
+    [
+        program,
+        "--name", $"member{member}",
+        "--data-dir", Path.Combine(home, $"member{member}"),
+        "--listen-peer-urls", $"http://{peers[member]}",
+        "--initial-advertise-peer-urls", $"http://{peers[member]}",
+        "--listen-client-urls", $"http://{client}",
+        "--advertise-client-urls", $"http://{client}",
+        "--initial-cluster", string.Join(',', peers.Select(static (peer, i) => $"member{i}=http://{peer}")),
+        "--initial-cluster-state", "new",
+        "--logger", "zap",
+        "--log-level", "error",
+    ];
+
     /// <summary>Starts the members and waits for a leader.</summary>
     internal async Task StartAsync(string program)
     {
         IPEndPoint[] ports = FreePorts.Addresses(2 * Members);
-        string all = string.Join(',', Enumerable.Range(0, Members).Select(i => $"member{i}=http://{ports[i]}"));
         for (int i = 0; i < Members; i++)
         {
-            string client = $"http://{ports[Members + i]}";
-            _servers.Start(
-            [
-                program,
-                "--name", $"member{i}",
-                "--data-dir", Path.Combine(directory, $"member{i}"),
-                "--listen-peer-urls", $"http://{ports[i]}",
-                "--initial-advertise-peer-urls", $"http://{ports[i]}",
-                "--listen-client-urls", client,
-                "--advertise-client-urls", client,
-                "--initial-cluster", all,
-                "--initial-cluster-state", "new",
-                "--logger", "zap",
-                "--log-level", "error",
-            ]);
+            _servers.Start(Command(program, i, directory, ports[..Members], ports[Members + i]));
         }
 
         using var http = new HttpClient();

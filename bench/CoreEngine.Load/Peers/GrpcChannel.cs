@@ -6,6 +6,7 @@ using System.Linq;
 using System.Net;
 using System.Net.Http;
 using System.Net.Http.Headers;
+using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -22,19 +23,29 @@ internal sealed class GrpcChannel : IDisposable
 
     private static readonly MediaTypeHeaderValue MessageType = new("application/grpc");
 
-    private readonly HttpMessageInvoker _connection = new(new SocketsHttpHandler
+    private readonly SocketsHttpHandler _handler;
+    private readonly HttpMessageInvoker _connection;
+    private readonly Uri _method;
+
+    /// <param name="address">Plain text.</param>
+    /// <param name="method">Such as /etcdserverpb.KV/Put.</param>
+    /// <param name="open">Makes the TCP socket; null makes one in the network of this process.</param>
+    internal GrpcChannel(IPEndPoint address, string method, Func<Socket>? open = null)
+    {
+        _handler = CreateHandler(open);
+        _connection = new HttpMessageInvoker(_handler, disposeHandler: false);
+        _method = new Uri($"http://{address}{method}");
+    }
+
+    /// <summary>A handler for one lasting connection, on a socket that <paramref name="open"/> makes.</summary>
+    internal static SocketsHttpHandler CreateHandler(Func<Socket>? open) => new()
     {
         EnableMultipleHttp2Connections = false,
         PooledConnectionLifetime = Timeout.InfiniteTimeSpan,
         UseProxy = false,
         UseCookies = false,
-    });
-
-    private readonly Uri _method;
-
-    /// <param name="address">Plain text.</param>
-    /// <param name="method">Such as /etcdserverpb.KV/Put.</param>
-    internal GrpcChannel(IPEndPoint address, string method) => _method = new Uri($"http://{address}{method}");
+        ConnectCallback = open is null ? null : (context, stop) => ConnectAsync(open(), context.DnsEndPoint, stop),
+    };
 
     /// <summary>A message with the bytes that gRPC puts before it.</summary>
     internal static byte[] Frame(ReadOnlySpan<byte> message)
@@ -71,7 +82,25 @@ internal sealed class GrpcChannel : IDisposable
         }
     }
 
-    public void Dispose() => _connection.Dispose();
+    public void Dispose()
+    {
+        _connection.Dispose();
+        _handler.Dispose();
+    }
+
+    private static async ValueTask<Stream> ConnectAsync(Socket socket, DnsEndPoint server, CancellationToken stop)
+    {
+        try
+        {
+            await socket.ConnectAsync(IPAddress.Parse(server.Host), server.Port, stop);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
 
     /// <summary>The status stands behind the answer, or in its head when there is no answer.</summary>
     private static string? StatusOf(HttpResponseMessage answer)

@@ -31,7 +31,8 @@ internal sealed class EngineServers(Lab lab, string tool) : IServers
 
     public Task StartAsync(int host) => _cluster.Replicas[host].StartAsync();
 
-    public Task KillAsync(int host) => _cluster.Replicas[host].KillAsync();
+    public Task StopAsync(int host, bool isOrderly) =>
+        isOrderly ? _cluster.Replicas[host].StopAsync() : _cluster.Replicas[host].KillAsync();
 
     public async Task<MemberStatus> StatusAsync(int host)
     {

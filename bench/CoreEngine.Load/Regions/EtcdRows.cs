@@ -103,12 +103,12 @@ internal sealed class EtcdRows(Site site)
     {
         int writes = site.IsQuick ? 20 : 120;
         var link = new Link(30, Mbit: 50);
-        (Figure, Figure) pair = await BothAsync(new(link), async trio =>
+        (Figure ours, Figure etcd) = await BothAsync(new(link), async trio =>
         {
             // The log is still empty, so a server that sends it again cannot hide that in the fixed cost.
             int follower = Lab.Except(await trio.LeaderAsync())[0];
             await trio.SettleAsync();
-            await trio.KillAsync(follower);
+            await trio.StopAsync(follower, isOrderly: true);
             double fixedKb = await RejoinAsync(trio, follower);
 
             trio.Lab.Shape(new Link(0));
@@ -116,12 +116,17 @@ internal sealed class EtcdRows(Site site)
             await trio.SettleAsync();
             trio.Lab.Shape(link);
             int leader = await trio.LeaderAsync();
-            await trio.KillAsync(leader);
+            await trio.StopAsync(leader, isOrderly: true);
             await trio.FillAsync(writes: 1, keys: 1);
             double allKb = await RejoinAsync(trio, leader);
             return new Figure(allKb - fixedKb, $"{allKb:N0} kB less {fixedKb:N0} kB for a restart that missed none");
         });
-        return [Result.NoWorse("Sent to a restarted leader that missed one 500 kB write", "#,0 kB", pair)];
+
+        // A small write would vanish in the variation of the fixed cost. etcd may send a large one several times,
+        // so the bound for any catch-up applies too.
+        const double MostKb = 1.2 * Trio.LargeBytes / 1e3;
+        var row = Result.NoWorse("Sent to a restarted leader that missed one 500 kB write", "#,0 kB", (ours, etcd));
+        return [row with { Target = $"{row.Target} and {MostKb} kB", IsMet = row.IsMet && ours.Value <= MostKb }];
     }
 
     internal async Task<Result[]> ReadsAsync()
@@ -173,7 +178,7 @@ internal sealed class EtcdRows(Site site)
         var first = new TaskCompletionSource<double>(TaskCreationOptions.RunContinuationsAsynchronously);
         int[] survivors = Lab.Except(leader);
         var clock = Stopwatch.StartNew();
-        await trio.KillAsync(leader);
+        await trio.StopAsync(leader, isOrderly: false);
         for (int probe = 0; !first.Task.IsCompleted && clock.Elapsed < Trio.Patience; probe++)
         {
             _ = ProbeAsync(survivors[probe % survivors.Length]);

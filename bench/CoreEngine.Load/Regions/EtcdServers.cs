@@ -31,10 +31,19 @@ internal sealed class EtcdServers(Lab lab, string program) : IServers
         return Task.CompletedTask;
     }
 
-    public Task KillAsync(int host)
+    public Task StopAsync(int host, bool isOrderly)
     {
-        _members[host]!.Kill();
-        return _members[host]!.WaitAsync();
+        ChildProcess member = _members[host]!;
+        if (isOrderly)
+        {
+            Helper.Run("sh", "-c", $"kill -TERM {member.Id}");
+        }
+        else
+        {
+            member.Kill();
+        }
+
+        return member.WaitAsync().WaitAsync(Trio.Patience);
     }
 
     public async Task<MemberStatus> StatusAsync(int host)

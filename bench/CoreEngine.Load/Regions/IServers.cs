@@ -8,8 +8,8 @@ internal interface IServers : IDisposable
 {
     Task StartAsync(int host);
 
-    /// <summary>Sends SIGKILL, and waits until the process has exited.</summary>
-    Task KillAsync(int host);
+    /// <summary>Asks the server to stop or sends SIGKILL, and waits until the process has exited.</summary>
+    Task StopAsync(int host, bool isOrderly);
 
     /// <exception cref="System.IO.IOException">The server does not answer.</exception>
     Task<MemberStatus> StatusAsync(int host);

@@ -161,7 +161,7 @@ internal sealed class RateRows(Site site, LabOptions options, int megabytes, int
         await trio.SettleAsync();
         int host = Lab.Except(await trio.LeaderAsync())[0];
         long index = (await trio.Servers.StatusAsync(host)).Applied;
-        await trio.KillAsync(host);
+        await trio.StopAsync(host, isOrderly: false);
         trio.Lab.Shape(options.Link);
         trio.Lab.Shape(Lab.Except(host)[0], Lab.Except(host)[1], new Link(0));
         return (host, index);

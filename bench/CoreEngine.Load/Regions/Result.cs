@@ -25,7 +25,7 @@ internal sealed record Figure(double Value, string Note = "", double Second = do
         {
             return await Task.Run(measure);
         }
-        catch (Exception error) when (error is IOException or ClusterException or SocketException)
+        catch (Exception error) when (error is IOException or ClusterException or SocketException or TimeoutException)
         {
             return new Figure(double.NaN, error.Message.ReplaceLineEndings(" "));
         }

@@ -89,10 +89,10 @@ internal sealed class Trio : IDisposable
         return Servers.StartAsync(host);
     }
 
-    internal Task KillAsync(int host)
+    internal Task StopAsync(int host, bool isOrderly)
     {
         _running.Remove(host);
-        return Servers.KillAsync(host);
+        return Servers.StopAsync(host, isOrderly);
     }
 
     /// <summary>Waits until a small write at the host succeeds.</summary>

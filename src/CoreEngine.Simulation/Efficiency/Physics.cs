@@ -76,7 +76,11 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
         double send = CallBytes * (conditions.Replicas - 1) / Uplink(source);
         double Round(int rounds, double bytes) => Math.Max(
             Disk(source, bytes), OfQuorum(source, peer => (rounds * RoundTrip(source, peer)) + Disk(peer, bytes)));
-        return forward + send + conditions.Kind switch
+
+        // A small write waits for one of another group that is in flight.
+        bool isShared = conditions is { Kind: Replicated.Raft } and ({ Groups: > 1 } or { HasDocument: true });
+        double wait = isShared && !load.IsRead ? Round(0, 0) : 0;
+        return forward + send + wait + conditions.Kind switch
         {
             // A block, and then the child whose certificate commits it.
             Replicated.HotStuff => Round(1 + slowStartRounds, CallBytes) + Round(1, 0),

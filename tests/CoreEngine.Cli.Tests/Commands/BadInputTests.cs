@@ -13,6 +13,8 @@ public sealed class BadInputTests
     [InlineData("simulate --minutes NaN")]
     [InlineData("simulate --seeds -1")]
     [InlineData("simulate --seeds 1 --jobs 2147483647")]
+    [InlineData("simulate --real-links --seed 1 --byzantine")]
+    [InlineData("simulate --real-links --seed 1 --seconds 5")]
     [InlineData("explore --minutes 1e300")]
     [InlineData("check /dev/null")]
     [InlineData("demo --bank --crdt")]

@@ -46,7 +46,7 @@ internal static class FollowerReads
 
     /// <summary>When a read times out or is requested again.</summary>
     internal static long Deadline(RaftState state) => state.ForwardedReads.Count > 0 && state.Leader != 0
-        ? long.Min(state.ForwardedReads.DeadlineNs, state.RequestNs + state.Options.ElectionMaxNs)
+        ? long.Min(state.ForwardedReads.DeadlineNs, state.ReadSentNs + state.Options.ElectionMaxNs)
         : state.ForwardedReads.DeadlineNs;
 
     internal static ReceiveResult OnReply(RaftState state, in Message message, Outputs outputs)
@@ -106,7 +106,7 @@ internal static class FollowerReads
 
     private static void Request(RaftState state, ulong readId, Outputs outputs)
     {
-        (state.Request, state.RequestTurn, state.RequestNs) = (state.Request + 1, state.Turn, state.NowNs);
+        (state.Request, state.RequestTurn, state.ReadSentNs) = (state.Request + 1, state.Turn, state.NowNs);
         ref OutboundMessage message = ref outputs.Send();
         message.Header = state.HeaderTo(MessageType.ReadIndexRequest, state.Leader, state.Request, readId);
     }

@@ -152,11 +152,11 @@ internal static class LeaderReads
 
     /// <summary>On a crowded shard rounds are slow because of the load, which more of them would raise.</summary>
     private static long RoundDueNs(RaftState state) =>
-        state.RoundStartNs + (state.Options.HeartbeatNs / (state.IsCrowded ? 1 : RoundsPerHeartbeat));
+        state.ReadSentNs + (state.Options.HeartbeatNs / (state.IsCrowded ? 1 : RoundsPerHeartbeat));
 
     private static void StartRound(RaftState state, Outputs outputs)
     {
-        state.RoundStartNs = state.NowNs;
+        state.ReadSentNs = state.NowNs;
         state.Round++;
         state.RoundTurn = state.Turn;
         Replication.Heartbeat(state, outputs);

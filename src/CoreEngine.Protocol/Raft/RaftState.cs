@@ -139,7 +139,6 @@ internal sealed class RaftState
     /// <summary>Leader: the latest read round started in this term, and the turn that started it.</summary>
     internal ulong Round;
     internal ulong RoundTurn;
-    internal long RoundStartNs;
 
     /// <summary>
     /// Follower: the sequence number of the latest read request, and the turn that sent it. Starts at random, so that
@@ -147,7 +146,9 @@ internal sealed class RaftState
     /// </summary>
     internal ulong Request;
     internal ulong RequestTurn;
-    internal long RequestNs;
+
+    /// <summary>When the latest read round started on a leader, or a follower sent its latest read request.</summary>
+    internal long ReadSentNs;
 
     /// <summary>When the disk last completed a write or had none pending.</summary>
     internal long DiskProgressNs;

@@ -198,7 +198,7 @@ internal sealed class GroupRuntime : IGroupControl
     public void ProposalsWaited(long sinceNs)
     {
         Proposals.UpdateAge();
-        Proposals.Age.Backdate(sinceNs);
+        Proposals.Age?.Backdate(sinceNs);
     }
 
     public void ProposalsCompleted() => _loop.BatchDelay.ProposalsCompleted();
@@ -236,8 +236,7 @@ internal sealed class GroupRuntime : IGroupControl
     /// <summary>Releases the buffers of a quiescent group.</summary>
     internal void ReleaseBuffers()
     {
-        Queue.ReleaseBuffers();
-        Pending.ReleaseBuffers();
+        Proposals.ReleaseBuffers();
         Log.ReleaseBuffers();
     }
 

@@ -23,12 +23,12 @@ internal sealed class GroupWork(EngineLoop loop)
     }
 
     /// <summary>When queued proposals stop waiting for the write in flight. Monotonic nanoseconds.</summary>
-    internal static long WaitEnd(GroupRuntime group) => group.Proposals.Age.SinceNs == 0
+    internal static long WaitEnd(GroupRuntime group) => group.Proposals.QueuedSinceNs == 0
         ? long.MaxValue
-        : group.Proposals.Age.SinceNs + (group.IsLeader ? LeaderWaitNs : FollowerWaitNs);
+        : group.Proposals.QueuedSinceNs + (group.IsLeader ? LeaderWaitNs : FollowerWaitNs);
 
     /// <summary>Any thread: a follower's first queued proposal needs a turn, which starts its short wait.</summary>
-    internal static bool StartsWait(GroupRuntime group) => !group.IsLeader && group.Proposals.Age.SinceNs == 0;
+    internal static bool StartsWait(GroupRuntime group) => !group.IsLeader && group.Proposals.QueuedSinceNs == 0;
 
     /// <summary>Passes a group's queued proposals to its driver, if they are due.</summary>
     internal bool TakeProposals(GroupRuntime group)

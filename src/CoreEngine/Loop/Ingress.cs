@@ -50,7 +50,7 @@ internal static class Ingress
         while (group.Queue.Bytes > 0 && credit > 0)
         {
             long room = window?.Room ?? long.MaxValue;
-            int bytesMax = int.Min(ProposalBatchBytesMax, group.Proposals.Age.OldestBytes);
+            int bytesMax = int.Min(ProposalBatchBytesMax, group.Proposals.OldestBytes);
             Span<byte> batch = group.Queue.Peek((int)long.Clamp(room, 0, bytesMax));
             if (batch.IsEmpty)
             {
@@ -234,15 +234,15 @@ internal static class Ingress
         long patienceNs = refusal.Code is RefusalCode.UncommittedFull or RefusalCode.QueueFull
             ? group.Proposals.Window?.PatienceNs ?? (shard.ProposalTimeoutNs / 2)
             : shard.ProposalTimeoutNs;
-        ref QueueAge age = ref group.Proposals.Age;
+        GroupProposals queued = group.Proposals;
         bool any = false;
-        while (age.SinceNs != 0 && shard.Now - age.SinceNs >= patienceNs
-            && TryRefuse(group, age.OldestBytes, BootstrapWait.Annotate(group.Context, refusal)))
+        while (queued.QueuedSinceNs != 0 && shard.Now - queued.QueuedSinceNs >= patienceNs
+            && TryRefuse(group, queued.OldestBytes, BootstrapWait.Annotate(group.Context, refusal)))
         {
             any = true;
         }
 
-        group.QueueHeldSince = any && age.SinceNs == 0 ? 0 : group.QueueHeldSince;
+        group.QueueHeldSince = any && queued.QueuedSinceNs == 0 ? 0 : group.QueueHeldSince;
         return any;
     }
 

@@ -9,9 +9,6 @@ namespace CoreEngine.Proposals;
 /// <summary>One group's proposals, from the queue to their outcome.</summary>
 internal sealed class GroupProposals
 {
-    /// <summary>Current after <see cref="UpdateAge"/>.</summary>
-    internal QueueAge Age;
-
     internal GroupProposals(GroupContext context, ProposalTracker tracker)
     {
         Context = context;
@@ -35,14 +32,23 @@ internal sealed class GroupProposals
 
     internal PendingEntries Pending { get; }
 
-    /// <summary>Null until the first proposal, and with HotStuff, which limits its open batches instead.</summary>
+    /// <summary>Current after <see cref="UpdateAge"/>. Null while the group is idle.</summary>
+    internal QueueAge? Age { get; private set; }
+
+    /// <inheritdoc cref="QueueAge.SinceNs"/>
+    internal long QueuedSinceNs => Age?.SinceNs ?? 0;
+
+    /// <inheritdoc cref="QueueAge.OldestBytes"/>
+    internal int OldestBytes => Age?.OldestBytes ?? int.MaxValue;
+
+    /// <summary>Null while the group is idle, and with HotStuff, which limits its open batches instead.</summary>
     internal AdmissionWindow? Window { get; set; }
 
     /// <summary>Null until a link to the leader has broken under forwarded proposals.</summary>
     internal ForwardFence? Fence { get; set; }
 
     /// <summary>When the proposals at the head of the queue time out. Monotonic nanoseconds.</summary>
-    internal long HeadDeadline => (Age.SinceNs == 0 ? Shard.Now : Age.SinceNs) + Shard.ProposalTimeoutNs;
+    internal long HeadDeadline => (QueuedSinceNs == 0 ? Shard.Now : QueuedSinceNs) + Shard.ProposalTimeoutNs;
 
     /// <summary>The group is listed in <see cref="ProposingGroups"/>, which alone sets this.</summary>
     internal bool IsProposing { get; set; }
@@ -53,7 +59,22 @@ internal sealed class GroupProposals
     /// <summary>The number of undecided proposals in this replica's log that are not on the fast path.</summary>
     internal int TrackedInLog { get; set; }
 
-    internal void UpdateAge() => Age.Update(Queue, Shard.Now, Shard.ProposalTimeoutNs);
+    internal void UpdateAge()
+    {
+        if (QueuedSinceNs != 0 || Queue.Bytes > 0)
+        {
+            (Age ??= new()).Update(Queue, Shard.Now, Shard.ProposalTimeoutNs);
+        }
+    }
+
+    /// <summary>Releases what a quiescent group does not need.</summary>
+    internal void ReleaseBuffers()
+    {
+        Queue.ReleaseBuffers();
+        Pending.ReleaseBuffers();
+        Age = QueuedSinceNs == 0 ? null : Age;
+        Window = Window is { Outstanding: > 0 } ? Window : null;
+    }
 
     /// <summary>Returns a dequeued proposal's source; null if it was queued again and decided meanwhile.</summary>
     internal ProposalSource? Dequeue(in Proposal proposal)

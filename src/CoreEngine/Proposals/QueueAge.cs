@@ -5,7 +5,7 @@ namespace CoreEngine.Proposals;
 /// <summary>Knows since when the proposals in a queue have waited, so that timeouts count from the call.</summary>
 /// <remarks>Callers read no clock: the shard notes how far the queue has grown in each turn. Proposals that arrive
 /// close together form a cohort with the time of the first. Shard's thread only.</remarks>
-internal struct QueueAge
+internal sealed class QueueAge
 {
     /// <summary>A timeout spans this many cohorts, and so ends at most this part of it early.</summary>
     private const int Cohorts = 16;
@@ -22,7 +22,7 @@ internal struct QueueAge
     internal long SinceNs { get; private set; }
 
     /// <summary>The queued bytes of the oldest cohort; unlimited if it is the only one.</summary>
-    internal readonly int OldestBytes => _later is { Count: > 0 } ? (int)(_later.Peek().Start - _head) : int.MaxValue;
+    internal int OldestBytes => _later is { Count: > 0 } ? (int)(_later.Peek().Start - _head) : int.MaxValue;
 
     /// <summary>Notes what has arrived and what has been consumed.</summary>
     internal void Update(ProposalQueue queue, long nowNs, long timeoutNs)

@@ -31,7 +31,6 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     /// <summary>The reads that found every batch in use. They wait here, where their deadlines are seen.</summary>
     private ReadBatch? _backlog;
     private ulong _nextId;
-    private long _pacedUntilNs;
     private RefreshSchedule? _refreshes;
     private bool _isRefreshing;
 
@@ -75,10 +74,13 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
     private long RefreshDueNs => _isRefreshing || _refreshes is null ? long.MaxValue : _refreshes.DueNs;
 
-    private bool HasFreeBatch =>
-        _batches.Count < UnpacedBatches || (_batches.Count < BatchesMax && shard.Now >= _pacedUntilNs);
+    private bool HasFreeBatch => shard.Now >= NextBatchNs;
 
-    private long BacklogDueNs => Backlogged > 0 && _batches.Count < BatchesMax ? _pacedUntilNs : long.MaxValue;
+    private long BacklogDueNs => Backlogged > 0 ? NextBatchNs : long.MaxValue;
+
+    private long NextBatchNs => _batches.Count < UnpacedBatches ? shard.Now
+        : _batches.Count < BatchesMax ? _batches[^1].WaitsSince + PaceNs
+        : long.MaxValue;
 
     private int Backlogged => _backlog?.Count ?? 0;
 
@@ -483,7 +485,6 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         ReadBatch batch = FreeBatches.Count > 0 ? FreeBatches.Pop() : new ReadBatch();
         batch.Reset(++_nextId, kind, nowNs);
         _batches.Add(batch);
-        _pacedUntilNs = nowNs + PaceNs;
         return batch;
     }
 }

@@ -59,7 +59,7 @@ public sealed class PeerMonitorTests
         {
             _ = await cluster.Group(1).ProposeAsync(RecordingMachine.Command(1, 50_000));
             uint leader = cluster.Group(1).Status.Leader;
-            return cluster.Engine(1).Replicas.All(id => cluster.Engine(id).Peers.Count(peer =>
+            return leader != 0 && cluster.Engine(1).Replicas.All(id => cluster.Engine(id).Peers.Count(peer =>
                 peer is { RoundTrip.Ticks: > 0, ReceiveRate: > 0 }
                 && (id != leader || peer.DeliveryRate > 10_000)
                 && (peer.Replica != leader || peer.ReceiveRate > 10_000)) == 2);
@@ -80,8 +80,9 @@ public sealed class PeerMonitorTests
             (source, value, tags, _) => seen[$"{source.Name} {tags[0].Key}={tags[0].Value}"] = value);
         listener.Start();
         string[] names = ["round_trip", "delivery_rate", "receive_rate"];
-        await UntilAsync(() =>
+        await UntilAsync(async () =>
         {
+            _ = await cluster.Group(1).ProposeAsync(RecordingMachine.Command(1, 50_000));
             listener.RecordObservableInstruments();
             uint follower = (cluster.Group(1).Status.Leader % 3) + 1;
             return names.All(name => seen.TryGetValue($"coreengine.peer.{name} peer.id={follower}", out double value)
@@ -96,7 +97,8 @@ public sealed class PeerMonitorTests
         cluster.Format(1);
         cluster.Format(2);
         Engine[] engines = [await cluster.OpenEngineAsync(1), await cluster.OpenEngineAsync(2)];
-        Document document = await engines[0].Documents.OpenAsync("notes");
+        Document document = (await Task.WhenAll(
+            engines.Select(static async engine => await engine.Documents.OpenAsync("notes"))))[0];
         int written = 0;
         await UntilAsync(async () =>
         {

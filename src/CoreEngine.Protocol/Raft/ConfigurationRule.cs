@@ -47,7 +47,8 @@ internal static class ConfigurationRule
                 continue;
             }
 
-            peers[i] = new Progress(
+            Progress? shared = member.Replica == state.Options.Replica ? state.Options.OwnProgress : null;
+            peers[i] = shared ?? new Progress(
                 state.Options.InflightMessagesMax,
                 state.Options.InflightBytesMax,
                 state.Options.Paths.Of(member.Replica));

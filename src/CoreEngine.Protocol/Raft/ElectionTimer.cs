@@ -68,7 +68,7 @@ internal static class ElectionTimer
         }
     }
 
-    /// <summary>Whether a broken connection cannot be back within the shortest timeout, so waiting is in vain.</summary>
+    /// <summary>Whether a broken connection cannot be back within the shortest timeout.</summary>
     internal static bool OutlastsTimeout(long roundTripNs, long timeoutNs) =>
         ReconnectRoundTrips * roundTripNs >= timeoutNs;
 

@@ -3,7 +3,8 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>The window of appends in flight to one follower, bounded in messages and bytes.</summary>
-internal sealed class Inflights(int messagesMax, int bytesMax)
+/// <remarks>A mutable struct, to keep idle groups small. Never copy it.</remarks>
+internal struct Inflights(int messagesMax, int bytesMax)
 {
     private Flight[] _ring = [];
     private int _head;

@@ -32,7 +32,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     private int _probeBytes;
 
     /// <summary>Appends sent but not yet acknowledged as durable. Empty in Probe and Snapshot.</summary>
-    internal readonly Inflights Inflights = new(messagesMax, bytesMax);
+    internal Inflights Inflights = new(messagesMax, bytesMax);
 
     internal PeerPath Path => path;
 

@@ -49,6 +49,9 @@ internal sealed record RaftOptions
         init;
     }
 
+    /// <summary>This replica's entry in <see cref="RaftState.Peers"/>. It is never read, so groups share it.</summary>
+    internal Progress? OwnProgress { get; init; }
+
     internal long HeartbeatNs { get; init; } = 50 * NsPerMs;
 
     internal long ElectionMinNs { get; init; } = 300 * NsPerMs;

@@ -16,7 +16,7 @@ internal static class GroupCredits
     /// <summary>Bytes of entries that all groups may have in flight to one peer: half its send queue.</summary>
     internal const long LinkBytes = 4L * 1024 * 1024;
 
-    /// <summary>The bounds of one group's part of that, if several groups are led here. A long path widens it.</summary>
+    /// <summary>The bounds of one group's part of that on a short path, if several groups are led here.</summary>
     internal const long GroupLinkBytesMax = 512 * 1024;
     internal const long GroupLinkBytesMin = 64 * 1024;
 

@@ -57,6 +57,9 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
     internal FaultedGroups Faulted { get; }
 
+    /// <inheritdoc cref="RaftOptions.OwnProgress"/>
+    internal Progress OwnProgress { get; } = new(1, 1, new PeerPath(0));
+
     /// <summary>Increases whenever any node's liveness changes or a node restarts.</summary>
     internal long Version { get; private set; }
 

@@ -49,6 +49,7 @@ internal sealed class RaftFactory : IProtocolFactory
                 ? point.Backup | 1
                 : 0,
             Paths = loop.Shard.Paths,
+            OwnProgress = loop.Service<NodeLiveness>().OwnProgress,
             HeartbeatNs = Nanoseconds(loop.Shard.Options.Heartbeat),
             NoticeDelayNs = NoticeDelayNs(loop.Shard.Options, options),
             ElectionMinNs = Nanoseconds(loop.Shard.Options.ElectionMin),

@@ -20,6 +20,8 @@ namespace CoreEngine.ReleasedData.Tests.Samples;
 /// has a snapshot in the middle of its log.</summary>
 internal sealed class RecipeSample : ISample
 {
+    private const ulong WrittenMapVersion = 6;
+
     private static readonly LockOptions LongLease = new() { LeaseDuration = TimeSpan.FromHours(1) };
 
     /// <summary>A collected handle would be released.</summary>
@@ -61,7 +63,10 @@ internal sealed class RecipeSample : ISample
             await CheckOutboxAsync(replica, till);
             await CheckLocksAsync(replica, lockGroup);
             RangeMap map = (await store.GetMapAsync()).Map;
-            Console.WriteLine($"map {map.Version}: {string.Join(", ", map.Ranges.Select(static one => one.Range))}");
+
+            // Restoring a backup of format 2 raises the version by the wall clock.
+            ulong version = replica.IsRestored ? ulong.Min(map.Version, WrittenMapVersion) : map.Version;
+            Console.WriteLine($"map {version}: {string.Join(", ", map.Ranges.Select(static one => one.Range))}");
             await foreach ((StoreKey key, byte[] value) in store.OpenSnapshot().ScanAsync(KeyRange.All))
             {
                 Console.WriteLine($"  {key} = {Encoding.UTF8.GetString(value)}");

@@ -1,0 +1,99 @@
+using CoreEngine.Simulation.Efficiency;
+using Xunit;
+using Xunit.Abstractions;
+using static CoreEngine.Simulation.Efficiency.TrialFault;
+
+namespace CoreEngine.Simulation.Tests;
+
+/// <summary>
+/// Goal: the default options cope with long and thin links, slow disks and gray failures. Method: one fixed trial for
+/// each situation, judged by all monitors of efficiency. Replica 1 leads. Mutants name these tests.
+/// </summary>
+public sealed class SituationTests(ITestOutputHelper output)
+{
+    private const int Large = 64 * 1024;
+    private const int Megabyte = 1024 * 1024;
+
+    private static readonly Conditions Raft = new();
+
+    [Fact]
+    public void IdleRegions_KeepTheirLeader() => Run(Raft with { RoundTripsMs = [70] }, new());
+
+    [Fact]
+    public void IdleContinents_KeepTheirLeader() => Run(Raft with { Replicas = 5, RoundTripsMs = [300, 150] }, new());
+
+    [Fact]
+    public void LargeValuesOnAThinLink_AreSentOnce() => Run(Raft with { UplinksMbit = [5] }, new(1, 500_000));
+
+    [Fact]
+    public void ASaturatedUplink_CarriesNewBytes() =>
+        Run(Raft with { UplinksMbit = [10], RoundTripsMs = [10], QueueMs = 20 }, new(32, Large));
+
+    [Fact]
+    public void Overload_IsRefusedEarly() => Run(Raft with { UplinksMbit = [5] }, new(128, Large));
+
+    [Fact]
+    public void LargeWritesBetweenRegions_FillTheWindow() => Run(Raft with { RoundTripsMs = [150] }, new(56, Large));
+
+    [Fact]
+    public void ALogOnAThinLink_IsSentOnce() =>
+        Run(Raft with { UplinksMbit = [10] }, new(8, Large), FollowerRestarts);
+
+    [Fact]
+    public void ASnapshotOnAThinLink_ResumesAfterABreak() =>
+        Run(Raft with { UplinksMbit = [8], SnapshotBytes = 10 * Megabyte }, new(1), CatchUpBreaks);
+
+    [Fact]
+    public void ARestartedLeader_IsSentOnlyWhatItMissed() => Run(Raft, new(16, Large), LeaderRestarts);
+
+    [Fact]
+    public void ALeaderWhoseDiskHangsUnderADocument_StepsDown() =>
+        Run(Raft with { HasDocument = true }, new(), LeaderDiskHangs);
+
+    [Fact]
+    public void AWriteAtAFollowerWhoseDiskHangs_EndsInTime() => Run(Raft, new(1, At: 3), FollowerDiskHangs);
+
+    [Fact]
+    public void AWriteAtAFollower_DoesNotWaitForItsDisk() => Run(Raft with { FsyncsMs = [1, 1, 500] }, new(1, At: 3));
+
+    [Fact]
+    public void ALeaderWhoseBulkLanesStall_SaysSoAndHandsOver() => Run(Raft, new(1), LeaderBulkStalls);
+
+    [Fact]
+    public void ALeaderWhoseDiskIsThrottled_HandsOver() =>
+        Run(Raft with { FsyncsMs = [20] }, new(60, Large), LeaderDiskThrottled);
+
+    [Fact]
+    public void ALeaderWhoseDiskHangs_LogsTheReason() => Run(Raft, new(1), LeaderDiskHangs);
+
+    [Fact]
+    public void SlowDisks_ElectALeader() => Run(Raft with { FsyncsMs = [350] }, new(1), LeaderRestarts);
+
+    [Fact]
+    public void ConcurrentReadsInAFarRegion_AreGranted() =>
+        Run(Raft with { RoundTripsMs = [240] }, new(16, At: 0, PauseMs: 100, IsRead: true));
+
+    [Fact]
+    public void AWriteLostInAReset_EndsSoon() => Run(Raft with { RoundTripsMs = [10] }, new(), LinkResets);
+
+    [Fact]
+    public void ASecondGroup_LeavesTheWindowToTheFirst() =>
+        Run(Raft with { RoundTripsMs = [250], Groups = 2, HasDocument = true }, new(60, Large));
+
+    [Fact]
+    public void ADrawnSeed_IsOneRun()
+    {
+        foreach (ulong seed in (ulong[])[1, 2, 3, 4])
+        {
+            var options = new SimulatorOptions { Seed = seed };
+            Assert.Equal(TrialRun.Run(options).Hash, TrialRun.Run(options).Hash);
+        }
+    }
+
+    private void Run(Conditions conditions, Load load, TrialFault fault = None)
+    {
+        RunResult result = TrialRun.Run(new Trial(conditions, load, fault), new SimulatorOptions { Seed = 1 });
+        output.WriteLine($"{result.Events} events, {result.Counts["calls"]} calls");
+        Assert.True(result.Failure is null, result.Failure);
+    }
+}

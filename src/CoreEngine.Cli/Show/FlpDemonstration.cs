@@ -18,10 +18,10 @@ internal sealed class FlpDemonstration : IDemonstration
     /// <summary>The initial configuration of the endless run: P has 0, Q and R have 1.</summary>
     internal const int Mixed = 0b110;
     private const long MillisecondNs = 1_000_000;
-    private const long SiegeNs = 30_000 * MillisecondNs;
+    private const long SiegeNs = 60_000 * MillisecondNs;
 
     // Longer than any election timeout, so a vote is always too late; but it arrives.
-    private const long VoteDelayNs = 700 * MillisecondNs;
+    private const long VoteDelayNs = 5500 * MillisecondNs;
 
     private readonly List<object[]> _cycleRows = [];
 
@@ -88,8 +88,8 @@ internal sealed class FlpDemonstration : IDemonstration
         page.Section("The same adversary against the engine");
         page.Say(
             $"Three replicas, {SiegeNs / MillisecondNs} virtual ms. The adversary delays each vote to a candidate by "
-            + $"{VoteDelayNs / MillisecondNs} ms, longer than any election timeout (300 to 600 ms), and touches "
-            + "nothing else. Nothing is lost, nobody crashes.");
+            + $"{VoteDelayNs / MillisecondNs} ms, longer than any election timeout (300 to 600 ms, up to eight "
+            + "times that after failed elections), and touches nothing else. Nothing is lost, nobody crashes.");
         page.Line($"terms gone through:        {TermsUnderSiege}");
         page.Line($"frames delivered:          {FramesDelivered}");
         page.Line($"leaders:                   {LeadersUnderSiege}");

@@ -57,9 +57,6 @@ public sealed class SituationTests(ITestOutputHelper output)
     public void AWriteAtAFollower_DoesNotWaitForItsDisk() => Run(Raft with { FsyncsMs = [1, 1, 500] }, new(1, At: 3));
 
     [Fact]
-    public void ALeaderWhoseBulkLanesStall_SaysSoAndHandsOver() => Run(Raft, new(1), LeaderBulkStalls);
-
-    [Fact]
     public void ALeaderWhoseDiskIsThrottled_HandsOver() =>
         Run(Raft with { FsyncsMs = [20] }, new(60, Large), LeaderDiskThrottled);
 

@@ -31,6 +31,11 @@ internal sealed class PeerPath(uint replica)
     /// <summary>The recent peak rate of acknowledged bytes; 0 if unknown. A light load keeps it low.</summary>
     internal long BytesPerSecond => long.Max(_peak, _earlierPeak);
 
+    /// <summary>The bytes that a transfer keeps in flight: enough to double a rate that the window limits, and on a
+    /// full link a queue of one round trip and a tenth of a second.</summary>
+    internal long TransferWindow(long bytesMin, long bytesMax) =>
+        long.Clamp(BytesIn((2 * RoundTripNs) + IntervalNsMin), bytesMin, bytesMax);
+
     /// <summary>Records the time from a ping to its echo.</summary>
     internal void RecordRoundTrip(long sampleNs)
     {

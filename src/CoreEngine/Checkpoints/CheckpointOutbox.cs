@@ -68,10 +68,18 @@ internal sealed class CheckpointOutbox(GroupContext group, ProposalQueue queue, 
         _shard.TurnAgain = true;
     }
 
-    internal bool TrySend(uint replica, MessageType type, ReadOnlySpan<byte> body, ReadOnlySpan<byte> tail = default)
+    /// <param name="window">The sequence field: see <see cref="SnapshotUpload"/>.</param>
+    /// <param name="probe">The correlation field.</param>
+    internal bool TrySend(
+        uint replica,
+        MessageType type,
+        ReadOnlySpan<byte> body,
+        ReadOnlySpan<byte> tail = default,
+        int window = 0,
+        ulong probe = 0)
     {
         Lane lane = type is MessageType.SnapshotOffer or MessageType.SnapshotChunk ? Lane.Bulk : Lane.Control;
-        var frame = new FrameHeader((byte)type, 0, group.Id, _shard.Replica, replica, 0, 0, 0);
+        var frame = new FrameHeader((byte)type, 0, group.Id, _shard.Replica, replica, 0, (ulong)window, probe);
         _shard.TurnAgain = true;
         return _shard.TrySend(lane, frame, body, tail);
     }

@@ -8,8 +8,11 @@ internal readonly record struct ChunkAddress(ulong Index, long Offset)
 {
     internal const int Bytes = 16;
 
-    /// <summary>The number of chunks that one request asks for.</summary>
+    /// <summary>The chunks that a request asks for when it starts at a new offset, and the smallest window.</summary>
     internal const int Window = 8;
+
+    /// <summary>The most chunks that are in flight or wait for the receiver's disk.</summary>
+    internal const int WindowMax = 64;
 
     internal static ChunkAddress? Read(ReadOnlySpan<byte> source) => source.Length < Bytes
         ? null

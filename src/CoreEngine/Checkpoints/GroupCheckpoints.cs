@@ -88,7 +88,7 @@ internal sealed class GroupCheckpoints
                 MessageType.ThresholdSigning => _threshold.Receive(header.From, body),
                 MessageType.OutcomeQuery => _outcomeSigner.Answer(header.From, body),
                 MessageType.OutcomeAnswer => Outcomes.Receive(header.From, body),
-                var type => _fetcher?.Receive(header.From, type, body) ?? ReceiveResult.Malformed,
+                _ => _fetcher?.Receive(header, body) ?? ReceiveResult.Malformed,
             };
         }
         catch (Exception error)

@@ -18,7 +18,6 @@ internal sealed class SnapshotDownload(GroupContext group, CheckpointCertificate
     private readonly SnapshotSummary _expected = certificate.Checkpoint.Snapshot;
     private ulong _bytes;
     private uint _chunks;
-    private int _requested;
     private bool _isVerified;
 
     internal ChunkAddress Next { get; private set; } = new(certificate.Checkpoint.Index, SnapshotFormat.FirstChunk);
@@ -31,16 +30,18 @@ internal sealed class SnapshotDownload(GroupContext group, CheckpointCertificate
     /// <summary>Everything received has been handed to the disk, and more is needed.</summary>
     internal bool IsWaitingForSource => _chunks < _expected.Chunks && IsDrained;
 
-    internal bool NeedsRequest => IsWaitingForSource && _requested == 0;
+    /// <summary>The chunks that the source may still send.</summary>
+    internal int Requested { get; private set; }
 
     private bool IsDrained => _encoder.IsAtEnd && _encoder.Chunk.IsEmpty;
 
-    internal void Requested() => _requested = (int)uint.Min(ChunkAddress.Window, _expected.Chunks - _chunks);
+    internal void Request(int window) =>
+        Requested = (int)uint.Min((uint)int.Max(window, Requested), _expected.Chunks - _chunks);
 
     /// <summary>Returns false if the chunk is not the next one requested.</summary>
     internal bool Receive(ReadOnlySpan<byte> body)
     {
-        if (ChunkAddress.Read(body) != Next || _requested == 0 || Error is not null)
+        if (ChunkAddress.Read(body) != Next || Requested == 0 || Error is not null)
         {
             return false;
         }
@@ -57,7 +58,7 @@ internal sealed class SnapshotDownload(GroupContext group, CheckpointCertificate
         _encoder.Add(chunk.Section, raw);
         _bytes += (ulong)raw.Length;
         _chunks++;
-        _requested--;
+        Requested--;
         Next = Next with { Offset = Next.Offset + chunk.Size };
         return true;
     }

@@ -4,6 +4,7 @@ using System.Linq;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Snapshots;
+using CoreEngine.IO.Transport;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Signing;
 using CoreEngine.Protocol;
@@ -22,18 +23,29 @@ internal sealed class SnapshotFetcher(
     CheckpointOutbox outbox,
     IByzantineDriver driver) : ISnapshotTransfer
 {
-    private const int RetriesMax = 4;
+    /// <summary>A source gets this many maximum election timeouts for its first chunk.</summary>
+    private const int SilentTimeoutsMax = 5;
     private const int DoublingsMax = 16;
 
-    /// <summary>At first a source must reach this fraction of the configured rate.</summary>
+    /// <summary>At first a source must reach this fraction of the configured rate, or half of 5 Mbit/s.</summary>
     private const int RateDivisor = 8;
+    private const double ThinBytesPerSecond = 312_500;
 
     private readonly ShardContext _shard = group.Shard;
     private readonly List<SnapshotUpload> _uploads = [];
     private SnapshotDownload? _download;
     private uint _source;
     private bool _isQuerying;
-    private int _retries;
+
+    /// <summary>The rate at which the source delivers. Null for one of 0.3.0, which has no window or probe.</summary>
+    private PeerPath? _path;
+
+    /// <summary>Rises with each chunk and each restart, so that only a probe sent since shows a loss.</summary>
+    private ulong _probe;
+    private bool _needsRestart;
+    private bool _owesAcknowledgement;
+    private long _startedNs;
+    private long _abandonAtNs;
     private long _timeoutAtNs;
     private long _logAtNs;
     private long _renewAtNs;
@@ -47,6 +59,9 @@ internal sealed class SnapshotFetcher(
     public ulong SlowestNeed => 0;
 
     public long Deadline { get; private set; } = long.MaxValue;
+
+    private long ChunkTimeoutNs =>
+        (_shard.LeaderlessTimeoutNs / 2) + SnapshotUpload.TransferNs(group, SnapshotFormat.SlabBytes);
 
     private ulong NewestIndex => _shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0;
 
@@ -99,32 +114,52 @@ internal sealed class SnapshotFetcher(
         _uploads.Clear();
     }
 
-    internal ReceiveResult Receive(uint from, MessageType type, ReadOnlySpan<byte> body)
+    internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
+        var type = (MessageType)header.Type;
         if (type is MessageType.SnapshotQuery or MessageType.SnapshotChunkRequest)
         {
-            return driver.MayFetch(from) ? Serve(from, type, body) : ReceiveResult.Stranger;
+            return driver.MayFetch(header.From) ? Serve(header, body) : ReceiveResult.Stranger;
         }
 
-        if (from == _source && type == MessageType.SnapshotOffer && _isQuerying)
+        if (header.From == _source && type == MessageType.SnapshotOffer && _isQuerying)
         {
+            _path = header.Sequence == 0 ? null : new PeerPath(_source);
             return ReceiveOffer(body);
         }
 
-        if (from == _source && type == MessageType.SnapshotChunk && _download?.Receive(body) == true)
+        return header.From == _source && type == MessageType.SnapshotChunk && _download is not null
+            ? ReceiveChunk(_download, header.Correlation, body)
+            : ReceiveResult.Stale;
+    }
+
+    private ReceiveResult ReceiveChunk(SnapshotDownload download, ulong probe, ReadOnlySpan<byte> body)
+    {
+        if (probe != 0)
         {
-            _retries = 0;
-            RestartTimer();
+            _needsRestart |= probe == _probe && ChunkAddress.Read(body) != download.Next;
             return ReceiveResult.Accepted;
         }
 
-        return ReceiveResult.Stale;
+        if (!download.Receive(body))
+        {
+            return ReceiveResult.Stale;
+        }
+
+        // The window counts chunks, because a compressed one takes its full size in memory.
+        _path?.RecordRoundTrip(_shard.Paths.RoundTripNs(_source));
+        _path?.Delivered(SnapshotFormat.ChunkBytesMax, _shard.Now);
+        (_probe, _owesAcknowledgement) = (_probe + 1, true);
+        _needsRestart = _path is null && download.Requested == 0;
+        AwaitSource();
+        return ReceiveResult.Accepted;
     }
 
     /// <summary>A replica that joins from recent keys needs a snapshot that they signed, so a query leads to one for
     /// each set of signers.</summary>
-    private ReceiveResult Serve(uint replica, MessageType type, ReadOnlySpan<byte> body)
+    private ReceiveResult Serve(in FrameHeader header, ReadOnlySpan<byte> body)
     {
+        var type = (MessageType)header.Type;
         KeyRing signers = ledger.Signers.Ring;
         if (type == MessageType.SnapshotQuery && _shard.Now >= _renewAtNs && signers.Digest == driver.Ring.Digest)
         {
@@ -136,7 +171,7 @@ internal sealed class SnapshotFetcher(
             }
         }
 
-        return UploadTo(replica).Receive(type, body);
+        return UploadTo(header.From).Receive(header, body);
     }
 
     private SnapshotUpload UploadTo(uint replica)
@@ -186,12 +221,14 @@ internal sealed class SnapshotFetcher(
         }
 
         _download = new SnapshotDownload(group, certificate);
-        _retries = 0;
+        (_needsRestart, _startedNs) = (true, _shard.Now);
+        AwaitSource();
 
         // A liar could send just fast enough to avoid timeouts. If every source is slow, the link is, so allow more.
-        double expectedNs = certificate.Checkpoint.Snapshot.Bytes * 1e9 / group.Options.Snapshots.SendBytesPerSecond;
+        double rate = double.Min((double)group.Options.Snapshots.SendBytesPerSecond / RateDivisor, ThinBytesPerSecond);
+        double expectedNs = certificate.Checkpoint.Snapshot.Bytes * 1e9 / rate;
         int factor = 1 << int.Min(_slowSources / (driver.Ring.Faults + 1), DoublingsMax);
-        _finishByNs = _shard.Now + (factor * (_shard.ProposalTimeoutNs + (RateDivisor * expectedNs)));
+        _finishByNs = _shard.Now + (factor * (_shard.ProposalTimeoutNs + expectedNs));
         return ReceiveResult.Accepted;
     }
 
@@ -207,28 +244,65 @@ internal sealed class SnapshotFetcher(
                 snapshots.Offer(file);
             }
         }
-        else if (download.Error is not null || _retries > RetriesMax)
+        else if (download.Error is not null)
         {
-            Abandon(download.Error ?? "the transfer timed out");
+            Abandon(download.Error);
         }
-        else if (download.IsWaitingForSource && _shard.Now >= _finishByNs)
+        else if (!download.IsWaitingForSource)
+        {
+            AwaitSource();
+        }
+        else if (_shard.Now >= _abandonAtNs)
+        {
+            Abandon("the transfer timed out");
+        }
+        else if (_shard.Now >= _finishByNs)
         {
             _slowSources++;
             Abandon("the transfer was too slow");
         }
-        else if (download.NeedsRequest || (download.IsWaitingForSource && _shard.Now >= _timeoutAtNs))
+        else
         {
-            _retries++;
-            download.Requested();
-            _ = outbox.TrySend(_source, MessageType.SnapshotChunkRequest, download.Next.ToBytes());
-            RestartTimer();
+            Request(download);
         }
 
         return any;
     }
 
-    private void RestartTimer() => _timeoutAtNs =
-        _shard.Now + (_shard.LeaderlessTimeoutNs / 2) + SnapshotUpload.TransferNs(group, SnapshotFormat.SlabBytes);
+    /// <summary>Restarts the source after a loss, acknowledges chunks, or probes when none has come.</summary>
+    private void Request(SnapshotDownload download)
+    {
+        const int ChunkBytes = SnapshotFormat.ChunkBytesMax;
+        bool isOverdue = _shard.Now >= _timeoutAtNs;
+        int window = 0;
+        if (_needsRestart || (isOverdue && _path is null))
+        {
+            _probe++;
+        }
+        else if (_path is not null && (isOverdue || _owesAcknowledgement))
+        {
+            long bytes = _path.TransferWindow(ChunkAddress.Window * ChunkBytes, ChunkAddress.WindowMax * ChunkBytes);
+            window = (int)(bytes / ChunkBytes);
+        }
+        else
+        {
+            return;
+        }
+
+        download.Request(int.Max(window, ChunkAddress.Window));
+        ulong probe = isOverdue && window > 0 ? _probe : 0;
+        _ = outbox.TrySend(_source, MessageType.SnapshotChunkRequest, download.Next.ToBytes(), default, window, probe);
+        (_needsRestart, _owesAcknowledgement) = (false, false);
+        _timeoutAtNs = _shard.Now + ChunkTimeoutNs;
+    }
+
+    /// <summary>A transfer that has lasted longer survives a longer break, up to when the source forgets it.</summary>
+    private void AwaitSource()
+    {
+        long earnedNs = long.Min(_shard.Now - _startedNs, _shard.ProposalTimeoutNs);
+        _timeoutAtNs = _shard.Now + ChunkTimeoutNs;
+        _abandonAtNs = _shard.Now + long.Max(SilentTimeoutsMax * ChunkTimeoutNs, earnedNs);
+    }
 
     private void Abandon(string reason)
     {

@@ -1,18 +1,30 @@
 using System;
+using System.Collections.Generic;
 using CoreEngine.Context;
 using CoreEngine.IO.Snapshots;
+using CoreEngine.IO.Transport;
 using CoreEngine.Protocol;
 
 namespace CoreEngine.Checkpoints;
 
 /// <summary>Serves one member's requests for a certified snapshot, within the configured byte rate.</summary>
+/// <remarks>A request without a window asks for eight chunks from its offset, which is all that 0.3.0 knows. One with a
+/// window acknowledges the chunks before its offset, and sends none again. One with a probe number is answered, behind
+/// the chunks, with that number and the bare address of the next chunk.</remarks>
 internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox, uint replica)
 {
+    /// <summary>A turn that comes this late does not lower the rate.</summary>
+    private const long LatenessNsMax = 2_000_000;
+
     private readonly ShardContext _shard = group.Shard;
+
+    /// <summary>The offsets of the chunks that were sent and not acknowledged.</summary>
+    private readonly Queue<long> _inflight = new();
     private SnapshotSource? _source;
     private bool _isQueried;
     private long _next;
-    private int _remaining;
+    private int _window;
+    private ulong _probe;
     private long _activeNs;
     private long _sendAtNs;
 
@@ -22,7 +34,9 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
 
     internal bool HasExpired => _shard.Now >= ExpiryNs;
 
-    internal long Deadline => (_isQueried || _remaining > 0) && _sendAtNs > _shard.Now ? _sendAtNs : ExpiryNs;
+    internal long Deadline => (_isQueried || _probe != 0 || MaySend) && _sendAtNs > _shard.Now ? _sendAtNs : ExpiryNs;
+
+    private bool MaySend => _inflight.Count < _window && _next < _source!.File.Manifest.FileBytes;
 
     private long ExpiryNs => long.Max(_activeNs, _sendAtNs) + _shard.ProposalTimeoutNs;
 
@@ -30,10 +44,10 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
     internal static long TransferNs(GroupContext group, long bytes) =>
         bytes * 1_000_000_000 / group.Options.Snapshots.SendBytesPerSecond;
 
-    internal ReceiveResult Receive(MessageType type, ReadOnlySpan<byte> body)
+    internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         _activeNs = _shard.Now;
-        if (type == MessageType.SnapshotQuery)
+        if ((MessageType)header.Type == MessageType.SnapshotQuery)
         {
             _isQueried = true;
             return ReceiveResult.Accepted;
@@ -49,7 +63,20 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
             return ReceiveResult.Stale;
         }
 
-        (_next, _remaining) = (address.Offset, ChunkAddress.Window);
+        if (header.Sequence == 0)
+        {
+            _inflight.Clear();
+            (_next, _window) = (address.Offset, ChunkAddress.Window);
+            return ReceiveResult.Accepted;
+        }
+
+        while (_inflight.TryPeek(out long offset) && offset < address.Offset)
+        {
+            _ = _inflight.Dequeue();
+        }
+
+        _window = _next == 0 ? 0 : (int)ulong.Min(header.Sequence, ChunkAddress.WindowMax);
+        _probe = header.Correlation;
         return ReceiveResult.Accepted;
     }
 
@@ -64,7 +91,14 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
         {
             Offer();
         }
-        else if (_remaining > 0 && _source!.IsReady)
+        else if (_probe != 0)
+        {
+            byte[] address = new ChunkAddress(Index, _next).ToBytes();
+            _ = outbox.TrySend(replica, MessageType.SnapshotChunk, address, probe: _probe);
+            _probe = 0;
+            Charge(SnapshotFormat.FirstChunk);
+        }
+        else if (MaySend && _source!.IsReady)
         {
             SendChunk(_source);
         }
@@ -74,7 +108,7 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
     {
         _source?.Close();
         _source = null;
-        _remaining = 0;
+        (_next, _window, _probe) = (0, 0, 0);
     }
 
     private void Offer()
@@ -89,7 +123,7 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
             certificate = file.Certificate;
         }
 
-        _ = outbox.TrySend(replica, MessageType.SnapshotOffer, default, certificate.Span);
+        _ = outbox.TrySend(replica, MessageType.SnapshotOffer, default, certificate.Span, ChunkAddress.WindowMax);
         Charge(int.Max(certificate.Length, SnapshotFormat.ChunkBytesMax));
     }
 
@@ -106,7 +140,7 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
         // The member chose the offset, so a bad chunk does not show that the file is corrupt. Scrubbing finds that.
         if (!SnapshotChunk.TryRead(source.Bytes, out SnapshotChunk chunk, out _))
         {
-            _remaining = 0;
+            _window = 0;
             Charge(SnapshotFormat.ChunkBytesMax);
             return;
         }
@@ -114,14 +148,15 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
         byte[] address = new ChunkAddress(Index, _next).ToBytes();
         if (!outbox.TrySend(replica, MessageType.SnapshotChunk, address, source.Bytes[..chunk.Size]))
         {
-            _remaining = 0;
+            _sendAtNs = _shard.Now + outbox.HeartbeatNs;
             return;
         }
 
+        _inflight.Enqueue(_next);
         _next += chunk.Size;
-        _remaining = _next < source.File.Manifest.FileBytes ? _remaining - 1 : 0;
         Charge(chunk.Size);
     }
 
-    private void Charge(int bytes) => _sendAtNs = _shard.Now + TransferNs(group, bytes);
+    private void Charge(int bytes) =>
+        _sendAtNs = long.Max(_sendAtNs, _shard.Now - LatenessNsMax) + TransferNs(group, bytes);
 }

@@ -19,10 +19,7 @@ internal sealed class SnapshotReceiver(
     ShardContext shard, GroupContext group, in SnapshotIdentity identity, in SnapshotManifest manifest)
 {
     /// <summary>Bytes that the leader may have in flight beyond those written here.</summary>
-    internal const long WindowBytes = 8 * SnapshotFormat.ChunkBytesMax;
-
-    /// <summary>Bounds the queue if chunks are small.</summary>
-    private const int QueueMax = 64;
+    internal const long WindowBytes = 64 * SnapshotFormat.ChunkBytesMax;
 
     private readonly ShardContext _shard = shard;
     private readonly GroupContext _group = group;
@@ -34,6 +31,9 @@ internal sealed class SnapshotReceiver(
     private ulong _content;
     private uint _leader;
     private ulong _term;
+
+    /// <summary>The sequence field of the leader's last frame: see <see cref="SnapshotSender"/>.</summary>
+    private ulong _mark;
     private bool _isReplyOwed;
     private bool _hasReleases;
 
@@ -56,13 +56,14 @@ internal sealed class SnapshotReceiver(
     {
         _leader = header.From;
         _term = header.Term;
+        _mark = header.Sequence;
         _isReplyOwed = true;
     }
 
     /// <summary>Queues a chunk if it is the next one and is intact.</summary>
     internal void Take(long offset, ReadOnlySpan<byte> bytes)
     {
-        if (offset != _expected || _sink.State != SinkState.Writing || _queue.Count >= QueueMax)
+        if (offset != _expected || _sink.State != SinkState.Writing || _expected - _sink.Offset >= WindowBytes)
         {
             return;
         }
@@ -130,16 +131,24 @@ internal sealed class SnapshotReceiver(
         }
     }
 
-    private void Reply(long next) => Reply(_shard, _group, _leader, _term, new InstallReplyBody(
-        Identity, _shard.Log.Identity.Incarnation, next));
+    private void Reply(long next)
+    {
+        var body = new InstallReplyBody(Identity, _shard.Log.Identity.Incarnation, next);
+        Reply(_shard, _group, (_leader, _term, _mark), body, _expected);
+    }
 
     internal static void Reply(
-        ShardContext shard, GroupContext group, uint leader, ulong term, in InstallReplyBody body)
+        ShardContext shard,
+        GroupContext group,
+        (uint From, ulong Term, ulong Mark) last,
+        in InstallReplyBody body,
+        long received)
     {
         Span<byte> bytes = shard.Scratch.AsSpan(0, InstallReplyBody.Bytes);
         body.Write(bytes);
+        const byte Type = (byte)MessageType.InstallReply;
         var frame = new FrameHeader(
-            (byte)MessageType.InstallReply, 0, group.Id, shard.Replica, leader, term, 0, 0);
+            Type, 0, group.Id, shard.Replica, last.From, last.Term, last.Mark, (ulong)received);
         _ = shard.TrySend(Lane.Control, frame, bytes);
     }
 }

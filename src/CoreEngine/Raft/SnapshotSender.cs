@@ -10,35 +10,53 @@ namespace CoreEngine.Raft;
 /// <summary>Sends a snapshot to one member: the manifest, then the chunks from the offset that it reports.</summary>
 /// <remarks>
 /// At most one window is in flight, and the byte rate is capped to leave network and disk for replication (Raft S46).
-/// After a loss, sending resumes from the member's reported offset.
+/// Time alone sends nothing again. Each frame's sequence field marks how far the sender has got, and the member echoes
+/// the last mark with the offset that it has received. A mark beyond that offset shows a loss. When nothing moves, the
+/// manifest follows the chunks on their connection as a probe, so that the loss of the last chunk shows too.
 /// </remarks>
 internal sealed class SnapshotSender
 {
     private const long NsPerSecond = 1_000_000_000;
 
-    /// <summary>Retries without progress after which the member counts as gone.</summary>
+    /// <summary>Probes without progress after which the member counts as gone.</summary>
     private const int RetriesMax = 16;
+
+    /// <summary>The window before the path is measured, and for a member of 0.3.0, which queues less.</summary>
+    private const long WindowBytesMin = 8 * SnapshotFormat.ChunkBytesMax;
+
+    /// <summary>A turn that comes this late does not lower the rate.</summary>
+    private const long LatenessNsMax = 20_000_000;
 
     private readonly ShardContext _shard;
     private readonly GroupContext _group;
     private readonly SnapshotSource _source;
     private readonly SnapshotIdentity _identity;
+    private readonly PeerPath _path;
     private readonly long _nsPerMiB;
     private readonly long _retryNs;
     private readonly long _timeoutNs;
 
-    /// <summary>The next offset to send; 0 means the manifest.</summary>
+    /// <summary>The next offset to send; 0 until the member replies.</summary>
     private long _next;
 
     /// <summary>The member has written everything before this offset; 0 until it replies.</summary>
     private long _reached;
-    private long _movedNs;
+
+    /// <summary>The member has received everything before this offset. _reached &lt;= _received &lt;= _next.</summary>
+    private long _received;
+
+    /// <summary>A mark less its offset. It grows with each rewind, so that older marks cause no second one.</summary>
+    private long _markShift = 1;
+    private long _windowBytes = WindowBytesMin;
+    private long _probeAtNs;
 
     /// <summary>The highest offset that the member has ever reported, and when it first did.</summary>
     private long _most;
     private long _mostSinceNs;
     private long _paidUntilNs;
-    private bool _isProbeSent;
+
+    /// <summary>A probe was sent, and nothing has moved since.</summary>
+    private bool _isProbing;
     private bool _isHeld;
 
     internal SnapshotSender(ShardContext shard, GroupContext group, uint replica, SnapshotFile file)
@@ -54,8 +72,8 @@ internal sealed class SnapshotSender
 
         // At the capped rate one chunk may take longer than all the retries.
         _timeoutNs = (RetriesMax * _retryNs) + (SnapshotFormat.ChunkBytesMax * _nsPerMiB / (1024 * 1024));
-        _movedNs = shard.Now;
-        _mostSinceNs = shard.Now;
+        _path = shard.Paths.Of(replica);
+        (_probeAtNs, _mostSinceNs, _paidUntilNs) = (shard.Now, shard.Now, shard.Now);
     }
 
     internal uint Replica { get; }
@@ -69,30 +87,20 @@ internal sealed class SnapshotSender
     /// <summary>The member is making progress, so the log after this snapshot is kept for it.</summary>
     internal bool IsMoving => _shard.Now - _mostSinceNs < _timeoutNs;
 
-    /// <summary>When the next retry or rate-limited send is due. Monotonic nanoseconds.</summary>
-    internal long Deadline => long.Min(_movedNs + _retryNs, MaySend && !IsReading ? _paidUntilNs : long.MaxValue);
+    /// <summary>When the next probe or rate-limited send is due. Monotonic nanoseconds.</summary>
+    internal long Deadline => MaySend && !IsReading ? _paidUntilNs : long.Max(_probeAtNs, _paidUntilNs);
 
     // A disk read needs no deadline, because its completion wakes the shard.
-    private bool IsReading => _reached != 0 && !_source.IsReady && _source.Errno == 0;
+    private bool IsReading => !_source.IsReady && _source.Errno == 0;
 
-    private bool MaySend => !IsCorrupt
-        && (_reached == 0 ? !_isProbeSent : _next < _identity.FileBytes)
-        && _next - _reached < SnapshotReceiver.WindowBytes;
+    private bool MaySend => !IsCorrupt && _reached != 0 && _next < _identity.FileBytes
+        && _next - _received < _windowBytes && _next - _reached < SnapshotReceiver.WindowBytes;
 
     /// <summary>Sends what the window and the rate allow. Returns true if any work was done.</summary>
     internal bool Step()
     {
-        if (_shard.Now - _movedNs >= _retryNs)
-        {
-            _movedNs = _shard.Now;
-            _next = 0;
-            _reached = 0;
-            _isProbeSent = false;
-            _isHeld = false;
-        }
-
-        bool any = false;
-        while (MaySend && _shard.Now >= _paidUntilNs && TrySend())
+        bool any = _shard.Now >= long.Max(_probeAtNs, _paidUntilNs) && TryProbe();
+        while (MaySend && _shard.Now >= _paidUntilNs && TrySendChunk())
         {
             any = true;
         }
@@ -101,37 +109,59 @@ internal sealed class SnapshotSender
     }
 
     /// <summary>Handles the member's progress report.</summary>
-    internal void OnReply(in InstallReplyBody body)
+    internal void OnReply(in FrameHeader header, in InstallReplyBody body)
     {
         if (body.Identity != _identity || body.Next == 0)
         {
             return;
         }
 
-        if (_reached == 0)
+        // A member of 0.3.0 echoes no mark. Its reply without progress is taken for the answer to the probe.
+        bool hasMark = header.Sequence is > 0 and <= long.MaxValue;
+        long received = (long)ulong.Clamp(header.Correlation, (ulong)body.Next, (ulong)_identity.FileBytes);
+        long marked = hasMark ? (long)header.Sequence - _markShift : 0;
+        bool isLost = hasMark ? marked > received && marked <= _next : _isProbing && received <= _received;
+        if (isLost || _reached == 0)
         {
-            _next = body.Next;
+            _markShift += long.Max(_next - received, 0);
+            (_next, _received, _reached) = (received, received, body.Next);
+            Moved();
+        }
+        else if (received > _received || body.Next > _reached)
+        {
+            _path.Delivered(long.Max(received - _received, 0), _shard.Now);
+            (_received, _reached) = (long.Max(_received, received), long.Max(_reached, body.Next));
+            _next = long.Max(_next, _received);
+            Moved();
         }
 
-        _mostSinceNs = body.Next > _most ? _shard.Now : _mostSinceNs;
-        _most = long.Max(_most, body.Next);
-        _movedNs = body.Next > _reached ? _shard.Now : _movedNs;
-        _reached = long.Max(_reached, body.Next);
-        _next = long.Max(_next, _reached);
+        _windowBytes = _path.TransferWindow(WindowBytesMin, hasMark ? SnapshotReceiver.WindowBytes : WindowBytesMin);
     }
 
     internal void Close() => _source.Close();
 
-    private bool TrySend()
+    private void Moved()
     {
-        if (_next == 0)
+        (_isProbing, _probeAtNs) = (false, _shard.Now + _retryNs + _path.RoundTripNs);
+        _mostSinceNs = _received > _most ? _shard.Now : _mostSinceNs;
+        _most = long.Max(_most, _received);
+    }
+
+    private bool TryProbe()
+    {
+        Span<byte> manifest = stackalloc byte[SnapshotManifest.Bytes];
+        File.Manifest.Write(manifest);
+        if (!TrySend(0, manifest, _next))
         {
-            Span<byte> manifest = stackalloc byte[SnapshotManifest.Bytes];
-            File.Manifest.Write(manifest);
-            _isProbeSent = TrySend(manifest);
-            return _isProbeSent;
+            return false;
         }
 
+        (_isProbing, _probeAtNs) = (true, _shard.Now + _retryNs);
+        return true;
+    }
+
+    private bool TrySendChunk()
+    {
         if (_source.Errno != 0)
         {
             IsCorrupt = true;
@@ -156,7 +186,7 @@ internal sealed class SnapshotSender
             return false;
         }
 
-        if (!TrySend(_source.Bytes[..chunk.Size]))
+        if (!TrySend(_next, _source.Bytes[..chunk.Size], _next + chunk.Size))
         {
             return false;
         }
@@ -165,10 +195,10 @@ internal sealed class SnapshotSender
         return true;
     }
 
-    private bool TrySend(ReadOnlySpan<byte> payload)
+    private bool TrySend(long offset, ReadOnlySpan<byte> payload, long sent)
     {
         Span<byte> body = _shard.Scratch.AsSpan(0, InstallSnapshotBody.Bytes);
-        new InstallSnapshotBody(_identity, _next).Write(body);
+        new InstallSnapshotBody(_identity, offset).Write(body);
         var frame = new FrameHeader(
             (byte)MessageType.InstallSnapshot,
             0,
@@ -176,7 +206,7 @@ internal sealed class SnapshotSender
             _shard.Replica,
             Replica,
             _group.Core.Status.Term,
-            0,
+            (ulong)(sent + _markShift),
             _group.IdentityHash);
         if (!_shard.Transport.TrySend(Replica, Lane.Bulk, frame, body, payload))
         {
@@ -187,7 +217,8 @@ internal sealed class SnapshotSender
 
         _shard.FlushNeeded = true;
         _shard.Counters.FramesSent++;
-        _paidUntilNs = long.Max(_paidUntilNs, _shard.Now) + (payload.Length * _nsPerMiB / (1024 * 1024));
+        _paidUntilNs = long.Max(_paidUntilNs, _shard.Now - LatenessNsMax);
+        _paidUntilNs += payload.Length * _nsPerMiB / (1024 * 1024);
         return true;
     }
 }

@@ -67,7 +67,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
             // The whole file is here. The acknowledgement follows once the state machine has restored it.
             ulong own = shard.Log.Identity.Incarnation;
             var all = new InstallReplyBody(body.Identity, own, body.Identity.FileBytes);
-            SnapshotReceiver.Reply(shard, group.Context, header.From, header.Term, all);
+            SnapshotReceiver.Reply(shard, group.Context, (header.From, header.Term, header.Sequence), all, all.Next);
             return;
         }
 
@@ -99,7 +99,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
         {
             if (sending.Replica == header.From)
             {
-                sending.OnReply(body);
+                sending.OnReply(header, body);
             }
         }
     }

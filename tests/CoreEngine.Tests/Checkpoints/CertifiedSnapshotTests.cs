@@ -121,8 +121,7 @@ public sealed class CertifiedSnapshotTests
     private static byte[] Zeros(byte[] body, int? length)
     {
         Span<byte> bytes = body.AsSpan(ChunkAddress.Bytes);
-        Assert.True(SnapshotChunk.TryReadHeader(bytes, out SnapshotChunk chunk));
-        if (chunk.Section != SnapshotSection.Machine)
+        if (!SnapshotChunk.TryReadHeader(bytes, out SnapshotChunk chunk) || chunk.Section != SnapshotSection.Machine)
         {
             return body;
         }

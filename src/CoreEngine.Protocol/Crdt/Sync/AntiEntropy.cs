@@ -93,8 +93,15 @@ internal sealed class AntiEntropy
             return;
         }
 
+        sender.HeardNs = nowNs;
         switch (type)
         {
+            case SyncMessage.Probe:
+                Probing.OnProbe(_sync, sender, body);
+                break;
+            case SyncMessage.ProbeReply:
+                Probing.OnReply(_sync, sender, body);
+                break;
             case SyncMessage.Interval:
                 Receiving.OnInterval(_sync, sender, body);
                 break;
@@ -154,6 +161,10 @@ internal sealed class AntiEntropy
         Confirm();
         StateFetching.Run(_sync);
         StateServing.Serve(_sync);
+        foreach (SyncPeer peer in _sync.Peers)
+        {
+            Probing.Reply(_sync, peer);
+        }
     }
 
     /// <summary>Logs the confirmation of our boot once a peer knows it, or at once if there are no peers.</summary>

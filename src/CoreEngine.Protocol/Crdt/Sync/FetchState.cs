@@ -47,11 +47,14 @@ internal sealed class FetchState(SyncOptions options)
     /// <summary>The final join command was proposed.</summary>
     internal bool IsJoining { get; set; }
 
-    /// <summary>Bytes of entries received that the peer has not been given new credit for.</summary>
+    /// <summary>Bytes of entries received, less the credit given beyond the first.</summary>
     internal int Received { get; set; }
 
     /// <summary>When to retry if the peer sends nothing.</summary>
     internal long RetryAtNs { get; set; }
+
+    /// <summary>The peer or the local log has refused something, so the retry needs no probe.</summary>
+    internal bool IsRefused { get; set; }
 
     /// <summary>Retries since the last progress.</summary>
     internal int Tries { get; set; }

@@ -9,6 +9,9 @@ internal interface ISyncPort
     /// <summary>Sends a message to a replica. The body is copied.</summary>
     bool TrySend(uint peer, SyncMessage type, ReadOnlySpan<byte> body);
 
+    /// <summary>The round trip to a replica; 0 if unknown. Any thread.</summary>
+    long RoundTripNs(uint peer) => 0;
+
     /// <summary>Proposes a command to the document's local log, after all earlier ones. The bytes are copied.</summary>
     bool TryPropose(ReadOnlySpan<byte> command);
 

@@ -36,6 +36,11 @@ internal static class Pulling
             return;
         }
 
+        if (peer.ServedByNs != 0 && !Probing.HasDrained(sync, peer, peer.ServedByNs, sync.Options.ResendNsMax))
+        {
+            return;
+        }
+
         if (sync.NowNs < peer.PullAtNs)
         {
             sync.Wake(peer.PullAtNs);
@@ -85,7 +90,8 @@ internal static class Pulling
 
             // Serve some events of every actor: any of them may be the dependency that all others wait for.
             last = ulong.Min(last, sync.Document.Vector[(int)actor]);
-            Serve(sync, peer, (int)actor, first, last, sync.Options.PullBytesMax / count);
+            int budget = Pushing.Covers(peer, (int)actor, first) ? 0 : sync.Options.PullBytesMax / count;
+            Serve(sync, peer, (int)actor, first, last, budget);
         }
 
         sync.Body.Clear();
@@ -142,7 +148,7 @@ internal static class Pulling
     }
 
     /// <summary>Writes a request for the events that the peer has and we lack; false if there are none.</summary>
-    /// <param name="isWaiting">Some were left out because another peer's reply is awaited.</param>
+    /// <param name="isWaiting">Some were left out because another peer is sending them.</param>
     private static bool TryWrite(SyncState sync, SyncPeer peer, out bool isWaiting)
     {
         isWaiting = false;
@@ -188,8 +194,11 @@ internal static class Pulling
     {
         foreach (SyncPeer other in sync.Peers)
         {
-            if (other != peer && other.IsUp && other.ServedByNs > sync.NowNs
-                && other.Known[actor] > sync.Proposed[actor])
+            // A reply may be overdue on a slow link, but then the peer is still heard.
+            bool isServing = other.ServedByNs != 0 && other.Known[actor] > sync.Proposed[actor]
+                && sync.NowNs < long.Max(other.ServedByNs, other.HeardNs + (2 * sync.Options.PullNs));
+            bool isFlowing = other.Flow.Actor == actor && sync.NowNs < other.Flow.UntilNs;
+            if (other != peer && other.IsUp && (isServing || isFlowing))
             {
                 return true;
             }

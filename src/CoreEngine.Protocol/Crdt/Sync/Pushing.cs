@@ -23,8 +23,7 @@ internal static class Pushing
         }
 
         Resend(sync, peer);
-        while (peer.Sent < document.Vector[actor] && peer.PushedCount < sync.Options.PushMessagesMax
-            && peer.PushedBytes < sync.Options.PushBytesMax)
+        while (peer.Sent < document.Vector[actor] && HasSpace(sync, peer))
         {
             ulong first = peer.Sent + 1;
             sync.Body.Clear();
@@ -50,26 +49,51 @@ internal static class Pushing
             peer.RecordPushed(first + (ulong)count - 1, sync.Body.Length);
         }
 
-        sync.Wake(peer.ResendAtNs);
+        sync.Wake(peer.ResendAtNs > sync.NowNs ? peer.ResendAtNs : long.MaxValue);
     }
 
     /// <summary>Advances the window after the peer has reported its vector.</summary>
     internal static void OnKnown(SyncState sync, SyncPeer peer)
     {
+        int before = peer.PushedBytes;
         if (peer.PushActor != 0 && peer.DropAcknowledged())
         {
+            sync.Measure(peer.PushPath, before - peer.PushedBytes);
             peer.ResendNs = 0;
             peer.ResendAtNs = peer.PushedCount > 0 ? sync.NowNs + sync.Options.ResendNs : long.MaxValue;
         }
     }
 
-    /// <summary>Rewinds to the last acknowledged event after a timeout, with exponential backoff.</summary>
+    /// <summary>Whether an actor's events from a sequence on reach the peer without a pull.</summary>
+    internal static bool Covers(SyncPeer peer, int actor, ulong first) =>
+        peer.PushedCount > 0 && actor == peer.PushActor && first > peer.Known[actor];
+
+    /// <summary>Only the bytes limit full messages, so that they can fill a long link.</summary>
+    private static bool HasSpace(SyncState sync, SyncPeer peer)
+    {
+        SyncOptions options = sync.Options;
+        int messagesMax = options.PushMessagesMax + (2 * peer.PushedBytes / options.MessageBytesMax);
+        return peer.PushedCount < int.Min(messagesMax, SyncPeer.PushSlots)
+            && peer.PushedBytes < SyncState.WindowOf(peer.PushPath, options.PushBytesMax);
+    }
+
+    /// <summary>Rewinds to the last acknowledged event once a probe shows a loss, with exponential backoff.</summary>
     private static void Resend(SyncState sync, SyncPeer peer)
     {
-        if (peer.PushedCount > 0 && sync.NowNs >= peer.ResendAtNs)
+        if (peer.PushedCount == 0 || sync.NowNs < peer.ResendAtNs
+            || !Probing.HasDrained(sync, peer, peer.ResendAtNs, sync.Options.ResendNsMax))
         {
-            peer.BeginPush(peer.PushActor);
-            peer.ResendNs = long.Min(2 * peer.ResendNs, sync.Options.ResendNsMax);
+            return;
         }
+
+        if (peer.Arrived > peer.Known[peer.PushActor])
+        {
+            // The next events wait for the peer's disk, or for their dependencies.
+            (peer.Arrived, peer.ResendAtNs) = (0, sync.NowNs + sync.Options.ResendNs);
+            return;
+        }
+
+        peer.BeginPush(peer.PushActor);
+        peer.ResendNs = long.Min(2 * peer.ResendNs, sync.Options.ResendNsMax);
     }
 }

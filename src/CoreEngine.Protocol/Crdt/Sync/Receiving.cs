@@ -56,6 +56,7 @@ internal static class Receiving
         }
         else
         {
+            peer.Flow = (interval.Actor, sync.NowNs + sync.Options.PullNs);
             TakeEarly(sync);
         }
     }

@@ -58,12 +58,20 @@ internal static class StateFetching
             return;
         }
 
-        if (sync.NowNs >= fetch.RetryAtNs)
+        if (sync.NowNs < fetch.RetryAtNs)
+        {
+            sync.Wake(fetch.RetryAtNs);
+        }
+        else if (fetch.IsRefused || fetch.IsJoining
+            || Probing.HasDrained(sync, fetch.Peer, fetch.RetryAtNs, long.MaxValue))
         {
             Retry(sync);
+            sync.Wake(fetch.RetryAtNs);
         }
-
-        sync.Wake(fetch.RetryAtNs);
+        else if (sync.NowNs - fetch.RetryAtNs >= sync.Options.FetchTriesMax * sync.Options.PullNs)
+        {
+            Abort(sync);
+        }
     }
 
     /// <summary>Handles the header of the peer's state.</summary>
@@ -149,9 +157,12 @@ internal static class StateFetching
         {
             fetch.Position = to;
             fetch.Received += body.Length;
-            if (to != ulong.MaxValue && fetch.Received >= sync.Options.StateBytesMax / 2)
+            sync.Measure(peer.FetchPath, body.Length);
+            int step = sync.Options.StateBytesMax / 2;
+            long window = SyncState.WindowOf(peer.FetchPath, sync.Options.StateBytesMax);
+            while (to != ulong.MaxValue && sync.Options.StateBytesMax - fetch.Received + step <= window)
             {
-                fetch.Received -= sync.Options.StateBytesMax / 2;
+                fetch.Received -= step;
                 RequestMore(sync, StateServing.MoreEntries, to);
             }
 
@@ -207,7 +218,7 @@ internal static class StateFetching
         if (fetch.Peer == peer && fetch.Transfer == transfer && !fetch.IsJoining)
         {
             bool wasOpen = fetch.IsOpen;
-            fetch.IsOpen = false;
+            (fetch.IsOpen, fetch.IsRefused) = (false, true);
             fetch.RetryAtNs = sync.NowNs + (wasOpen ? 0 : sync.Options.PullNs);
         }
     }
@@ -337,11 +348,12 @@ internal static class StateFetching
         }
     }
 
-    /// <summary>Retries after a timeout, or after the local log had no space.</summary>
+    /// <summary>Retries after a loss, or after the local log had no space.</summary>
     private static void Retry(SyncState sync)
     {
         FetchState fetch = sync.Fetch;
         fetch.Tries++;
+        fetch.IsRefused = false;
         if (fetch.Tries > sync.Options.FetchTriesMax)
         {
             // Keep what is staged; the next peer resumes from it.
@@ -451,6 +463,7 @@ internal static class StateFetching
         FetchState fetch = sync.Fetch;
         if (!sync.Port.TryPropose(sync.Body.Written))
         {
+            fetch.IsRefused = true;
             fetch.RetryAtNs = sync.NowNs + sync.Options.RetryNs;
             sync.Wake(fetch.RetryAtNs);
             return false;

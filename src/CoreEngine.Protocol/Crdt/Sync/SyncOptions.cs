@@ -10,16 +10,19 @@ internal sealed class SyncOptions
     /// <summary>Bytes of events in one message; a longer transaction goes alone.</summary>
     internal int MessageBytesMax { get; init; } = 64 * 1024;
 
-    /// <summary>Bytes of pushed, unacknowledged events per peer.</summary>
-    internal int PushBytesMax { get; init; } = 1024 * 1024;
+    /// <summary>On a path that carries more, the windows for events and states grow up to this multiple.</summary>
+    internal const int WindowGrowthMax = 8;
 
-    /// <summary>Pushed, unacknowledged messages per peer. At the limit, new events accumulate into a batch.</summary>
+    /// <summary>Bytes of pushed, unacknowledged events per peer, before the window grows.</summary>
+    internal int PushBytesMax { get; init; } = 512 * 1024;
+
+    /// <summary>Small unacknowledged messages per peer. At the limit, new events accumulate into a batch.</summary>
     internal int PushMessagesMax { get; init; } = 8;
 
-    /// <summary>The initial retransmission timeout, which doubles with each retry.</summary>
+    /// <summary>The wait for an acknowledgement before a probe, which doubles with each retransmission.</summary>
     internal long ResendNs { get; init; } = 500 * NsPerMs;
 
-    /// <summary>The longest retransmission timeout.</summary>
+    /// <summary>The longest such wait, and the wait for a peer that answers no probe.</summary>
     internal long ResendNsMax { get; init; } = 16_000 * NsPerMs;
 
     /// <summary>The digest interval for a peer not known to be equal. Doubles while nothing changes.</summary>
@@ -66,7 +69,7 @@ internal sealed class SyncOptions
     /// </summary>
     internal int RetiredMax { get; init; } = 1 << 20;
 
-    /// <summary>Bytes of a state in flight to one peer.</summary>
+    /// <summary>Bytes of a state in flight to one peer, before the window grows.</summary>
     internal int StateBytesMax { get; init; } = 512 * 1024;
 
     /// <summary>The transfer rate limit per peer, which leaves bandwidth for new events.</summary>

@@ -47,7 +47,7 @@ internal sealed class SyncPeer(uint id)
     /// <summary>Their bytes.</summary>
     internal int PushedBytes { get; private set; }
 
-    /// <summary>When they are retransmitted.</summary>
+    /// <summary>When to probe whether they were lost.</summary>
     internal long ResendAtNs { get; set; } = long.MaxValue;
 
     /// <summary>The current retransmission timeout.</summary>
@@ -99,11 +99,39 @@ internal sealed class SyncPeer(uint id)
     /// <summary>The earliest time for the next <see cref="SyncMessage.ClockRequest"/>.</summary>
     internal long ClockRequestAtNs { get; set; }
 
+    /// <summary>The rate at which it acknowledges pushed events.</summary>
+    internal PeerPath PushPath { get; } = new(id);
+
+    /// <summary>The rate at which it delivers a state.</summary>
+    internal PeerPath FetchPath { get; } = new(id);
+
+    /// <summary>The actor whose events it last delivered in order, and until when more are expected.</summary>
+    internal (int Actor, long UntilNs) Flow { get; set; }
+
+    /// <summary>When its last message arrived.</summary>
+    internal long HeardNs { get; set; }
+
+    /// <summary>When it was last probed.</summary>
+    internal long ProbedNs { get; set; }
+
+    /// <summary>Nothing that was sent to it or by it before this time is still in flight.</summary>
+    internal long DrainedNs { get; set; }
+
+    /// <summary>The last pushed event that had reached it then, whether or not that was durable.</summary>
+    internal ulong Arrived { get; set; }
+
+    /// <summary>Whether it has answered a probe since the link came up.</summary>
+    internal bool AnswersProbes { get; set; }
+
+    /// <summary>Its probe that is not answered yet.</summary>
+    internal (ulong Time, int Actor)? OwedProbe { get; set; }
+
     /// <summary>Restarts pushing after the last event that the peer is known to have.</summary>
     internal void BeginPush(int actor)
     {
         PushActor = actor;
         Sent = Known[actor];
+        Arrived = 0;
         PushedCount = 0;
         PushedBytes = 0;
         ResendAtNs = long.MaxValue;

@@ -107,6 +107,17 @@ internal sealed class SyncState
     /// <summary>Requests a turn no later than the given time.</summary>
     internal void Wake(long atNs) => _deadlineNs = long.Min(_deadlineNs, atNs);
 
+    /// <summary>The bytes to keep in flight on a path.</summary>
+    internal static long WindowOf(PeerPath path, int bytesMin) =>
+        path.TransferWindow(bytesMin, (long)SyncOptions.WindowGrowthMax * bytesMin);
+
+    /// <summary>Records bytes that a path has delivered.</summary>
+    internal void Measure(PeerPath path, int bytes)
+    {
+        path.RecordRoundTrip(Port.RoundTripNs(path.Replica));
+        path.Delivered(bytes, NowNs);
+    }
+
     /// <summary>Sends <see cref="Body"/>. On backpressure, schedules a retry and returns false.</summary>
     internal bool TrySend(SyncPeer peer, SyncMessage type)
     {

@@ -44,6 +44,13 @@ internal sealed class DocumentBacklog(DocumentReplication document)
             is SyncMessage.Open or SyncMessage.Opened or SyncMessage.Symbols or SyncMessage.More
             or SyncMessage.Ranges or SyncMessage.Pages or SyncMessage.Select;
 
+    /// <summary>Data takes the bulk lane, and so does every message that must not overtake it.</summary>
+    internal static Lane LaneOf(SyncMessage type) =>
+        type is SyncMessage.Interval or SyncMessage.Served or SyncMessage.Opened or SyncMessage.Entries
+            or SyncMessage.Symbols or SyncMessage.Pages or SyncMessage.Probe or SyncMessage.ProbeReply
+            ? Lane.Bulk
+            : Lane.Control;
+
     internal void Add(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         if (_frameBytes < FrameBytesMax)

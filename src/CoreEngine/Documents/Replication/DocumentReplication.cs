@@ -413,7 +413,9 @@ internal sealed class DocumentReplication : ISyncPort
 
     bool ISyncPort.TrySend(uint peer, SyncMessage type, ReadOnlySpan<byte> body) => IsOffloaded
         ? Backlog.EmitFrame(peer, type, body.ToArray())
-        : TrySend(peer, (ulong)type, body, type == SyncMessage.Interval ? Lane.Bulk : Lane.Control);
+        : TrySend(peer, (ulong)type, body, DocumentBacklog.LaneOf(type));
+
+    long ISyncPort.RoundTripNs(uint peer) => _loop.Shard.Paths.RoundTripNs(peer);
 
     /// <summary>Proposes a command to the document's own log.</summary>
     public bool TryPropose(ReadOnlySpan<byte> command)

@@ -18,7 +18,16 @@ internal sealed class BatchQueue
     internal int Count { get; private set; }
 
     /// <summary>The time and the committed height at which the next batch began to wait.</summary>
-    internal (long Time, ulong Height) WaitingSince { get; set; }
+    internal (Wait Wait, ulong Height) WaitingSince { get; set; }
+
+    /// <summary>Since when the next batch could have committed, whatever the term.</summary>
+    internal Wait DueSince { get; set; }
+
+    /// <summary>When the next batch was last sent again.</summary>
+    internal long CopiedNs { get; set; }
+
+    /// <summary>Until then, further copies go only to members that may have lost one.</summary>
+    internal long CopyToAllAt { get; set; }
 
     /// <summary>The terms that have timed out while the next batch waited.</summary>
     internal int FailedTerms { get; set; }

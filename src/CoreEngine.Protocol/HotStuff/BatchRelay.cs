@@ -7,6 +7,9 @@ namespace CoreEngine.Protocol.HotStuff;
 /// They forward it and time the leader, so an origin cannot depose a leader by hiding a batch from it.</remarks>
 internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
 {
+    /// <summary>A batch travels to the leader, waits for the current round, and commits after two more.</summary>
+    internal const int PathsPerCommit = 4;
+
     private ulong _term;
     private ulong _failedTerm;
     private ulong _sent;
@@ -50,8 +53,8 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
     {
         for (int origin = 0; origin < state.Committee.Count; origin++)
         {
-            (long time, ulong height) = pool[origin].WaitingSince;
-            if (pool[origin].RetryAt != 0 && state.Now - time >= waitNs
+            (Wait wait, ulong height) = pool[origin].WaitingSince;
+            if (pool[origin].RetryAt != 0 && state.Elapsed(wait, PathsPerCommit) >= waitNs
                 && state.Root.Height > height + (ulong)state.Committee.Count + 4)
             {
                 return true;
@@ -88,7 +91,7 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
     {
         if (queue.RetryAt == 0 || isNewTerm)
         {
-            queue.WaitingSince = (state.Now, state.Root.Height);
+            (queue.WaitingSince, queue.CopyToAllAt) = ((state.BeginWait(), state.Root.Height), 0);
         }
 
         bool isAdvancing = _height != state.Root.Height
@@ -96,24 +99,27 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
         if (queue.RetryAt == 0 || (shouldWait && isAdvancing))
         {
             queue.RetryAt = state.Now + (shouldWait ? intervalNs : state.Options.RetryNs);
+            queue.DueSince = state.BeginWait();
         }
 
-        return state.IsDue(ref queue.RetryAt, intervalNs);
+        return state.IsDue(ref queue.RetryAt, intervalNs)
+            && state.Elapsed(queue.DueSince, PathsPerCommit) >= state.Options.RetryNs + (PathsPerCommit * state.PathNs);
     }
 
     private void Retransmit(BatchQueue queue, ReadOnlySpan<byte> next, bool isOwn)
     {
-        if (isOwn)
+        bool isFirst = state.Now >= queue.CopyToAllAt;
+        ulong leader = 1UL << state.Leader;
+        ulong targets = isFirst ? ulong.MaxValue : state.LostSince(queue.CopiedNs);
+        targets &= isOwn ? ulong.MaxValue : leader;
+        queue.CopiedNs = state.Now;
+        queue.CopyToAllAt = isFirst ? state.Now + (PathsPerCommit * state.TransferNsMax) : queue.CopyToAllAt;
+        state.Outbox.Broadcast(MessageType.HotStuffBatch, next, except: ~targets);
+        if (isOwn && (targets & leader) != 0)
         {
-            state.Outbox.Broadcast(MessageType.HotStuffBatch, next);
-
             // Later batches are sent again now if that is cheap, and otherwise when each is overdue.
             ulong sequence = new BatchHeader(next).Sequence;
             _sent = queue.Bytes <= CoreOptions.SmallBytes ? sequence : ulong.Max(_sent, sequence);
-        }
-        else
-        {
-            state.Outbox.Send(state.Leader, MessageType.HotStuffBatch, next);
         }
     }
 

@@ -12,18 +12,27 @@ internal sealed class BlockSync(ReplicaState state, Committer committer)
     private (ulong Height, Digest Id) _requested;
     private long _retryAt;
     private long _intervalNs;
+    private long _requestedNs;
+    private long? _missingSinceNs;
     private int _peer;
 
     internal void Tick()
     {
         if (Missing() is not { } id)
         {
+            _missingSinceNs = null;
             return;
         }
 
         bool isNew = _requested != (state.Root.Height + 1, id);
+        if (MayBeInFlight(isNew))
+        {
+            state.WakeAt(state.Now + state.Options.RetryNs);
+            return;
+        }
+
         (_retryAt, _intervalNs) = isNew ? (0, (state.Options.RetryNs / 2) + 1) : (_retryAt, _intervalNs);
-        if (!state.IsDue(ref _retryAt, _intervalNs))
+        if (!state.IsDue(ref _retryAt, _intervalNs + (2 * state.PathNs)))
         {
             return;
         }
@@ -34,7 +43,7 @@ internal sealed class BlockSync(ReplicaState state, Committer committer)
         // Stay with a peer for as long as it replies.
         _peer = isNew ? _peer : (_peer + 1) % state.Committee.Count;
         _peer = _peer != state.Committee.Self ? _peer : (_peer + 1) % state.Committee.Count;
-        _requested = (state.Root.Height + 1, id);
+        (_requested, _requestedNs) = ((state.Root.Height + 1, id), state.Now);
         ByteList request = state.Outbox.Begin();
         request.Append(_requested.Height);
         id.Write(request.Extend(Digest.Bytes));
@@ -102,6 +111,16 @@ internal sealed class BlockSync(ReplicaState state, Committer committer)
 
         _ = state.Store.Add(id, block);
         return DropReason.None;
+    }
+
+    /// <summary>A certificate overtakes its proposal, and a reply can take longer than the retry interval.</summary>
+    private bool MayBeInFlight(bool isNew)
+    {
+        _missingSinceNs ??= state.Now;
+        long waitedNs = state.Now - (isNew ? _missingSinceNs.Value : _requestedNs);
+        int sender = isNew ? state.LeaderOf(ulong.Max(state.HighQC.View.Term, 1)) : _peer;
+        return waitedNs < state.PathNs
+            || (waitedNs < state.TransferNsMax && state.Host.IsReceivingFrom(state.Committee.Ring[sender].Replica));
     }
 
     /// <summary>The child of the root to fetch: zero if only its height is known, null if there is none.</summary>

@@ -8,6 +8,9 @@ internal sealed record CoreOptions
     /// <summary>Up to this size, a needless retransmission costs little.</summary>
     internal const int SmallBytes = 32 * 1024;
 
+    /// <summary>The timeout grows to at most this multiple of the base.</summary>
+    internal const int MaxBackoff = 64;
+
     /// <summary>How long pending work may go without a new QC before the replica times out.</summary>
     public required long BaseTimeoutNs { get; init; }
 
@@ -23,6 +26,12 @@ internal sealed record CoreOptions
 
     /// <summary>The retransmission interval.</summary>
     internal long RetryNs => long.Max(BaseTimeoutNs / 3, 1);
+
+    /// <summary>The longest that transfers may delay a round: what a link of 4 Mbit/s needs to carry a full block to
+    /// every member and, if leaders rotate, a full queue of batches before it.</summary>
+    internal long TransferNsMax(int members) => long.Min(
+        members * (Block.MaxBytes + (RoundsPerLeader > 0 ? BatchQueue.MaxBytes : 0L)) * 2000,
+        MaxBackoff * BaseTimeoutNs);
 
     /// <summary>A large message is more often slow than lost, and copies would slow it further. It is sent again only
     /// in time to prevent a timeout.</summary>

@@ -59,6 +59,12 @@ internal sealed class HotStuffCore
     /// <summary>The height of the last delivered block.</summary>
     internal ulong Height => _state.Root.Height;
 
+    /// <inheritdoc cref="ReplicaState.PathNs"/>
+    internal long PathNs => _state.PathNs;
+
+    /// <inheritdoc cref="CoreOptions.TransferNsMax"/>
+    internal long TransferNsMax => _state.TransferNsMax;
+
     internal bool IsVoting => _state.Safety.IsVoting;
 
     /// <summary>A term has timed out, and no later leader has had a block certified yet.</summary>
@@ -84,7 +90,7 @@ internal sealed class HotStuffCore
     /// <param name="wallNs">Unix time, for block timestamps.</param>
     internal void Tick(long nowNs, long wallNs)
     {
-        (_state.Now, _state.Deadline) = (nowNs, long.MaxValue);
+        _state.BeginTick(nowNs);
         if (IsActive)
         {
             _voter.SendDurableVote();
@@ -95,7 +101,7 @@ internal sealed class HotStuffCore
         {
             _relay.Tick(_pacemaker.TimeoutNs);
             _proposer.Tick(wallNs, _pacemaker.TimeoutNs);
-            _ = Count(_voter.Vote(wallNs, _pacemaker.TimeoutNs));
+            _ = Count(_voter.Vote(wallNs, _pacemaker.PatienceNs));
             _pacemaker.Tick();
         }
 

@@ -9,6 +9,18 @@ internal interface IHotStuffHost
     /// <summary>Back pressure: while false, no block is delivered. Tick the core when it becomes true.</summary>
     bool CanCommit { get; }
 
+    /// <summary>The total time for which leaders have reported large messages in flight.</summary>
+    long TransferNs => 0;
+
+    /// <summary>The time of one round trip and one write under a leader. The host bounds it.</summary>
+    long RoundNs(uint leader) => 0;
+
+    /// <summary>Whether a replica says that blocks or batches from it are in flight.</summary>
+    bool IsReceivingFrom(uint replica) => false;
+
+    /// <summary>False if every block and batch sent to a replica since a time has arrived or is in flight.</summary>
+    bool MayHaveLost(uint replica, long sinceNs) => true;
+
     /// <summary>Sends to the core of the same epoch on another replica. The message may be lost.</summary>
     void Send(uint to, MessageType type, ReadOnlySpan<byte> body);
 

@@ -3,11 +3,12 @@ namespace CoreEngine.Protocol.HotStuff;
 /// <summary>Decides when the leader has stalled or is too slow. Runs only while work is pending.</summary>
 internal sealed class LeaderTimer(ReplicaState state)
 {
-    private const int MaxBackoff = 64;
+    /// <summary>Enough for an overdue batch to be relayed, and then to be certified.</summary>
+    private const int PathsPerRound = BatchRelay.PathsPerCommit + 2;
 
     private ulong _failedTerm = state.Safety.HighTC.View.Term;
     private View _certified;
-    private long? _roundStart;
+    private Wait? _roundStart;
     private long _probeAt;
 
     /// <summary>The time by which recent rounds have exceeded half the timeout, less the time they saved.</summary>
@@ -15,6 +16,13 @@ internal sealed class LeaderTimer(ReplicaState state)
 
     /// <summary>Grows by half with each failed term, and shrinks towards four round times with each QC.</summary>
     internal long TimeoutNs { get; private set; } = state.Options.BaseTimeoutNs;
+
+    /// <summary>How long a round may take on these links and disks, without transfers.</summary>
+    internal long LimitNs => TimeoutNs + (PathsPerRound * state.PathNs);
+
+    /// <summary>The limit, with the time for which transfers have delayed this round.</summary>
+    internal long PatienceNs =>
+        LimitNs + (_roundStart is { } start ? state.Now - start.StartNs - state.Elapsed(start) : 0);
 
     /// <returns>Whether to abandon the current term.</returns>
     internal bool Tick(bool hasWork)
@@ -28,22 +36,22 @@ internal sealed class LeaderTimer(ReplicaState state)
 
         if (_roundStart is not { } start)
         {
-            _roundStart = start = state.Now;
-            _probeAt = start + state.Options.RetryNs;
+            _roundStart = start = state.BeginWait();
+            _probeAt = state.Now + state.Options.RetryNs + state.PathNs;
         }
 
-        if (state.Now - start >= TimeoutNs || _excessNs > 2 * TimeoutNs)
+        if (state.Elapsed(start) >= LimitNs || _excessNs > 2 * TimeoutNs)
         {
             return true;
         }
 
         // A peer with newer certificates replies with them, so one lost message does not cause a timeout.
-        if (state.IsDue(ref _probeAt, state.Options.RetryNs))
+        if (state.IsDue(ref _probeAt, state.Options.RetryNs + state.PathNs))
         {
             state.BroadcastCertificates();
         }
 
-        state.WakeAt(start + TimeoutNs);
+        state.WakeAt(state.Now + LimitNs - state.Elapsed(start));
         return false;
     }
 
@@ -53,7 +61,7 @@ internal sealed class LeaderTimer(ReplicaState state)
         if (_failedTerm != state.Safety.HighTC.View.Term)
         {
             _failedTerm = state.Safety.HighTC.View.Term;
-            TimeoutNs = long.Min(TimeoutNs + (TimeoutNs / 2), minimum * MaxBackoff);
+            TimeoutNs = long.Min(TimeoutNs + (TimeoutNs / 2), minimum * CoreOptions.MaxBackoff);
             (_roundStart, _excessNs) = (null, 0);
         }
 
@@ -64,7 +72,7 @@ internal sealed class LeaderTimer(ReplicaState state)
 
         if (_roundStart is { } start)
         {
-            long round = long.Min(state.Now - start, TimeoutNs);
+            long round = long.Clamp(state.Elapsed(start) - (PathsPerRound * state.PathNs), 0, TimeoutNs);
             _excessNs = long.Max(_excessNs + round - (TimeoutNs / 2), 0);
 
             // Certifying a block again is no progress; backoff must continue until new blocks get through.

@@ -15,6 +15,9 @@ internal sealed class Pacemaker(ReplicaState state, BatchPool pool, BatchRelay r
 
     internal long TimeoutNs => _timer.TimeoutNs;
 
+    /// <inheritdoc cref="LeaderTimer.PatienceNs"/>
+    internal long PatienceNs => _timer.PatienceNs;
+
     private SafetyRules Rules => state.Safety.Rules;
 
     private bool HasWork =>
@@ -31,7 +34,7 @@ internal sealed class Pacemaker(ReplicaState state, BatchPool pool, BatchRelay r
     {
         // A replica that is behind cannot know whether its work is done.
         bool hasWork = !state.IsBehind && HasWork;
-        bool suspects = _timer.Tick(hasWork) || (hasWork && (SkipsLeader || relay.IsCensored(2 * TimeoutNs)));
+        bool suspects = _timer.Tick(hasWork) || (hasWork && (SkipsLeader || relay.IsCensored(2 * _timer.LimitNs)));
         bool joins = _timeouts.View.Term == state.Term && _timeouts.Count > state.Committee.Ring.Faults;
         if ((suspects || joins) && Rules.TryTimeOut(state.Term, state.HighQC.View))
         {

@@ -4,7 +4,8 @@ using CoreEngine.Model.Signing;
 namespace CoreEngine.Protocol.HotStuff;
 
 /// <summary>The leader's part: proposes, and collects the votes for its own proposal.</summary>
-/// <remarks>Proposal: <c>QC | TC | signed statement | block</c>; a block that is certified again is left out.</remarks>
+/// <remarks>Proposal: <c>QC | TC | signed statement | block</c>; a block that is certified again is left out.
+/// So is one that a member has not lost: the rest is a probe, which makes it repeat its vote.</remarks>
 internal sealed class Proposer(ReplicaState state, BatchPool pool)
 {
     private readonly BlockBuilder _builder = new(pool, state.Committee.Count);
@@ -12,6 +13,8 @@ internal sealed class Proposer(ReplicaState state, BatchPool pool)
     private readonly ByteList _message = new();
     private (ulong Term, ulong Ticket) _claim;
     private long _retryAt;
+    private long? _sentNs;
+    private int _headBytes;
     private bool _hasUnsentQC;
 
     private bool IsCollecting => _votes.View.Term == state.Term && _votes.View > state.HighQC.View;
@@ -23,9 +26,13 @@ internal sealed class Proposer(ReplicaState state, BatchPool pool)
             ProposeIfNeeded(wallNs);
         }
 
-        if (IsCollecting && state.IsDue(ref _retryAt, state.Options.RetryNsFor(_message.Length, timeoutNs)))
+        long intervalNs = state.Options.RetryNsFor(_message.Length, timeoutNs) + (2 * state.PathNs);
+        if (IsCollecting && state.IsDue(ref _retryAt, intervalNs))
         {
-            state.Outbox.Broadcast(MessageType.HotStuffProposal, _message.Span, except: _votes.Signers);
+            ulong lacking = _sentNs is { } sentNs ? state.LostSince(sentNs) : ulong.MaxValue;
+            _sentNs = state.Now;
+            state.Outbox.Broadcast(MessageType.HotStuffProposal, _message.Span, _votes.Signers | ~lacking);
+            state.Outbox.Broadcast(MessageType.HotStuffProposal, _message.Span[.._headBytes], _votes.Signers | lacking);
         }
     }
 
@@ -103,7 +110,7 @@ internal sealed class Proposer(ReplicaState state, BatchPool pool)
         signed.Span.CopyTo(_message.Span[offset..]);
         state.Store.Proposal = proposal;
         _votes.Reset(proposal);
-        (_retryAt, _hasUnsentQC) = (0, false);
+        (_retryAt, _sentNs, _headBytes, _hasUnsentQC) = (0, null, offset + SignedStatement.Bytes, false);
     }
 
     /// <summary>A block that was certified again always gets a child: others may lack its commit proof.</summary>

@@ -2,6 +2,9 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.HotStuff;
 
+/// <summary>The start of a wait: the time, and <see cref="IHotStuffHost.TransferNs"/> then.</summary>
+internal readonly record struct Wait(long StartNs, long TransferNs);
+
 /// <summary>The state shared by the parts of a core, and the only place where certificates are adopted.</summary>
 internal sealed class ReplicaState
 {
@@ -39,7 +42,12 @@ internal sealed class ReplicaState
     internal ChainState Root { get; }
 
     /// <summary>The monotonic time of the latest tick.</summary>
-    internal long Now { get; set; }
+    internal long Now { get; private set; }
+
+    /// <summary>What links and disks add to a round, beyond the little that the base timeout covers.</summary>
+    internal long PathNs { get; private set; }
+
+    internal long TransferNsMax => Options.TransferNsMax(Committee.Count);
 
     internal long Deadline { get; set; }
 
@@ -64,6 +72,31 @@ internal sealed class ReplicaState
     internal int LeaderOf(ulong term) => Options.LeaderOrder.IsEmpty
         ? (int)((term - 1) % (ulong)Committee.Count)
         : Options.LeaderOrder.Span[(int)((term - 1) % (ulong)Options.LeaderOrder.Length)];
+
+    internal void BeginTick(long nowNs)
+    {
+        (Now, Deadline) = (nowNs, long.MaxValue);
+        PathNs = long.Max(Host.RoundNs(Committee.Ring[Leader].Replica) - (Options.RetryNs / 10), 0);
+    }
+
+    internal Wait BeginWait() => new(Now, Host.TransferNs);
+
+    /// <summary>The length of a wait, less the time for which transfers have delayed it.</summary>
+    /// <param name="rounds">The number of rounds that the wait may span.</param>
+    internal long Elapsed(in Wait wait, int rounds = 1) =>
+        long.Max(Now - wait.StartNs - long.Min(Host.TransferNs - wait.TransferNs, rounds * TransferNsMax), 0);
+
+    /// <summary>A bitmap of the members that may have lost a block or batch which was sent since a time.</summary>
+    internal ulong LostSince(long sinceNs)
+    {
+        ulong lost = 0;
+        for (int member = 0; member < Committee.Count; member++)
+        {
+            lost |= Host.MayHaveLost(Committee.Ring[member].Replica, sinceNs) ? 1UL << member : 0;
+        }
+
+        return lost;
+    }
 
     internal void WakeAt(long time) => Deadline = long.Min(Deadline, time);
 

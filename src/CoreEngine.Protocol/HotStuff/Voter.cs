@@ -31,7 +31,8 @@ internal sealed class Voter(ReplicaState state, BatchPool pool, Proposer propose
 
         Statement proposal = signed.Statement;
         _hasUnsentVote |= proposal == Rules.LastVote;
-        if (proposal.View <= state.Store.Proposal.View)
+        bool isProbe = body.IsEmpty && proposal.Height > qc.Statement.Height;
+        if (isProbe || proposal.View <= state.Store.Proposal.View)
         {
             return DropReason.Stale;
         }

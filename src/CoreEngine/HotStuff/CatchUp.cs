@@ -26,6 +26,12 @@ internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks
     private long _sampleAt;
     private bool _hasFailed;
 
+    /// <summary>A reply from the source was seen in flight, so its link is slow.</summary>
+    private bool _isSourceSlow;
+
+    /// <summary>The highest index that a peer claimed at some time. Renewed when the log reaches it.</summary>
+    private (ulong Index, long SinceNs) _awaited;
+
     /// <summary>More than f peers, and so an honest one, have been ahead for half a time slice.</summary>
     private bool _isLagging;
 
@@ -50,8 +56,10 @@ internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks
     /// <summary>Once per heartbeat: drops a stalled source, and starts if the log lags or stalls.</summary>
     internal void Check()
     {
-        if (_source is not null
-            && (shard.Now - _requestedNs >= _sliceNs || shard.Now - _startedNs >= SlicesPerBlock * _sliceNs))
+        _isSourceSlow |= _source is { Delivery.IsReceiving: true };
+        long sliceNs = _sliceNs + (2 * consensus.Core.PathNs);
+        long nowNs = shard.Now - (_isSourceSlow ? consensus.Core.TransferNsMax : 0);
+        if (_source is not null && (nowNs - _requestedNs >= sliceNs || nowNs - _startedNs >= SlicesPerBlock * sliceNs))
         {
             (_source, _hasFailed) = (null, true);
         }
@@ -61,7 +69,7 @@ internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks
             SampleLag();
         }
 
-        if (_lastAtCheck == Last || _isLagging)
+        if (!MayBeInFlight() && (_lastAtCheck == Last || _isLagging))
         {
             Start();
         }
@@ -78,6 +86,7 @@ internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks
             if (CanServe(links.Peers[_cursor]))
             {
                 (_source, _next, _startedNs) = (links.Peers[_cursor], Last + 1, shard.Now);
+                _isSourceSlow = false;
                 _commands.Clear();
                 Request(_source);
             }
@@ -110,6 +119,21 @@ internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks
         }
 
         return reason;
+    }
+
+    /// <summary>A peer's status overtakes the proposals that would bring this replica up to date.</summary>
+    private bool MayBeInFlight()
+    {
+        (ulong highest, bool isReceiving) = (0, false);
+        foreach (PeerReport peer in links.Peers)
+        {
+            highest = ulong.Max(highest, peer.LastIndex);
+            isReceiving |= consensus.IsReceivingFrom(peer.Replica);
+        }
+
+        _awaited = Last >= _awaited.Index ? (highest, shard.Now) : _awaited;
+        long waitedNs = shard.Now - _awaited.SinceNs;
+        return waitedNs < 2 * consensus.Core.PathNs || (isReceiving && waitedNs < consensus.Core.TransferNsMax);
     }
 
     private void SampleLag()

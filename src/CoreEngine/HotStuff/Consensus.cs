@@ -22,6 +22,7 @@ internal sealed class Consensus : IHotStuffHost
     private readonly GroupLinks _links;
     private readonly OwnBatches _batches;
     private readonly LogReserve _reserve;
+    private readonly RoundPace _pace;
     private readonly long[] _dropped;
     private readonly EvidenceStore _evidence;
     private ISigner? _signer;
@@ -30,11 +31,13 @@ internal sealed class Consensus : IHotStuffHost
     {
         (_shard, _group, _votes, _dropped, _evidence) = (shard, group, votes, dropped, driver.Evidence);
         (_writes, _ledger, _links, _batches) = (driver.Writes, driver.Ledger, driver.Links, driver.Batches);
-        _reserve = driver.Reserve;
+        (_reserve, _pace) = (driver.Reserve, driver.Pace);
         CreateCore();
     }
 
     public bool CanCommit => _ledger.CanAppend && !_writes.IsBacklogged && JoiningKeys is null;
+
+    public long TransferNs => _pace.TransferNs;
 
     /// <summary>The recent keys, until a snapshot that they vouch for is installed. No block is accepted before that,
     /// because former keys could have signed it, even in a history that ends with the recent keys.</summary>
@@ -48,6 +51,13 @@ internal sealed class Consensus : IHotStuffHost
     internal long Deadline => _writes.IsBacklogged ? long.MaxValue : Core.Deadline;
 
     public void Send(uint to, MessageType type, ReadOnlySpan<byte> body) => _links.Send(to, type, 0, body, Ring.Epoch);
+
+    public long RoundNs(uint leader) => _pace.RoundNs(leader);
+
+    public bool IsReceivingFrom(uint replica) => _links.FindUp(replica) is { Delivery.IsReceiving: true };
+
+    public bool MayHaveLost(uint replica, long sinceNs) =>
+        _links.Find(replica)?.Delivery is not { IsTracked: true } delivery || delivery.LostNs >= sinceNs;
 
     public void SaveBlock(ulong height, ReadOnlySpan<byte> block) =>
         _votes.SaveBlock(_writes, Ring.Epoch, Core.Height, height, block);
@@ -173,6 +183,9 @@ internal sealed class Consensus : IHotStuffHost
     {
         HotStuffOptions options = _group.Options.Byzantine!;
         Ring = _ledger.State.Ring;
+
+        // The new core has none of the blocks and batches that were delivered before.
+        _links.Peers.ForEach(static peer => peer.Delivery.Discarded());
         FindJoiningKeys();
         _signer = FindSigner();
         if (_signer is null && JoiningKeys is null && Ring.IndexOf(_shard.Replica) >= 0)

@@ -14,7 +14,8 @@ namespace CoreEngine.HotStuff;
 
 /// <summary>Sends a group's frames and tracks what the peers report. Reports are hints and decide nothing.</summary>
 /// <remarks>The correlation field holds the hash of the group's settings, and the term field a core's epoch.
-/// In a status the term field is <c>Unix milliseconds &lt;&lt; 8 | flags</c>; 0.2.0 sends 0 and ignores it.</remarks>
+/// In a status the term field is <c>Unix milliseconds &lt;&lt; 8 | flags</c>; 0.2.0 sends 0 and ignores it.
+/// The mark of <see cref="PeerDelivery"/> is in the sequence field, or in a sync reply's term field.</remarks>
 /// <param name="isVoting">Whether this replica votes.</param>
 internal sealed class GroupLinks(
     ShardContext shard, PeerIncarnations peers, GroupContext group, Ledger ledger, ulong settings, Func<bool> isVoting)
@@ -23,12 +24,16 @@ internal sealed class GroupLinks(
     private const int FlagBits = 8;
     private const ulong NotVotingFlag = 1;
     private const ulong FullFlag = 2;
+    private const ulong ReadsReportsFlag = 4;
     private const long NsPerMs = 1_000_000;
 
     internal List<PeerReport> Peers { get; } = [];
 
     /// <summary>The replicas that this one was asked to add. They may fetch the log and snapshots.</summary>
     internal uint[] Invited { get; set; } = [];
+
+    /// <summary>What this replica's status says about it.</summary>
+    internal Pace Pace { get; set; }
 
     internal long QuorumContactNs { get; private set; }
 
@@ -41,12 +46,59 @@ internal sealed class GroupLinks(
 
     internal void Send(uint to, MessageType type, ulong index, ReadOnlySpan<byte> body, ulong epoch = 0)
     {
-        var header = new FrameHeader((byte)type, 0, group.Id, shard.Replica, to, epoch, index, settings);
+        PeerDelivery? delivery = IsMarked(type) ? Find(to)?.Delivery : null;
+        ulong mark = delivery is null ? 0 : delivery.Sent + (ulong)body.Length;
+        if (IsMarked(type))
+        {
+            (epoch, index) = type == MessageType.HotStuffSyncReply ? (mark, index) : (epoch, mark);
+        }
 
         // Each type keeps to one lane, so that proposals and batches arrive in order.
-        bool isBulk = body.Length > ControlBytesMax || type is MessageType.HotStuffProposal
-            or MessageType.HotStuffBatch or MessageType.HotStuffSyncReply;
-        _ = shard.TrySend(isBulk ? Lane.Bulk : Lane.Control, header, body, default);
+        var header = new FrameHeader((byte)type, 0, group.Id, shard.Replica, to, epoch, index, settings);
+        if (shard.TrySend(IsMarked(type) || body.Length > ControlBytesMax ? Lane.Bulk : Lane.Control, header, body))
+        {
+            delivery?.Sent = mark;
+        }
+        else
+        {
+            delivery?.LostNs = shard.Now;
+        }
+    }
+
+    /// <summary>Records a frame's mark, and reports a loss at once.</summary>
+    internal void Track(PeerReport peer, in FrameHeader header, int length, DropReason reason)
+    {
+        var type = (MessageType)header.Type;
+        bool isProbe = type == MessageType.HotStuffStatus && length == 0;
+        ulong mark = type == MessageType.HotStuffSyncReply ? header.Term : header.Sequence;
+        if (mark == 0 || !(isProbe || IsMarked(type)))
+        {
+            return;
+        }
+
+        if (reason == DropReason.OverBudget)
+        {
+            peer.Delivery.Discarded();
+        }
+
+        if (!peer.Delivery.Receive(mark, length) && ledger.State.Ring.IndexOf(peer.Replica) >= 0)
+        {
+            Announce(peer.Replica);
+        }
+    }
+
+    /// <summary>Sends an empty status behind unacknowledged frames, so that the loss of the last one shows.</summary>
+    internal void ProbeDeliveries()
+    {
+        foreach (PeerReport peer in Peers)
+        {
+            if (peer.Delivery is { IsSending: true, Sent: > 0 and ulong mark } && peer.ValidUntilNs > shard.Now)
+            {
+                const byte Type = (byte)MessageType.HotStuffStatus;
+                var header = new FrameHeader(Type, 0, group.Id, shard.Replica, peer.Replica, 0, mark, settings);
+                _ = shard.TrySend(Lane.Bulk, header, default);
+            }
+        }
     }
 
     internal bool IsMemberOrInvited(uint replica) =>
@@ -86,7 +138,7 @@ internal sealed class GroupLinks(
         PeerReport? peer = Find(header.From);
         if (peer is null && Peers.Count < 2 * Limits.ReplicasMax)
         {
-            Peers.Add(peer = new PeerReport(header.From));
+            Peers.Add(peer = new PeerReport(header.From, shard.Now));
         }
 
         if (header.Correlation != settings && peer is { IsMismatchLogged: false })
@@ -101,17 +153,23 @@ internal sealed class GroupLinks(
         return header.Correlation == settings ? peer : null;
     }
 
-    /// <summary>Reads a status: the last index in the header, and <c>u64 trimmed</c> as the body.</summary>
+    /// <summary>Reads a status: the last index in the header, and <c>u64 trimmed</c> as the body, followed by a
+    /// delivery report once this replica has said that it reads them.</summary>
     internal DropReason ReadStatus(PeerReport peer, in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (body.Length != sizeof(ulong))
+        if (body.Length == sizeof(ulong) + PeerDelivery.ReportBytes)
         {
-            return DropReason.Malformed;
+            peer.Delivery.ReadReport(body[sizeof(ulong)..], shard.Now);
+        }
+        else if (body.Length != sizeof(ulong))
+        {
+            return body.IsEmpty && peer.ReadsReports ? DropReason.None : DropReason.Malformed;
         }
 
         (peer.LastIndex, peer.Trimmed) = (header.Sequence, BinaryPrimitives.ReadUInt64LittleEndian(body));
         peer.ValidUntilNs = shard.Now + (shard.Options.ElectionMax.Ticks * 100);
         peer.IsVoting = (header.Term & NotVotingFlag) == 0;
+        peer.ReadsReports = (header.Term & ReadsReportsFlag) != 0;
         peer.IsFull = (header.Term & FullFlag) != 0;
         long wallMs = long.Min((long)(header.Term >> FlagBits), long.MaxValue / NsPerMs);
         peer.ClockOffsetNs = wallMs == 0 ? null : (wallMs * NsPerMs) - long.Max(shard.WallNs, 0);
@@ -141,10 +199,13 @@ internal sealed class GroupLinks(
     {
         if (replica != shard.Replica && peers.IsLinked(replica))
         {
-            Span<byte> body = stackalloc byte[sizeof(ulong)];
+            Span<byte> body = stackalloc byte[sizeof(ulong) + PeerDelivery.ReportBytes];
+            PeerDelivery? delivery = Find(replica) is { ReadsReports: true } peer ? peer.Delivery : null;
+            delivery?.WriteReport(body[sizeof(ulong)..], Pace);
+            body = delivery is null ? body[..sizeof(ulong)] : body;
             BinaryPrimitives.WriteUInt64LittleEndian(body, group.Suffix.BaseIndex);
             ulong wallMs = (ulong)long.Max(shard.WallNs / NsPerMs, 1);
-            ulong flags = (isVoting() ? 0 : NotVotingFlag) | (shard.IsLogFull ? FullFlag : 0);
+            ulong flags = (isVoting() ? 0 : NotVotingFlag) | (shard.IsLogFull ? FullFlag : 0) | ReadsReportsFlag;
             Send(replica, MessageType.HotStuffStatus, LastIndexFor(replica), body, (wallMs << FlagBits) | flags);
         }
     }
@@ -162,6 +223,13 @@ internal sealed class GroupLinks(
         return null;
     }
 
+    /// <summary>A peer that has reported within an election timeout, or null.</summary>
+    internal PeerReport? FindUp(uint replica) =>
+        Find(replica) is { } peer && peer.ValidUntilNs > shard.Now ? peer : null;
+
+    private static bool IsMarked(MessageType type) => type is MessageType.HotStuffProposal
+        or MessageType.HotStuffBatch or MessageType.HotStuffBlock or MessageType.HotStuffSyncReply;
+
     private void CountQuorum()
     {
         KeyRing ring = ledger.State.Ring;
@@ -177,9 +245,14 @@ internal sealed class GroupLinks(
 }
 
 /// <summary>What a connected peer claims to have, and what it has requested.</summary>
-internal sealed class PeerReport(uint replica)
+internal sealed class PeerReport(uint replica, long nowNs)
 {
     internal uint Replica => replica;
+
+    internal PeerDelivery Delivery { get; } = new(nowNs);
+
+    /// <summary>It accepts a status with a delivery report. A replica of 0.3.0 does not.</summary>
+    internal bool ReadsReports { get; set; }
 
     internal ulong LastIndex { get; set; }
 

@@ -35,6 +35,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         Writes = new LogWrites(loop.Shard, group.Context);
         Ledger = new Ledger(group.Context, Writes, state);
         Links = new GroupLinks(loop.Shard, loop.Peers, group.Context, Ledger, settings, () => Consensus!.Core.IsVoting);
+        Pace = new RoundPace(loop.Shard, Links, Writes);
         Batches = new OwnBatches(loop, group);
         Reads = new OrderedReads(loop.Shard, group.Context, Batches);
         Reconfigurations = new Reconfigurations(loop, group, this);
@@ -81,6 +82,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
 
     internal GroupLinks Links { get; }
 
+    internal RoundPace Pace { get; }
+
     internal OwnBatches Batches { get; }
 
     internal OrderedReads Reads { get; }
@@ -124,7 +127,15 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     {
         try
         {
-            Count(Links.Admit(header) is { } peer ? Dispatch(peer, header, body) : DropReason.Malformed);
+            if (Links.Admit(header) is not { } peer)
+            {
+                Count(DropReason.Malformed);
+                return;
+            }
+
+            DropReason reason = Dispatch(peer, header, body);
+            Links.Track(peer, header, body.Length, reason);
+            Count(reason);
         }
         catch (Exception error)
         {
@@ -139,7 +150,9 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         if (_loop.Shard.Now >= _heartbeatAt)
         {
             _heartbeatAt = _loop.Shard.Now + ShardContext.Nanoseconds(_loop.Shard.Options.Heartbeat);
+            Pace.Measure(Ring, Consensus.Core.Leader);
             Links.Announce();
+            Links.ProbeDeliveries();
             Consensus.CheckKey();
             CatchUp.Check();
             Reconfigurations.Readiness?.Poll();
@@ -321,7 +334,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     private DropReason Dispatch(PeerReport peer, in FrameHeader header, ReadOnlySpan<byte> body) =>
         (MessageType)header.Type switch
         {
-            MessageType.HotStuffStatus => Links.ReadStatus(peer, header, body),
+            MessageType.HotStuffStatus => ReceiveStatus(peer, header, body),
             MessageType.HotStuffSyncRequest => SyncServer.Request(peer, header.Sequence),
             MessageType.HotStuffSyncReply => CatchUp.Receive(peer, header.Sequence, body),
             MessageType.HotStuffBatch => _rejected.ReceiveBatch(header, body),
@@ -329,6 +342,17 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             MessageType.HotStuffKeyQuery or MessageType.HotStuffKeyReply => ReceiveKey(header, body),
             _ => Consensus.Receive(header, body),
         };
+
+    private DropReason ReceiveStatus(PeerReport peer, in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        DropReason reason = Links.ReadStatus(peer, header, body);
+        if (peer.Replica == Consensus.Core.Leader)
+        {
+            Pace.Observe(peer.Delivery.Claim.IsBusy);
+        }
+
+        return reason;
+    }
 
     private DropReason ReceiveKey(in FrameHeader header, ReadOnlySpan<byte> body)
     {

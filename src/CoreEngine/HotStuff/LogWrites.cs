@@ -23,6 +23,7 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
     private readonly Stack<ByteBuffer> _free = new();
     private readonly AppendTickets _appends = new();
     private ulong _issued;
+    private long _latencyNs;
     private (ulong First, ulong Last) _held;
 
     /// <summary>When the held entries must be written; <see cref="long.MaxValue"/> if there are none.</summary>
@@ -34,6 +35,9 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
 
     /// <summary>When pending writes last made progress, or 0 if none is pending.</summary>
     internal long WaitingSinceNs { get; private set; }
+
+    /// <summary>How long the last write took, or the pending one has taken if that is longer.</summary>
+    internal long LatencyNs => long.Max(_latencyNs, WaitingSinceNs == 0 ? 0 : shard.Now - WaitingSinceNs);
 
     /// <summary>See <see cref="LogReserve"/>.</summary>
     internal bool IsSuspended { get; set; }
@@ -117,6 +121,7 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
     internal void Persisted(ulong ticket)
     {
         DurableTicket = ticket;
+        _latencyNs = WaitingSinceNs is > 0 and long since && since < shard.Now ? shard.Now - since : _latencyNs;
         WaitingSinceNs = ticket == _issued ? 0 : shard.Now;
         group.Frontiers.Persist(new SyncCompletion(_appends.Complete(ticket)));
     }

@@ -48,14 +48,17 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
         _height = state.Root.Height;
     }
 
-    /// <summary>Whether a batch has waited for a given time while every origin could have had a full block.</summary>
+    /// <summary>Whether a batch has waited for a given time while every origin could have had a full block, or for
+    /// that time and longer than any caller does.</summary>
     internal bool IsCensored(long waitNs)
     {
         for (int origin = 0; origin < state.Committee.Count; origin++)
         {
             (Wait wait, ulong height) = pool[origin].WaitingSince;
-            if (pool[origin].RetryAt != 0 && state.Elapsed(wait, PathsPerCommit) >= waitNs
-                && state.Root.Height > height + (ulong)state.Committee.Count + 4)
+            bool isPassedOver = state.Elapsed(wait, PathsPerCommit) >= waitNs
+                && state.Root.Height > height + (ulong)state.Committee.Count + 4;
+            bool isTooLate = state.Now - wait.StartNs >= long.Max(waitNs, state.Options.BatchWaitNsMax);
+            if (pool[origin].RetryAt != 0 && (isPassedOver || isTooLate))
             {
                 return true;
             }

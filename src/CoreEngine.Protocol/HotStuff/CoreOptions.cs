@@ -24,6 +24,9 @@ internal sealed record CoreOptions
     /// <summary>The repeating sequence of member indexes that lead; empty for round robin.</summary>
     public ReadOnlyMemory<int> LeaderOrder { get; init; }
 
+    /// <summary>No transfer excuses a leader that keeps an origin's next batch waiting for this long.</summary>
+    public long BatchWaitNsMax { get; init; } = long.MaxValue;
+
     /// <summary>The retransmission interval.</summary>
     internal long RetryNs => long.Max(BaseTimeoutNs / 3, 1);
 

@@ -9,7 +9,10 @@ internal interface IHotStuffHost
     /// <summary>Back pressure: while false, no block is delivered. Tick the core when it becomes true.</summary>
     bool CanCommit { get; }
 
-    /// <summary>The total time for which leaders have reported large messages in flight.</summary>
+    /// <summary>The host is fetching committed blocks, so the core need not.</summary>
+    bool IsImporting => false;
+
+    /// <summary>The total time for which large messages to or from leaders were arriving.</summary>
     long TransferNs => 0;
 
     /// <summary>The time of one round trip and one write under a leader. The host bounds it.</summary>

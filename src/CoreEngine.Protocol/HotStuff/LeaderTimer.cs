@@ -6,6 +6,9 @@ internal sealed class LeaderTimer(ReplicaState state)
     /// <summary>Enough for an overdue batch to be relayed, and then to be certified.</summary>
     private const int PathsPerRound = BatchRelay.PathsPerCommit + 2;
 
+    /// <summary>The way to the leader, the round itself, and a write that was in flight before it.</summary>
+    private const int UsualPaths = 3;
+
     private ulong _failedTerm = state.Safety.HighTC.View.Term;
     private View _certified;
     private Wait? _roundStart;
@@ -72,7 +75,7 @@ internal sealed class LeaderTimer(ReplicaState state)
 
         if (_roundStart is { } start)
         {
-            long round = long.Clamp(state.Elapsed(start) - (PathsPerRound * state.PathNs), 0, TimeoutNs);
+            long round = long.Clamp(state.Elapsed(start) - (UsualPaths * state.PathNs), 0, TimeoutNs);
             _excessNs = long.Max(_excessNs + round - (TimeoutNs / 2), 0);
 
             // Certifying a block again is no progress; backoff must continue until new blocks get through.

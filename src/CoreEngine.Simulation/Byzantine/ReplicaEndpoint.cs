@@ -28,6 +28,8 @@ internal sealed class ReplicaEndpoint(ByzantineWorld world, ByzantineReplica rep
     /// <summary>The addresses that the engine was told to dial, and null for a peer that it dropped.</summary>
     internal Dictionary<uint, EndPoint?> Redirected { get; } = [];
 
+    public ulong BulkBytesFrom(uint peer) => _inner.BulkBytesFrom(peer);
+
     public bool TrySend(
         uint peer, Lane lane, in FrameHeader header, ReadOnlySpan<byte> body, ReadOnlySpan<byte> records)
     {

@@ -44,6 +44,7 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
         uint source = SourceFor(caller);
         double quorum = -OfQuorum(source, peer => -Math.Min(WindowRate(source, peer), DiskRate(peer)));
         double shared = Math.Min(Uplink(source) / (conditions.Replicas - 1), DiskRate(source));
+        shared = conditions.Kind == Replicated.HotStuff ? Math.Min(shared, BlockRate()) : shared;
         return Math.Min(Math.Min(quorum, shared), Math.Min(Uplink(caller), WindowRate(caller, source)));
     });
 
@@ -77,9 +78,9 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
         double Round(int rounds, double bytes) => Math.Max(
             Disk(source, bytes), OfQuorum(source, peer => (rounds * RoundTrip(source, peer)) + Disk(peer, bytes)));
 
-        // A small write waits for one of another group that is in flight.
+        // A small write waits for one in flight: another group's, or that of HotStuff's last committed entries.
         bool isShared = conditions is { Kind: Replicated.Raft } and ({ Groups: > 1 } or { HasDocument: true });
-        double wait = isShared && !load.IsRead ? Round(0, 0) : 0;
+        double wait = (isShared && !load.IsRead) || conditions.Kind == Replicated.HotStuff ? Round(0, 0) : 0;
         return forward + send + wait + conditions.Kind switch
         {
             // A block, and then the child whose certificate commits it.
@@ -90,6 +91,14 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
             _ when load.IsRead => OfQuorum(source, peer => RoundTrip(source, peer)),
             _ => Round(1 + slowStartRounds, CallBytes),
         };
+    }
+
+    /// <summary>HotStuff has one block in flight, which is sent, written and voted for in turn.</summary>
+    private double BlockRate()
+    {
+        double bytes = Math.Max(1, Protocol.HotStuff.Block.MaxBytes / (load.Bytes + 64)) * CallBytes;
+        return bytes / ((bytes * (conditions.Replicas - 1) / Uplink(leader))
+            + OfQuorum(leader, peer => RoundTrip(leader, peer) + Disk(peer, bytes)));
     }
 
     /// <summary>The cost of the slowest peer in the fastest quorum.</summary>

@@ -215,8 +215,10 @@ internal sealed class TrialRun
             _callers.RunFor(ProbePeriodNs);
 
             // Callers at a faulty leader stay there while it leads: forwarded writes could hide that theirs are stuck.
+            // In HotStuff they cannot be helped, because a batch needs its origin's disk and bulk connections.
             bool isDue = _cluster.Now - faultNs >= Ns(detectionSeconds + (8 * step));
-            bool stays = _load.At == _cluster.Leader && _load.At != 0 && _cluster.IsRunning(_load.At);
+            bool stays = _load.At == _cluster.Leader && _load.At != 0 && _cluster.IsRunning(_load.At)
+                && _cluster.HotStuff is null;
             Call probe = _callers.Write(stays ? _load.At : healthy);
             probes.AddRange(isDue ? [probe] : []);
             long quietSinceNs = long.Max(faultNs, _callers.LastDoneNs);

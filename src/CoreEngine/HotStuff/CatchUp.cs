@@ -8,26 +8,40 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.HotStuff;
 
 /// <summary>Fetches committed blocks from peers' logs. Each block is verified before it is appended.</summary>
-/// <remarks>Sources take turns, so one that lies, stalls or sends slowly costs a bounded time.</remarks>
-internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks links, Consensus consensus)
+/// <remarks>Sources take turns, so one that lies, stalls or sends slowly costs a bounded time. Each turn is twice as
+/// long as the last, because a change of source discards part of a block and starts on a cold connection.</remarks>
+internal sealed class CatchUp(
+    ShardContext shard, GroupContext group, GroupLinks links, Consensus consensus, Ledger ledger)
 {
-    /// <summary>A source has this many time slices to complete a block.</summary>
+    /// <summary>A source has this many time slices to complete a block, and to finish after its turn.</summary>
     private const int SlicesPerBlock = 4;
+
+    /// <summary>The first turn lasts a time slice and this many round trips, in which the windows open.</summary>
+    private const int PathsPerTurn = 24;
+    private const int DoublingsMax = 6;
+    private const int WindowBytesMin = 4 * SyncServer.ReplyBytesMax;
 
     private readonly long _sliceNs = shard.Options.ElectionMax.Ticks * 100;
     private readonly ByteBuffer _commands = new();
     private readonly ByteBuffer _block = new();
     private PeerReport? _source;
+
+    /// <summary>The rate at which the source delivers.</summary>
+    private PeerPath _path = new(0);
+    private SyncCredit _credit;
+    private ulong _receivedBytes;
     private int _cursor;
+    private int _doublings;
     private ulong _next;
     private ulong _lastAtCheck;
-    private long _startedNs;
-    private long _requestedNs;
+    private ulong _lastAtStart;
+    private long _turnEndNs;
+
+    /// <summary>Since when a reply has been due, and since when a block.</summary>
+    private long _replyDueNs;
+    private long _blockDueNs;
     private long _sampleAt;
     private bool _hasFailed;
-
-    /// <summary>A reply from the source was seen in flight, so its link is slow.</summary>
-    private bool _isSourceSlow;
 
     /// <summary>The highest index that a peer claimed at some time. Renewed when the log reaches it.</summary>
     private (ulong Index, long SinceNs) _awaited;
@@ -53,15 +67,18 @@ internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks
 
     private ulong Last => group.Suffix.LastIndex;
 
+    private bool IsReplyDue => _receivedBytes < _credit.Bytes;
+
     /// <summary>Once per heartbeat: drops a stalled source, and starts if the log lags or stalls.</summary>
     internal void Check()
     {
-        _isSourceSlow |= _source is { Delivery.IsReceiving: true };
-        long sliceNs = _sliceNs + (2 * consensus.Core.PathNs);
-        long nowNs = shard.Now - (_isSourceSlow ? consensus.Core.TransferNsMax : 0);
-        if (_source is not null && (nowNs - _requestedNs >= sliceNs || nowNs - _startedNs >= SlicesPerBlock * sliceNs))
+        if (_source is not null && IsReplyDue && IsOverdue(_source))
         {
-            (_source, _hasFailed) = (null, true);
+            Drop(hasFailed: true);
+        }
+        else if (_source is not null)
+        {
+            Continue(_source);
         }
 
         if (shard.Now >= _sampleAt)
@@ -77,22 +94,6 @@ internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks
         _lastAtCheck = Last;
     }
 
-    /// <summary>Asks the next peer that claims to be ahead, unless a request is in flight.</summary>
-    internal void Start()
-    {
-        for (int i = 0; i < links.Peers.Count && _source is null && consensus.CanCommit; i++)
-        {
-            _cursor = (_cursor + 1) % links.Peers.Count;
-            if (CanServe(links.Peers[_cursor]))
-            {
-                (_source, _next, _startedNs) = (links.Peers[_cursor], Last + 1, shard.Now);
-                _isSourceSlow = false;
-                _commands.Clear();
-                Request(_source);
-            }
-        }
-    }
-
     internal DropReason Receive(PeerReport peer, ulong first, ReadOnlySpan<byte> records)
     {
         if (peer != _source || first != _next)
@@ -106,31 +107,86 @@ internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks
         if (reason != DropReason.None || !consensus.CanCommit)
         {
             // The peer is not asked again before its next status.
-            (_source, peer.LastIndex) = (null, 0);
-        }
-        else if (_next <= Last || _next > peer.LastIndex || (Last > before && shard.Now - _startedNs >= _sliceNs))
-        {
-            _source = null;
-            Start();
-        }
-        else
-        {
-            Request(peer);
+            peer.LastIndex = 0;
+            Drop(_hasFailed);
+            return reason;
         }
 
+        _path.RecordRoundTrip(shard.Paths.RoundTripNs(peer.Replica));
+        _path.Delivered(records.Length, shard.Now);
+        _receivedBytes = peer.ReadsReports ? _receivedBytes + (ulong)records.Length : _credit.Bytes;
+        (_replyDueNs, _blockDueNs) = (shard.Now, Last > before ? long.Min(shard.Now, _turnEndNs) : _blockDueNs);
+        Continue(peer);
         return reason;
     }
+
+    /// <summary>Asks the next peer that claims to be ahead, unless there is a source.</summary>
+    private void Start()
+    {
+        for (int i = 0; i < links.Peers.Count && _source is null && consensus.CanCommit; i++)
+        {
+            _cursor = (_cursor + 1) % links.Peers.Count;
+            if (links.Peers[_cursor] is { } peer && CanServe(peer))
+            {
+                (_source, _path, consensus.IsImporting) = (peer, new PeerPath(peer.Replica), true);
+                (_next, _lastAtStart, _receivedBytes) = (Last + 1, Last, 0);
+                _credit = new SyncCredit(ulong.Max(_credit.Stream + 1, (ulong)shard.WallNs), peer.LastIndex, 0);
+                _turnEndNs = shard.Now + ((_sliceNs + (PathsPerTurn * consensus.Core.PathNs)) << _doublings);
+                _blockDueNs = shard.Now;
+                _commands.Clear();
+                Continue(peer);
+            }
+        }
+    }
+
+    /// <summary>Ends the source's turn, or gives it as much credit as the path and the disk allow.</summary>
+    private void Continue(PeerReport source)
+    {
+        bool isOver = shard.Now >= _turnEndNs && Last > _lastAtStart;
+        if (_next > _credit.Last || Last >= _credit.Last || (!IsReplyDue && (isOver || _next <= Last)))
+        {
+            _doublings = isOver ? int.Min(_doublings + 1, DoublingsMax) : 0;
+            Drop(_hasFailed);
+            Start();
+            return;
+        }
+
+        long free = ledger.FreeBytes - (2 * SyncServer.ReplyBytesMax);
+        ulong bytes = _receivedBytes + (ulong)long.Clamp(free, 0, _path.TransferWindow(WindowBytesMin, int.MaxValue));
+        if (!IsReplyDue)
+        {
+            _blockDueNs += shard.Now - long.Max(_replyDueNs, _blockDueNs);
+            _replyDueNs = shard.Now;
+        }
+
+        if (!isOver && bytes > _credit.Bytes && (source.ReadsReports || !IsReplyDue))
+        {
+            Span<byte> body = stackalloc byte[SyncCredit.Size];
+            (_credit = _credit with { Bytes = bytes }).Write(body);
+            _ = links.Send(source.Replica, MessageType.HotStuffSyncRequest, _next, body);
+        }
+    }
+
+    /// <summary>A source whose replies are still arriving gets the time that a thin link needs.</summary>
+    private bool IsOverdue(PeerReport source)
+    {
+        long sliceNs = _sliceNs + (2 * consensus.Core.PathNs);
+        long nowNs = shard.Now - (source.Delivery.IsReceiving ? consensus.Core.TransferNsMax : 0);
+        return nowNs - _replyDueNs >= sliceNs || nowNs - _blockDueNs >= SlicesPerBlock * sliceNs;
+    }
+
+    private void Drop(bool hasFailed) => (_source, _hasFailed, consensus.IsImporting) = (null, hasFailed, false);
 
     /// <summary>A peer's status overtakes the proposals that would bring this replica up to date.</summary>
     private bool MayBeInFlight()
     {
-        (ulong highest, bool isReceiving) = (0, false);
+        ulong highest = 0;
         foreach (PeerReport peer in links.Peers)
         {
             highest = ulong.Max(highest, peer.LastIndex);
-            isReceiving |= consensus.IsReceivingFrom(peer.Replica);
         }
 
+        bool isReceiving = consensus.IsReceivingFrom(consensus.Core.Leader);
         _awaited = Last >= _awaited.Index ? (highest, shard.Now) : _awaited;
         long waitedNs = shard.Now - _awaited.SinceNs;
         return waitedNs < 2 * consensus.Core.PathNs || (isReceiving && waitedNs < consensus.Core.TransferNsMax);
@@ -150,12 +206,6 @@ internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks
 
     private bool CanServe(PeerReport peer) =>
         peer.ValidUntilNs > shard.Now && peer.LastIndex > Last && peer.Trimmed <= Last;
-
-    private void Request(PeerReport peer)
-    {
-        _requestedNs = shard.Now;
-        links.Send(peer.Replica, MessageType.HotStuffSyncRequest, _next, default);
-    }
 
     private DropReason Import(ReadOnlySpan<byte> records)
     {

@@ -37,6 +37,8 @@ internal sealed class Consensus : IHotStuffHost
 
     public bool CanCommit => _ledger.CanAppend && !_writes.IsBacklogged && JoiningKeys is null;
 
+    public bool IsImporting { get; set; }
+
     public long TransferNs => _pace.TransferNs;
 
     /// <summary>The recent keys, until a snapshot that they vouch for is installed. No block is accepted before that,
@@ -202,6 +204,7 @@ internal sealed class Consensus : IHotStuffHost
             BaseTimeoutNs = (options.BaseTimeout ?? _shard.Options.ElectionMin).Ticks * 100,
             MaxClockSkewNs = options.MaxClockSkew.Ticks * 100,
             RoundsPerLeader = options.RoundsPerLeader,
+            BatchWaitNsMax = _shard.ProposalTimeoutNs,
         };
         Core = new HotStuffCore(
             settings,

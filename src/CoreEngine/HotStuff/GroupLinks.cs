@@ -44,7 +44,8 @@ internal sealed class GroupLinks(
     internal bool IsUpAndVoting(uint replica) => replica == shard.Replica ? isVoting()
         : Find(replica) is { IsVoting: true } peer && peer.ValidUntilNs > shard.Now;
 
-    internal void Send(uint to, MessageType type, ulong index, ReadOnlySpan<byte> body, ulong epoch = 0)
+    /// <returns>Whether the transport accepted the frame.</returns>
+    internal bool Send(uint to, MessageType type, ulong index, ReadOnlySpan<byte> body, ulong epoch = 0)
     {
         PeerDelivery? delivery = IsMarked(type) ? Find(to)?.Delivery : null;
         ulong mark = delivery is null ? 0 : delivery.Sent + (ulong)body.Length;
@@ -55,14 +56,14 @@ internal sealed class GroupLinks(
 
         // Each type keeps to one lane, so that proposals and batches arrive in order.
         var header = new FrameHeader((byte)type, 0, group.Id, shard.Replica, to, epoch, index, settings);
-        if (shard.TrySend(IsMarked(type) || body.Length > ControlBytesMax ? Lane.Bulk : Lane.Control, header, body))
-        {
-            delivery?.Sent = mark;
-        }
-        else
+        if (!shard.TrySend(IsMarked(type) || body.Length > ControlBytesMax ? Lane.Bulk : Lane.Control, header, body))
         {
             delivery?.LostNs = shard.Now;
+            return false;
         }
+
+        delivery?.RecordSent(mark);
+        return true;
     }
 
     /// <summary>Records a frame's mark, and reports a loss at once.</summary>
@@ -92,8 +93,9 @@ internal sealed class GroupLinks(
     {
         foreach (PeerReport peer in Peers)
         {
-            if (peer.Delivery is { IsSending: true, Sent: > 0 and ulong mark } && peer.ValidUntilNs > shard.Now)
+            if (peer.ValidUntilNs > shard.Now && peer.Delivery.TakeProbe())
             {
+                ulong mark = peer.Delivery.Sent;
                 const byte Type = (byte)MessageType.HotStuffStatus;
                 var header = new FrameHeader(Type, 0, group.Id, shard.Replica, peer.Replica, 0, mark, settings);
                 _ = shard.TrySend(Lane.Bulk, header, default);
@@ -138,7 +140,7 @@ internal sealed class GroupLinks(
         PeerReport? peer = Find(header.From);
         if (peer is null && Peers.Count < 2 * Limits.ReplicasMax)
         {
-            Peers.Add(peer = new PeerReport(header.From, shard.Now));
+            Peers.Add(peer = new PeerReport(shard, header.From));
         }
 
         if (header.Correlation != settings && peer is { IsMismatchLogged: false })
@@ -159,7 +161,7 @@ internal sealed class GroupLinks(
     {
         if (body.Length == sizeof(ulong) + PeerDelivery.ReportBytes)
         {
-            peer.Delivery.ReadReport(body[sizeof(ulong)..], shard.Now);
+            peer.Delivery.ReadReport(body[sizeof(ulong)..]);
         }
         else if (body.Length != sizeof(ulong))
         {
@@ -206,7 +208,7 @@ internal sealed class GroupLinks(
             BinaryPrimitives.WriteUInt64LittleEndian(body, group.Suffix.BaseIndex);
             ulong wallMs = (ulong)long.Max(shard.WallNs / NsPerMs, 1);
             ulong flags = (isVoting() ? 0 : NotVotingFlag) | (shard.IsLogFull ? FullFlag : 0) | ReadsReportsFlag;
-            Send(replica, MessageType.HotStuffStatus, LastIndexFor(replica), body, (wallMs << FlagBits) | flags);
+            _ = Send(replica, MessageType.HotStuffStatus, LastIndexFor(replica), body, (wallMs << FlagBits) | flags);
         }
     }
 
@@ -245,11 +247,11 @@ internal sealed class GroupLinks(
 }
 
 /// <summary>What a connected peer claims to have, and what it has requested.</summary>
-internal sealed class PeerReport(uint replica, long nowNs)
+internal sealed class PeerReport(ShardContext shard, uint replica)
 {
     internal uint Replica => replica;
 
-    internal PeerDelivery Delivery { get; } = new(nowNs);
+    internal PeerDelivery Delivery { get; } = new(shard, replica);
 
     /// <summary>It accepts a status with a delivery report. A replica of 0.3.0 does not.</summary>
     internal bool ReadsReports { get; set; }
@@ -274,9 +276,5 @@ internal sealed class PeerReport(uint replica, long nowNs)
 
     internal bool IsMismatchLogged { get; set; }
 
-    /// <summary>The first entry that the peer is waiting for, or 0.</summary>
-    internal ulong Requested { get; set; }
-
-    /// <summary>The earliest time at which its next request is served.</summary>
-    internal long NextServiceNs { get; set; }
+    internal SyncStream Served { get; } = new();
 }

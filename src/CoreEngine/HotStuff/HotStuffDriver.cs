@@ -41,7 +41,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         Reconfigurations = new Reconfigurations(loop, group, this);
         Reserve = new LogReserve(loop.Shard, group.Context, this, loop.Proposals.RingMemory);
         Consensus = new Consensus(loop.Shard, group, recovered.Votes, this, _dropped);
-        CatchUp = new CatchUp(loop.Shard, group.Context, Links, Consensus);
+        CatchUp = new CatchUp(loop.Shard, group.Context, Links, Consensus, Ledger);
         SyncServer = new SyncServer(loop.Shard, group, Links);
         Health = new MemberHealth(group.Context, Links, Evidence);
         Probe = new LeaderProbe(group.Context, Links, Consensus, Batches);
@@ -334,25 +334,14 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     private DropReason Dispatch(PeerReport peer, in FrameHeader header, ReadOnlySpan<byte> body) =>
         (MessageType)header.Type switch
         {
-            MessageType.HotStuffStatus => ReceiveStatus(peer, header, body),
-            MessageType.HotStuffSyncRequest => SyncServer.Request(peer, header.Sequence),
+            MessageType.HotStuffStatus => Links.ReadStatus(peer, header, body),
+            MessageType.HotStuffSyncRequest => SyncServer.Request(peer, header.Sequence, body),
             MessageType.HotStuffSyncReply => CatchUp.Receive(peer, header.Sequence, body),
             MessageType.HotStuffBatch => _rejected.ReceiveBatch(header, body),
             MessageType.HotStuffRejection => _rejected.ReceiveRejection(header, body),
             MessageType.HotStuffKeyQuery or MessageType.HotStuffKeyReply => ReceiveKey(header, body),
             _ => Consensus.Receive(header, body),
         };
-
-    private DropReason ReceiveStatus(PeerReport peer, in FrameHeader header, ReadOnlySpan<byte> body)
-    {
-        DropReason reason = Links.ReadStatus(peer, header, body);
-        if (peer.Replica == Consensus.Core.Leader)
-        {
-            Pace.Observe(peer.Delivery.Claim.IsBusy);
-        }
-
-        return reason;
-    }
 
     private DropReason ReceiveKey(in FrameHeader header, ReadOnlySpan<byte> body)
     {
@@ -367,7 +356,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             return Reconfigurations.Readiness?.Receive(header.From, key, header.Sequence) ?? DropReason.Stale;
         }
 
-        Links.Send(header.From, MessageType.HotStuffKeyReply, (ulong)Consensus.StateOf(key), body);
+        _ = Links.Send(header.From, MessageType.HotStuffKeyReply, (ulong)Consensus.StateOf(key), body);
         return DropReason.None;
     }
 }

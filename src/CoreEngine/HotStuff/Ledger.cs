@@ -26,7 +26,10 @@ internal sealed class Ledger(GroupContext group, LogWrites writes, LedgerState s
 
     internal LedgerState State { get; private set; } = state;
 
-    internal bool CanAppend => group.Suffix.BytesAfter(group.Frontiers.Durable) < UnwrittenBytesMax;
+    internal bool CanAppend => FreeBytes > 0;
+
+    /// <summary>How many more bytes may wait for the disk.</summary>
+    internal long FreeBytes => UnwrittenBytesMax - group.Suffix.BytesAfter(group.Frontiers.Durable);
 
     /// <returns>False if the block ends the epoch.</returns>
     internal bool Append(in CommittedBlock block, OwnBatches own)

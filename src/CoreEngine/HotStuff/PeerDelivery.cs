@@ -1,12 +1,14 @@
 using System;
 using System.Buffers.Binary;
+using CoreEngine.Context;
 
 namespace CoreEngine.HotStuff;
 
 /// <summary>Tracks whether the blocks and batches exchanged with one peer are in flight, delivered or lost.</summary>
 /// <remarks>Each such frame carries a mark: the bytes sent up to its end. The receiver counts the gaps, and both sides
-/// report in their status: <c>u64 sent | u64 received | u64 gaps | u64 disk ns | u64 round ns | u64 busy</c>.</remarks>
-internal sealed class PeerDelivery(long nowNs)
+/// report in their status: <c>u64 sent | u64 received | u64 gaps | u64 arrivals | u64 disk ns | u64 busy</c>.
+/// "Arrivals" also changes with each part of a frame, which tells a slow link from a stalled one.</remarks>
+internal sealed class PeerDelivery(ShardContext shard, uint replica)
 {
     internal const int ReportBytes = 6 * sizeof(ulong);
 
@@ -18,27 +20,46 @@ internal sealed class PeerDelivery(long nowNs)
     private ulong _announced;
     private ulong _gaps;
     private ulong _reportedGaps;
+    private long _probeAtNs;
+
+    /// <summary>The count of arrivals here and at the peer, and when each last changed.</summary>
+    private (ulong Count, long SinceNs) _arrivals;
+    private (ulong Count, long SinceNs) _reportedArrivals;
 
     /// <summary>The peer sends reports. A replica of 0.3.0 does not, so anything sent to it may be lost.</summary>
     internal bool IsTracked { get; private set; }
 
     /// <summary>The mark of the last frame sent.</summary>
-    internal ulong Sent { get; set; }
+    internal ulong Sent { get; private set; }
 
     /// <summary>When a frame to the peer was last found lost.</summary>
-    internal long LostNs { get; set; } = nowNs;
+    internal long LostNs { get; set; } = shard.Now;
 
-    internal bool IsSending => IsTracked && _acknowledged != Sent;
+    /// <summary>The peer's status has overtaken frames that are still arriving on the bulk connection.</summary>
+    internal bool IsReceiving => _announced > _received && shard.Now - _arrivals.SinceNs < PauseNsMax;
 
-    /// <summary>The peer's status has overtaken frames on the bulk connection.</summary>
-    internal bool IsReceiving => _announced > _received;
-
-    internal bool IsBusy => IsTracked
-        && (Sent - ulong.Min(_acknowledged, Sent) >= BusyBytesMin
-            || _announced - ulong.Min(_received, _announced) >= BusyBytesMin);
+    /// <summary>Large frames are arriving at the peer.</summary>
+    internal bool IsSending => IsTracked && Sent - ulong.Min(_acknowledged, Sent) >= BusyBytesMin
+        && shard.Now - _reportedArrivals.SinceNs < PauseNsMax;
 
     /// <summary>What the peer says about itself.</summary>
     internal Pace Claim { get; private set; }
+
+    /// <summary>A connection that works pauses no longer, even while its window opens or after a lost packet.</summary>
+    private long PauseNsMax => ShardContext.Nanoseconds(shard.Options.ElectionMin)
+        + (2 * long.Min(shard.Paths.RoundTripNs(replica), Pace.DelayNsMax));
+
+    /// <summary>Records a frame that the transport has accepted.</summary>
+    internal void RecordSent(ulong mark) =>
+        (_probeAtNs, Sent) = (_acknowledged == Sent ? shard.Now + PauseNsMax : _probeAtNs, mark);
+
+    /// <summary>Whether to probe now, because frames have stayed unacknowledged.</summary>
+    internal bool TakeProbe()
+    {
+        bool isDue = IsTracked && _acknowledged != Sent && Sent > 0 && shard.Now >= _probeAtNs;
+        _probeAtNs = isDue ? shard.Now + PauseNsMax : _probeAtNs;
+        return isDue;
+    }
 
     /// <summary>Records a frame, or a probe with a length of 0.</summary>
     /// <returns>False if frames before it are missing.</returns>
@@ -54,34 +75,42 @@ internal sealed class PeerDelivery(long nowNs)
 
     internal void WriteReport(Span<byte> target, in Pace own)
     {
+        Note(ref _arrivals, unchecked(shard.Transport.BulkBytesFrom(replica) + _received));
         BinaryPrimitives.WriteUInt64LittleEndian(target, Sent);
         BinaryPrimitives.WriteUInt64LittleEndian(target[8..], _received);
         BinaryPrimitives.WriteUInt64LittleEndian(target[16..], _gaps);
-        BinaryPrimitives.WriteInt64LittleEndian(target[24..], own.DiskNs);
-        BinaryPrimitives.WriteInt64LittleEndian(target[32..], own.RoundNs);
-        BinaryPrimitives.WriteInt64LittleEndian(target[40..], own.IsBusy ? 1 : 0);
+        BinaryPrimitives.WriteUInt64LittleEndian(target[24..], _arrivals.Count);
+        BinaryPrimitives.WriteInt64LittleEndian(target[32..], own.DiskNs);
+        BinaryPrimitives.WriteInt64LittleEndian(target[40..], own.IsSending ? 1 : 0);
     }
 
-    internal void ReadReport(ReadOnlySpan<byte> source, long nowNs)
+    internal void ReadReport(ReadOnlySpan<byte> source)
     {
+        ulong acknowledged = BinaryPrimitives.ReadUInt64LittleEndian(source[8..]);
+        if (acknowledged > _acknowledged && acknowledged <= Sent)
+        {
+            shard.Paths.Delivered(replica, (long)(acknowledged - _acknowledged), shard.Now);
+            _probeAtNs = shard.Now + PauseNsMax;
+        }
+
         ulong gaps = BinaryPrimitives.ReadUInt64LittleEndian(source[16..]);
-        LostNs = gaps == _reportedGaps ? LostNs : nowNs;
-        (IsTracked, _reportedGaps) = (true, gaps);
+        LostNs = gaps == _reportedGaps ? LostNs : shard.Now;
+        (IsTracked, _reportedGaps, _acknowledged) = (true, gaps, acknowledged);
         _announced = BinaryPrimitives.ReadUInt64LittleEndian(source);
-        _acknowledged = BinaryPrimitives.ReadUInt64LittleEndian(source[8..]);
+        Note(ref _reportedArrivals, BinaryPrimitives.ReadUInt64LittleEndian(source[24..]));
         Claim = new Pace(
-            long.Clamp(BinaryPrimitives.ReadInt64LittleEndian(source[24..]), 0, Pace.RoundNsMax),
-            long.Clamp(BinaryPrimitives.ReadInt64LittleEndian(source[32..]), 0, Pace.RoundNsMax),
-            source[40] != 0);
+            long.Clamp(BinaryPrimitives.ReadInt64LittleEndian(source[32..]), 0, 2 * Pace.DelayNsMax), source[40] != 0);
     }
+
+    private void Note(ref (ulong Count, long SinceNs) arrivals, ulong count) =>
+        arrivals = count == arrivals.Count ? arrivals : (count, shard.Now);
 }
 
 /// <summary>How fast a replica can take part in a round.</summary>
 /// <param name="DiskNs">How long a write to its log takes.</param>
-/// <param name="RoundNs">How long it would wait for a quorum's votes on a small block.</param>
-/// <param name="IsBusy">Large frames to or from it are in flight.</param>
-internal readonly record struct Pace(long DiskNs, long RoundNs, bool IsBusy)
+/// <param name="IsSending">Its large frames are arriving at some member.</param>
+internal readonly record struct Pace(long DiskNs, bool IsSending)
 {
-    /// <summary>No measurement or claim counts for more, which bounds what a liar gains.</summary>
-    internal const long RoundNsMax = 1_000_000_000;
+    /// <summary>One member's round trip counts for no more, which bounds what a liar gains.</summary>
+    internal const long DelayNsMax = 500_000_000;
 }

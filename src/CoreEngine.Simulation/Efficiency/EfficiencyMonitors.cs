@@ -21,6 +21,10 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
         : cluster.Running.Max(id => cluster.Raft[id].Loop!.Groups.ToArray()
             .Sum(static group => group.Options.IsLocal ? 0 : (long)group.View.Read().Status.Term));
 
+    internal bool IsStallReported => cluster.Running.Any(id =>
+        Diagnostics.StallExplainer.Explain(cluster.GroupOf(id).Runtime.Context, cluster.Now).Failing
+            != ProgressCondition.None);
+
     /// <summary>Without a fault there is no election, and every call succeeds.</summary>
     /// <param name="isOverloaded">The load is more than a queue holds or the links carry in time.</param>
     internal void StableLeader(long termsBefore, bool isOverloaded)
@@ -92,11 +96,9 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
         $"ms for a write {(call.StartNs - faultNs) / Millisecond} ms after the fault; {call}");
 
     /// <summary>A group that has work and does not commit says so, in its status and in the log.</summary>
-    internal void HonestStatus(long sinceNs)
+    /// <param name="isReported">A status has named a cause since then. It stops once a successor is elected.</param>
+    internal void HonestStatus(long sinceNs, bool isReported)
     {
-        bool isReported = cluster.Running.Any(id =>
-            Diagnostics.StallExplainer.Explain(cluster.GroupOf(id).Runtime.Context, cluster.Now).Failing
-                != ProgressCondition.None);
         bool isLogged = cluster.Log.Exists(line => line.TimeNs >= sinceNs);
         string silent = isReported ? "log" : "status";
         Require(

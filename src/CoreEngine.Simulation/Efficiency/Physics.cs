@@ -44,7 +44,14 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
         uint source = SourceFor(caller);
         double quorum = -OfQuorum(source, peer => -Math.Min(WindowRate(source, peer), DiskRate(peer)));
         double shared = Math.Min(Uplink(source) / (conditions.Replicas - 1), DiskRate(source));
-        shared = conditions.Kind == Replicated.HotStuff ? Math.Min(shared, BlockRate()) : shared;
+        shared = conditions.Kind switch
+        {
+            Replicated.HotStuff => Math.Min(shared, BlockRate()),
+
+            // Callers that wait for each other's batch are written here first, and only then elsewhere.
+            Replicated.Document => 1 / ((1 / Math.Min(quorum, shared)) + (1 / DiskRate(source))),
+            _ => shared,
+        };
         return Math.Min(Math.Min(quorum, shared), Math.Min(Uplink(caller), WindowRate(caller, source)));
     });
 
@@ -78,9 +85,9 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
         double Round(int rounds, double bytes) => Math.Max(
             Disk(source, bytes), OfQuorum(source, peer => (rounds * RoundTrip(source, peer)) + Disk(peer, bytes)));
 
-        // A small write waits for one in flight: another group's, or that of HotStuff's last committed entries.
-        bool isShared = conditions is { Kind: Replicated.Raft } and ({ Groups: > 1 } or { HasDocument: true });
-        double wait = (isShared && !load.IsRead) || conditions.Kind == Replicated.HotStuff ? Round(0, 0) : 0;
+        // A small write waits for one of another group that is in flight, and a block for the round in progress.
+        bool isShared = conditions is { Groups: > 1 } or { HasDocument: true } && !load.IsRead;
+        double wait = conditions.Kind == Replicated.HotStuff ? Round(1, 0) : isShared ? Round(0, 0) : 0;
         return forward + send + wait + conditions.Kind switch
         {
             // A block, and then the child whose certificate commits it.

@@ -206,7 +206,7 @@ internal sealed class TrialRun
         // Whoever leads next, its quorum may be the slowest replicas.
         double step = Physics.StepSeconds;
         double loaded = _cluster.Ids.Max(id => new Physics(_cluster.Conditions, _load, id).LoadedSeconds);
-        (long faultNs, List<Call> probes, bool isAsked) = (_cluster.Now, [], false);
+        (long faultNs, long reportedNs, List<Call> probes, bool isAsked) = (_cluster.Now, 0, [], false);
         int rate = _fault == TrialFault.LeaderDiskThrottled ? 4 * ThrottledBytesPerSecond : FaultBytesPerSecond;
         int pauseMs = (int)(2000L * _load.Callers * _load.Bytes / rate);
         _callers.Start(_load with { PauseMs = int.Max(int.Max(_load.PauseMs, pauseMs), 500) });
@@ -215,17 +215,18 @@ internal sealed class TrialRun
             _callers.RunFor(ProbePeriodNs);
 
             // Callers at a faulty leader stay there while it leads: forwarded writes could hide that theirs are stuck.
-            // In HotStuff they cannot be helped, because a batch needs its origin's disk and bulk connections.
+            // Only Raft can help them: a batch or a document's change needs its origin's disk and bulk connections.
             bool isDue = _cluster.Now - faultNs >= Ns(detectionSeconds + (8 * step));
             bool stays = _load.At == _cluster.Leader && _load.At != 0 && _cluster.IsRunning(_load.At)
-                && _cluster.HotStuff is null;
+                && _cluster.Conditions.Kind == Replicated.Raft;
             Call probe = _callers.Write(stays ? _load.At : healthy);
             probes.AddRange(isDue ? [probe] : []);
             long quietSinceNs = long.Max(faultNs, _callers.LastDoneNs);
+            reportedNs = _monitors.IsStallReported ? _cluster.Now : reportedNs;
             if (!isAsked && _cluster.Now - quietSinceNs >= Ns(5 + (4 * step) + loaded))
             {
                 isAsked = true;
-                _monitors.HonestStatus(quietSinceNs);
+                _monitors.HonestStatus(quietSinceNs, isReported: reportedNs > quietSinceNs);
             }
         }
 

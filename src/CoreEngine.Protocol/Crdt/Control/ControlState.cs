@@ -42,6 +42,9 @@ internal sealed class ControlState
     /// <summary>The epoch of the last recorded configuration; 0 before the first. Never decreases.</summary>
     internal ulong Epoch { get; private set; }
 
+    /// <summary>Rises when the members change or one gets an actor; 0 until there are members.</summary>
+    internal ulong MembersVersion => Epoch == 0 ? 0 : Epoch + (ulong)Actors.Count;
+
     internal ReadOnlySpan<ControlMember> Members => _members;
 
     /// <summary>The actors, shared by all documents. Every live actor belongs to a current member.</summary>

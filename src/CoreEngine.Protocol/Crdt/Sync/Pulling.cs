@@ -197,8 +197,7 @@ internal static class Pulling
             // A reply may be overdue on a slow link, but then the peer is still heard.
             bool isServing = other.ServedByNs != 0 && other.Known[actor] > sync.Proposed[actor]
                 && sync.NowNs < long.Max(other.ServedByNs, other.HeardNs + (2 * sync.Options.PullNs));
-            bool isFlowing = other.Flow.Actor == actor && sync.NowNs < other.Flow.UntilNs;
-            if (other != peer && other.IsUp && (isServing || isFlowing))
+            if (other != peer && other.IsUp && (isServing || (other.Actor == actor && MayPush(sync, other))))
             {
                 return true;
             }
@@ -206,4 +205,9 @@ internal static class Pulling
 
         return false;
     }
+
+    /// <summary>Events come from their writer, unless it has pushed none for longer than a thin link explains.
+    /// </summary>
+    private static bool MayPush(SyncState sync, SyncPeer writer) =>
+        sync.NowNs - (writer.AwaitedNs ??= sync.NowNs) < sync.Options.PushPauseNsMax;
 }

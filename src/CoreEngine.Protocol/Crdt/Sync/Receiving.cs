@@ -38,6 +38,7 @@ internal static class Receiving
         }
 
         peer.OwesAcknowledgement = true;
+        peer.AwaitedNs = interval.Actor == peer.Actor ? null : peer.AwaitedNs;
         if (interval.Last <= sync.Proposed[interval.Actor])
         {
             // The sender may have missed our acknowledgement.
@@ -56,7 +57,6 @@ internal static class Receiving
         }
         else
         {
-            peer.Flow = (interval.Actor, sync.NowNs + sync.Options.PullNs);
             TakeEarly(sync);
         }
     }

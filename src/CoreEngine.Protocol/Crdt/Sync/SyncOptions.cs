@@ -34,6 +34,9 @@ internal sealed class SyncOptions
     /// <summary>The delay before pulling events that a peer has, because they are usually already in flight.</summary>
     internal long PullDelayNs { get; init; } = 50 * NsPerMs;
 
+    /// <summary>How long a connected writer may push nothing before its events are pulled from others.</summary>
+    internal long PushPauseNsMax { get; init; } = 3000 * NsPerMs;
+
     /// <summary>The timeout of a pull or transfer request.</summary>
     internal long PullNs { get; init; } = 1000 * NsPerMs;
 

@@ -105,8 +105,11 @@ internal sealed class SyncPeer(uint id)
     /// <summary>The rate at which it delivers a state.</summary>
     internal PeerPath FetchPath { get; } = new(id);
 
-    /// <summary>The actor whose events it last delivered in order, and until when more are expected.</summary>
-    internal (int Actor, long UntilNs) Flow { get; set; }
+    /// <summary>The actor whose events it pushes; 0 if unknown.</summary>
+    internal int Actor { get; set; }
+
+    /// <summary>When an event of that actor was first found missing since its last push, or null.</summary>
+    internal long? AwaitedNs { get; set; }
 
     /// <summary>When its last message arrived.</summary>
     internal long HeardNs { get; set; }

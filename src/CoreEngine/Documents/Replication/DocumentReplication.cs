@@ -53,7 +53,7 @@ internal sealed class DocumentReplication : ISyncPort
     private bool _isShared;
 
     /// <summary>The control group's membership epoch that the peer list reflects; 0 before the first.</summary>
-    private ulong _membersEpoch;
+    private ulong _membersVersion;
 
     private (RejectReason Reason, long UntilNs) _warned;
 
@@ -165,7 +165,7 @@ internal sealed class DocumentReplication : ISyncPort
             return false;
         }
 
-        if (!_isShared || ControlMachine.State.Epoch != _membersEpoch)
+        if (!_isShared || ControlMachine.State.MembersVersion != _membersVersion)
         {
             FollowControl();
         }
@@ -240,27 +240,27 @@ internal sealed class DocumentReplication : ISyncPort
     /// </summary>
     private void FollowMembers(ControlState control)
     {
-        if (control.Epoch == _membersEpoch)
+        if (control.MembersVersion == _membersVersion)
         {
             return;
         }
 
-        _membersEpoch = control.Epoch;
-        ReadOnlySpan<ControlMember> members = control.Members;
-        for (int i = _sync.Peers.Count - 1; i >= 0; i--)
-        {
-            uint peer = _sync.Peers[i].Id;
-            if (!IsAmong(members, peer))
-            {
-                _sync.Remove(peer);
-            }
-        }
-
-        foreach (ControlMember member in members)
+        _membersVersion = control.MembersVersion;
+        foreach (ControlMember member in control.Members)
         {
             if (member.Replica != _loop.Shard.Replica && !_sync.IsMember(member.Replica))
             {
                 Add(member.Replica);
+            }
+        }
+
+        for (int i = _sync.Peers.Count - 1; i >= 0; i--)
+        {
+            SyncPeer peer = _sync.Peers[i];
+            peer.Actor = control.Actors.LiveOf(peer.Id);
+            if (!IsAmong(control.Members, peer.Id))
+            {
+                _sync.Remove(peer.Id);
             }
         }
 

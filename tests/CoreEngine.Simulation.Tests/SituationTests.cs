@@ -15,6 +15,8 @@ public sealed class SituationTests(ITestOutputHelper output)
     private const int Megabyte = 1024 * 1024;
 
     private static readonly Conditions Raft = new();
+    private static readonly Conditions HotStuff = new() { Kind = Replicated.HotStuff, Replicas = 4 };
+    private static readonly Conditions Document = new() { Kind = Replicated.Document };
 
     [Fact]
     public void IdleRegions_KeepTheirLeader() => Run(Raft with { RoundTripsMs = [70] }, new());
@@ -76,6 +78,43 @@ public sealed class SituationTests(ITestOutputHelper output)
     [Fact]
     public void ASecondGroup_LeavesTheWindowToTheFirst() =>
         Run(Raft with { RoundTripsMs = [250], Groups = 2, HasDocument = true }, new(60, Large));
+
+    [Fact]
+    public void ALeaderWhoseBulkConnectionsStall_HandsOver() => Run(Raft, new(1), LeaderBulkStalls);
+
+    [Fact]
+    public void AWriteBehindOtherGroupsWrites_IsNoStalledDisk() => Run(
+        Raft with { RoundTripsMs = [40], DisksMBps = [1.7, 1, 1.7], HasDocument = true, Groups = 3 },
+        new(2, 500_000, At: 0));
+
+    [Fact]
+    public void ASnapshotForAFarRegion_FillsTheLink() =>
+        Run(Raft with { RoundTripsMs = [10, 250, 250], SnapshotBytes = 48 * Megabyte }, new(1), FollowerRestarts);
+
+    [Fact]
+    public void HotStuffOnAThinLink_SendsBlocksOnce() => Run(HotStuff with { UplinksMbit = [5] }, new(1, 4 * Large, 2));
+
+    [Fact]
+    public void HotStuffBetweenContinents_KeepsItsLeader() => Run(HotStuff with { RoundTripsMs = [300] }, new(1));
+
+    [Fact]
+    public void HotStuffInAFarRegion_CatchesUpAtTheRateOfTheLink() =>
+        Run(HotStuff with { RoundTripsMs = [150] }, new(4, 4 * Large, At: 0), FollowerRestarts);
+
+    [Theory]
+    [InlineData((int)LeaderDiskHangs)]
+    [InlineData((int)LeaderDiskThrottled)]
+    [InlineData((int)LeaderBulkStalls)]
+    public void AHotStuffLeaderThatCannotCommit_IsReplaced(int fault) =>
+        Run(HotStuff, new(16, Large, At: 3), (TrialFault)fault);
+
+    [Fact]
+    public void ADocumentOnAThinLink_IsSentOnce() =>
+        Run(Document with { UplinksMbit = [5], RoundTripsMs = [60] }, new(8, Large), CatchUpBreaks);
+
+    [Fact]
+    public void ADocumentInAFarRegion_IsSentOnlyByItsWriters() =>
+        Run(Document with { Replicas = 5, RoundTripsMs = [250] }, new(4, 4 * Large, At: 0), FollowerRestarts);
 
     [Fact]
     public void ADrawnSeed_IsOneRun()

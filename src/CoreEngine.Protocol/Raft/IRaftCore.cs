@@ -38,6 +38,10 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     /// <summary>Reports, before a heartbeat, whether bulk bytes have arrived from its sender since the last.</summary>
     void ReportReceiving(bool isReceiving);
 
+    /// <summary>Reports when the shard's log last completed a write. One that waits behind other groups' writes shows
+    /// a busy disk, not a stalled one.</summary>
+    void ReportLogProgress(long monotonicNs);
+
     /// <inheritdoc cref="FollowerAppend.ReportOverdue"/>
     void ReportOverdue(Outputs outputs);
 

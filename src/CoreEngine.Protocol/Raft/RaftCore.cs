@@ -116,6 +116,10 @@ internal sealed class RaftCore : IRaftCore
     public void ReportReceiving(bool isReceiving) => _state.Stall.IsReceiving = isReceiving;
 
     /// <inheritdoc/>
+    public void ReportLogProgress(long monotonicNs) =>
+        _state.DiskProgressNs = long.Max(_state.DiskProgressNs, monotonicNs);
+
+    /// <inheritdoc/>
     public void ReportOverdue(Outputs outputs) => FollowerAppend.ReportOverdue(_state, outputs);
 
     /// <inheritdoc/>

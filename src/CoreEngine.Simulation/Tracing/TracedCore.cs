@@ -118,6 +118,8 @@ internal sealed class TracedCore : IRaftCore
 
     public void ReportReceiving(bool isReceiving) => _core.ReportReceiving(isReceiving);
 
+    public void ReportLogProgress(long monotonicNs) => _core.ReportLogProgress(monotonicNs);
+
     public void ReportOverdue(Outputs outputs)
     {
         Before();

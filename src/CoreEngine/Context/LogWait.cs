@@ -13,10 +13,14 @@ internal sealed class LogWait(ShardContext shard)
     /// <summary>Any thread. Since when writes have been in flight with none completing; 0 if there are none.</summary>
     internal long SinceNs => Volatile.Read(ref _sinceNs);
 
+    /// <summary>When a write last completed.</summary>
+    internal long ProgressNs { get; private set; }
+
     /// <summary>Call it after the turn's completions. Logs each stall once.</summary>
     internal void Update()
     {
         bool waits = shard.Log.InFlight > 0;
+        ProgressNs = _durableEnd == shard.Log.DurableEnd ? ProgressNs : shard.Now;
         if (!waits || _sinceNs == 0 || _durableEnd != shard.Log.DurableEnd)
         {
             Volatile.Write(ref _sinceNs, waits ? shard.Now : 0);

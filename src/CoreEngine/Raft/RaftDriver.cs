@@ -119,6 +119,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public void BeginTurn()
     {
+        core.ReportLogProgress(loop.Shard.LogWait.ProgressNs);
         int led = loop.Schedule.LedAwake;
         bool isCrowded = led >= loop.Shard.Options.CrowdedGroups && loop.Shard.Options.QuiesceAfter > TimeSpan.Zero;
         bool isBusy = isCrowded && loop.Proposals.InLog >= loop.Shard.Options.CrowdedGroups;

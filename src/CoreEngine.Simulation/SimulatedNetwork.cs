@@ -133,7 +133,7 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
         }
     }
 
-    /// <summary>Takes a link down. On real links, the frames under way are lost with it.</summary>
+    /// <summary>Takes a link down. On real links, the frames in flight are lost with it.</summary>
     internal void Disconnect(uint a, uint b)
     {
         Real?.Close(a, b);

@@ -107,7 +107,7 @@ public sealed class SlowPathTests
     }
 
     [Theory]
-    [InlineData(300, 1, 5, 10, 400_000, 18)]
+    [InlineData(300, 1, 5, 16, 250_000, 18)]
     [InlineData(20, 500, 5, 100, 40_000, 18)]
     [InlineData(150, 1, 10_000, 600, 50_000, 5)]
     public void ADocument_SendsItsChangesOnce_AtTheRateOfTheLink(

@@ -105,8 +105,17 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
             queue.DueSince = state.BeginWait();
         }
 
-        return state.IsDue(ref queue.RetryAt, intervalNs)
-            && state.Elapsed(queue.DueSince, PathsPerCommit) >= state.Options.RetryNs + (PathsPerCommit * state.PathNs);
+        long dueNs = (shouldWait ? intervalNs : state.Options.RetryNs) + (PathsPerCommit * state.PathNs);
+        if (!state.IsDue(ref queue.RetryAt, intervalNs))
+        {
+            return false;
+        }
+
+        // Transfers have stopped the clock, so look again when the rest of the wait has passed.
+        long restNs = dueNs - state.Elapsed(queue.DueSince, PathsPerCommit);
+        queue.RetryAt = restNs > 0 ? state.Now + restNs : queue.RetryAt;
+        state.WakeAt(queue.RetryAt);
+        return restNs <= 0;
     }
 
     private void Retransmit(BatchQueue queue, ReadOnlySpan<byte> next, bool isOwn)

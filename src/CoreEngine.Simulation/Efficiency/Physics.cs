@@ -67,7 +67,7 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
         return (bytes / (0.7 * rate)) + (SlowStartRounds(bytes) * RoundTrip(source, member));
     });
 
-    /// <summary>The bytes that are under way to a member when its link breaks.</summary>
+    /// <summary>The bytes that are in flight to a member when its link breaks.</summary>
     internal double BytesInFlight(uint member) => SourcesOf(member).Max(source => Math.Min(
         TcpStream.WindowBytesMax, Uplink(source) * (RoundTrip(source, member) + (conditions.QueueMs / 1000.0))));
 
@@ -85,9 +85,9 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
         double Round(int rounds, double bytes) => Math.Max(
             Disk(source, bytes), OfQuorum(source, peer => (rounds * RoundTrip(source, peer)) + Disk(peer, bytes)));
 
-        // A small write waits for one of another group that is in flight, and a block for the round in progress.
+        // A small write waits for one that is in flight, and a block also for the round in progress.
         bool isShared = conditions is { Groups: > 1 } or { HasDocument: true } && !load.IsRead;
-        double wait = conditions.Kind == Replicated.HotStuff ? Round(1, 0) : isShared ? Round(0, 0) : 0;
+        double wait = conditions.Kind == Replicated.HotStuff ? Round(0, 0) + Round(1, 0) : isShared ? Round(0, 0) : 0;
         return forward + send + wait + conditions.Kind switch
         {
             // A block, and then the child whose certificate commits it.

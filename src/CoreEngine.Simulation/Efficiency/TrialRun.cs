@@ -278,7 +278,7 @@ internal sealed class TrialRun
         _monitors.UseOfLink(member, lackedBytes, physics, _cluster.Now - startNs, breaks);
         _ = _cluster.TryRunUntil(() => links.IsDrained, 60 * Second);
 
-        // A probe of the member's log is one full frame, and a break also loses what was under way.
+        // A probe of the member's log is one full frame, and a break also loses what was in flight.
         double lostBytes = Limits.FrameBytesMax + (breaks * (Limits.FrameBytesMax + physics.BytesInFlight(member)));
         _monitors.NoWaste(member, links.DataBytesTo(member) - sent, lackedBytes, lostBytes);
     }

@@ -50,7 +50,12 @@ internal sealed class Consensus : IHotStuffHost
     /// <summary>The ring that <see cref="Core"/> was created with.</summary>
     internal KeyRing Ring { get; private set; }
 
-    internal long Deadline => _writes.IsBacklogged ? long.MaxValue : Core.Deadline;
+    internal long Deadline => IsPaused ? long.MaxValue : Core.Deadline;
+
+    /// <summary>A leader whose disk hangs stops proposing, so that it is replaced before its buffers fill.</summary>
+    private bool IsPaused => _writes.IsBacklogged
+        || (Core.Leader == _shard.Replica && _shard.LogWait.SinceNs is > 0 and long sinceNs
+            && _shard.Now - sinceNs >= _shard.CommitStallNs);
 
     public void Send(uint to, MessageType type, ReadOnlySpan<byte> body) => _links.Send(to, type, 0, body, Ring.Epoch);
 
@@ -115,7 +120,7 @@ internal sealed class Consensus : IHotStuffHost
 
     internal void Tick()
     {
-        if (!_writes.IsBacklogged)
+        if (!IsPaused)
         {
             _batches.SubmitTo(Core);
             (long malformed, long forged) = (Core.Dropped(DropReason.Malformed), Core.Dropped(DropReason.Forged));

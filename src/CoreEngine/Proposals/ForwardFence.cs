@@ -32,7 +32,7 @@ internal sealed class ForwardFence
         proposal.ForwardedTerm == _answer.Term && proposal.ForwardedIn > _answer.Received
         && proposal.ForwardedIn < _fence;
 
-    /// <summary>The proposal may be lost. Only one that can be retried is given up before the link is back.</summary>
+    /// <summary>The proposal may be lost. Only one that can be retried is abandoned before the link is back.</summary>
     internal bool IsInDoubt(ProposalDetails proposal)
     {
         // A gap can only precede an earlier fence.

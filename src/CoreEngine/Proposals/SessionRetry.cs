@@ -108,7 +108,7 @@ internal sealed class RetryState
     /// <summary>When the call times out; unlimited until it first leaves the queue. Monotonic nanoseconds.</summary>
     internal long Deadline { get; set; }
 
-    /// <summary>An earlier attempt was given up and may still commit.</summary>
+    /// <summary>An earlier attempt was abandoned and may still commit.</summary>
     internal bool MayCommit { get; set; }
 
     internal ulong Sequence => Identity.Sequence;

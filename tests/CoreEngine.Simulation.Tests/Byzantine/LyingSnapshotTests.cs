@@ -130,7 +130,9 @@ public sealed class LyingSnapshotTests : IDisposable
     /// </summary>
     private void AssertRejected(MessageType type, Func<byte[], byte[]> alter, Func<LoopCounters, long> rejections)
     {
-        _world[1].Outgoing = frame => frame.Type == type ? frame with { Body = alter([.. frame.Body]) } : frame;
+        // The answer to a probe has a correlation, and carries no chunk.
+        _world[1].Outgoing = frame =>
+            frame.Type == type && frame.Header.Correlation == 0 ? frame with { Body = alter([.. frame.Body]) } : frame;
         _world[2].Outgoing = _world[3].Outgoing = frame => frame.Type == MessageType.SnapshotOffer ? null : frame;
         int commands = Victim.Machine.Entries.Count;
         Victim.Start();

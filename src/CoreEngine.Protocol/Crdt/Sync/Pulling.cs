@@ -90,7 +90,7 @@ internal static class Pulling
 
             // Serve some events of every actor: any of them may be the dependency that all others wait for.
             last = ulong.Min(last, sync.Document.Vector[(int)actor]);
-            int budget = Pushing.Covers(peer, (int)actor, first) ? 0 : sync.Options.PullBytesMax / count;
+            int budget = Pushing.Covers(sync, peer, (int)actor, first) ? 0 : sync.Options.PullBytesMax / count;
             Serve(sync, peer, (int)actor, first, last, budget);
         }
 

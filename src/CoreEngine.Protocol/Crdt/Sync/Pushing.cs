@@ -64,9 +64,10 @@ internal static class Pushing
         }
     }
 
-    /// <summary>Whether an actor's events from a sequence on reach the peer without a pull.</summary>
-    internal static bool Covers(SyncPeer peer, int actor, ulong first) =>
-        peer.PushedCount > 0 && actor == peer.PushActor && first > peer.Known[actor];
+    /// <summary>Whether an actor's events from a sequence on reach the peer without a pull. Once a push has been
+    /// lost or refused, the next may be many seconds away.</summary>
+    internal static bool Covers(SyncState sync, SyncPeer peer, int actor, ulong first) => peer.PushedCount > 0
+        && actor == peer.PushActor && first > peer.Known[actor] && peer.ResendNs <= sync.Options.ResendNs;
 
     /// <summary>Only the bytes limit full messages, so that they can fill a long link.</summary>
     private static bool HasSpace(SyncState sync, SyncPeer peer)

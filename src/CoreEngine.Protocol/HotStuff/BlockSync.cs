@@ -133,7 +133,8 @@ internal sealed class BlockSync(ReplicaState state, Committer committer)
             return MissingOf(state.HighQC.Statement) ?? (isOpen ? MissingOf(state.Store.Proposal) : null);
         }
 
-        if (!state.Host.CanCommit || state.Host.IsImporting || state.Store.CommittedHeight - height >= BlockStore.Window)
+        if (!state.Host.CanCommit || state.Host.IsImporting
+            || state.Store.CommittedHeight - height >= BlockStore.Window)
         {
             return null;
         }

@@ -36,7 +36,7 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
     /// <summary>When pending writes last made progress, or 0 if none is pending.</summary>
     internal long WaitingSinceNs { get; private set; }
 
-    /// <summary>How long the slower of the recent writes took, or the pending one has taken if that is longer.</summary>
+    /// <summary>How long the slower recent writes took, or the pending one has taken if that is longer.</summary>
     internal long LatencyNs => long.Max(_latencyNs, WaitingSinceNs == 0 ? 0 : shard.Now - WaitingSinceNs);
 
     /// <summary>See <see cref="LogReserve"/>.</summary>

@@ -43,7 +43,8 @@ internal sealed class RejectedCommands(
 
         if (rejection.Written[sizeof(ulong)..].Contains((byte)1))
         {
-            _ = links.Send(header.From, MessageType.HotStuffRejection, new BatchHeader(body).Sequence, rejection.Written);
+            _ = links.Send(
+                header.From, MessageType.HotStuffRejection, new BatchHeader(body).Sequence, rejection.Written);
             Log($"this replica rejects a command from replica {header.From}");
         }
 

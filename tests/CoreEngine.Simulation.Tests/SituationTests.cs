@@ -101,6 +101,10 @@ public sealed class SituationTests(ITestOutputHelper output)
     public void HotStuffInAFarRegion_CatchesUpAtTheRateOfTheLink() =>
         Run(HotStuff with { RoundTripsMs = [150] }, new(4, 4 * Large, At: 0), FollowerRestarts);
 
+    [Fact]
+    public void SteadyHotStuffReads_DoNotStarveWrites() =>
+        Run(HotStuff with { RoundTripsMs = [20] }, new(256, At: 2, PauseMs: 100, IsRead: true), LinkResets);
+
     [Theory]
     [InlineData((int)LeaderDiskHangs)]
     [InlineData((int)LeaderDiskThrottled)]

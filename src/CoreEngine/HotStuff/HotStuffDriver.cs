@@ -197,7 +197,10 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     public bool Flush()
     {
         Reads.Grant();
-        if (Reads.NeedsBatch && Batches.HasControlCapacity && Obstacle.Code == RefusalCode.None)
+
+        // Waiting writes get the next batch, which serves the reads too. Otherwise steady reads would take every one.
+        if (Reads.NeedsBatch && _group.QueueHeldSince == 0 && Batches.HasControlCapacity
+            && Obstacle.Code == RefusalCode.None)
         {
             Batches.Add(default, default);
         }

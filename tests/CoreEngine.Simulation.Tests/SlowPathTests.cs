@@ -1,7 +1,9 @@
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Simulation.Byzantine;
 using CoreEngine.Simulation.Efficiency;
+using CoreEngine.Simulation.Tests.Byzantine;
 using Xunit;
 using static CoreEngine.Simulation.Efficiency.RealCluster;
 
@@ -104,6 +106,28 @@ public sealed class SlowPathTests
 
         Assert.Equal(Outcome.Committed, cluster.Await(writes[0], withinMs * Millisecond).Outcome);
         Assert.Equal(2u, cluster.Leader);
+    }
+
+    [Fact]
+    public void HotStuff_StreamsALargeBlock_ToAReplicaThatSendsNoStatus()
+    {
+        // A replica reports only to the members that it knows, and its source may have joined since.
+        using var world = new ByzantineWorld(new ByzantineOptions { HasDefaultLimits = true });
+        world.StartAll();
+        world.Commit(1);
+        world[4].Crash();
+        world.Commit(1, padding: 262_100);
+        for (int i = 0; i < 20; i++)
+        {
+            world.Commit(1);
+        }
+
+        ulong applied = world[1].Group.Frontiers.Applied;
+        world[4].Outgoing = static frame => frame.Type == Protocol.MessageType.HotStuffStatus ? null : frame;
+        world[4].Start();
+        world.RunFor(2 * Second);
+
+        Assert.InRange(world[4].Group.Frontiers.Applied, applied, ulong.MaxValue);
     }
 
     [Theory]

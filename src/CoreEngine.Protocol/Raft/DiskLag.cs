@@ -38,6 +38,13 @@ internal static class DiskLag
             return false;
         }
 
+        if (SinceNs(state) == 0 || !Handover.IsPossible(state))
+        {
+            // The disk has caught up, or nobody is left to take over.
+            state.Stall.LeaveAtNs = 0;
+            return false;
+        }
+
         // The target may need entries that only this disk can supply.
         var refusal = new Refusal(RefusalCode.DiskStalled, (ulong)(state.Options.StallNs / 1_000_000));
         Handover.StepDown(state, StepDownCause.DiskBehind, refusal, outputs);

@@ -130,7 +130,8 @@ internal sealed class CatchUp(
             {
                 (_source, _path, consensus.IsImporting) = (peer, new PeerPath(peer.Replica), true);
                 (_next, _lastAtStart, _receivedBytes) = (Last + 1, Last, 0);
-                _credit = new SyncCredit(ulong.Max(_credit.Stream + 1, (ulong)shard.WallNs), peer.LastIndex, 0);
+                ulong stream = ulong.Max(_credit.Stream + 1, (ulong)long.Max(shard.WallNs, 0));
+                _credit = new SyncCredit(stream, peer.LastIndex, 0);
                 _turnEndNs = shard.Now + ((_sliceNs + (PathsPerTurn * consensus.Core.PathNs)) << _doublings);
                 _blockDueNs = shard.Now;
                 _commands.Clear();

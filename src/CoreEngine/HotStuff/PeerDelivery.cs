@@ -15,6 +15,8 @@ internal sealed class PeerDelivery(ShardContext shard, uint replica)
     /// <summary>Fewer bytes than this delay no round by much, even on a thin link.</summary>
     private const ulong BusyBytesMin = 8 * 1024;
 
+    /// <summary>The highest mark that has counted as delivered. A liar's acknowledgement can fall and rise.</summary>
+    private ulong _counted;
     private ulong _acknowledged;
     private ulong _received;
     private ulong _announced;
@@ -87,10 +89,10 @@ internal sealed class PeerDelivery(ShardContext shard, uint replica)
     internal void ReadReport(ReadOnlySpan<byte> source)
     {
         ulong acknowledged = BinaryPrimitives.ReadUInt64LittleEndian(source[8..]);
-        if (acknowledged > _acknowledged && acknowledged <= Sent)
+        if (acknowledged > _counted && acknowledged <= Sent)
         {
-            shard.Paths.Delivered(replica, (long)(acknowledged - _acknowledged), shard.Now);
-            _probeAtNs = shard.Now + PauseNsMax;
+            shard.Paths.Delivered(replica, (long)(acknowledged - _counted), shard.Now);
+            (_counted, _probeAtNs) = (acknowledged, shard.Now + PauseNsMax);
         }
 
         ulong gaps = BinaryPrimitives.ReadUInt64LittleEndian(source[16..]);

@@ -96,7 +96,7 @@ internal sealed class SyncServer(ShardContext shard, GroupRuntime group, GroupLi
         }
     }
 
-    /// <summary>A reply without records ends the stream, and so does a link that is down.</summary>
+    /// <summary>A reply without records ends the stream. So does the end of the link, which removes the peer.</summary>
     private void Reply(PeerReport peer, ReadOnlySpan<byte> records, int count)
     {
         SyncStream stream = peer.Served;
@@ -109,7 +109,7 @@ internal sealed class SyncServer(ShardContext shard, GroupRuntime group, GroupLi
             stream.NextServiceNs = shard.Now + RefusedPauseNs;
         }
 
-        stream.Next = count == 0 || peer.ValidUntilNs <= shard.Now ? 0 : stream.Next;
+        stream.Next = count == 0 ? 0 : stream.Next;
     }
 }
 

@@ -51,7 +51,7 @@ internal enum SyncMessage : byte
     /// <summary><c>varint wall clock in milliseconds | varint highest timestamp in the document</c>.</summary>
     ClockReply = 16,
 
-    /// <summary>Asks whether anything is still in flight: see <see cref="Probing"/>. Older builds ignore it.</summary>
+    /// <summary>Asks whether anything is still in flight: see <see cref="Probing"/>. Older builds drop it.</summary>
     Probe = 17,
 
     /// <summary>The reply to <see cref="Probe"/>.</summary>

@@ -45,8 +45,7 @@ internal sealed class RoundPace(ShardContext shard, GroupLinks links, LogWrites 
 
         bool isBusy = leader == shard.Replica
             ? isSending
-            : links.FindUp(leader)?.Delivery
-                is { IsSending: true } or { IsReceiving: true } or { Claim.IsSending: true };
+            : links.FindUp(leader)?.Delivery is { IsSending: true } or { Claim.IsSending: true };
         long elapsedNs = long.Min(shard.Now - _measuredNs, ShardContext.Nanoseconds(shard.Options.ElectionMax));
         (TransferNs, _measuredNs) = (TransferNs + (isBusy ? elapsedNs : 0), shard.Now);
     }

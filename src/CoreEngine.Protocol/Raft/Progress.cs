@@ -112,6 +112,9 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>The log index at which the follower agreed to quiesce; 0 if it has not.</summary>
     internal ulong AgreedAt;
 
+    /// <summary>The quiesce requests of this idle period that it has not answered.</summary>
+    internal int OpenRequests;
+
     /// <summary>A disk read for this follower is in flight. A second one would overwrite its buffer.</summary>
     internal bool IsLoadOwed;
 
@@ -154,6 +157,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
         RoundStartNs = nowNs;
         IsCaughtUp = false;
         AgreedAt = 0;
+        OpenRequests = 0;
         AcceptsSlowHeartbeats = false;
         ContactNs = nowNs;
         BecomeProbe(next, nowNs);

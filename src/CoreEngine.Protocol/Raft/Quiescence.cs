@@ -70,7 +70,7 @@ internal static class Quiescence
             SlowHeartbeats.End(state, state.Peers[i], state.NowNs);
             if (i != state.Self && !state.Peers[i].IsNodeSilent)
             {
-                Send(state, state.Quorum.ReplicaAt(i), QuiesceKind.Request, state.LastIndex, outputs);
+                Request(state, i, outputs);
             }
         }
 
@@ -150,7 +150,12 @@ internal static class Quiescence
             // A non-member may request pre-votes forever, and gets no heartbeats that would stop it.
             bool isPassive = header.Type is MessageType.AppendReply or MessageType.Quiesce
                 || (member < 0 && header.Type == MessageType.PreVoteRequest);
-            if (!isPassive || (state.IsQuiescent && member >= 0 && state.Peers[member].Match != state.LastIndex))
+
+            // An append that waited behind other groups' data has woken a follower that had agreed.
+            bool hasWoken = header.Type == MessageType.AppendReply && member >= 0
+                && HasAgreed(state, state.Peers[member]) && state.Peers[member].OpenRequests == 0;
+            if (!isPassive || hasWoken
+                || (state.IsQuiescent && member >= 0 && state.Peers[member].Match != state.LastIndex))
             {
                 Touch(state);
             }
@@ -322,10 +327,11 @@ internal static class Quiescence
         if (!state.WasQuiesceRequested && !HasAgreed(state, peer))
         {
             // A heartbeat has followed the request, and wakes the follower. The last word must be a request.
-            Send(state, header.From, QuiesceKind.Request, state.LastIndex, outputs);
+            Request(state, member, outputs);
         }
 
         peer.AgreedAt = header.Sequence;
+        peer.OpenRequests = int.Max(0, peer.OpenRequests - 1);
         peer.ContactNs = state.NowNs;
         QuiesceIfAgreed(state);
         return ReceiveResult.Accepted;
@@ -429,8 +435,14 @@ internal static class Quiescence
     {
         foreach (Progress peer in state.Peers)
         {
-            peer.AgreedAt = 0;
+            (peer.AgreedAt, peer.OpenRequests) = (0, 0);
         }
+    }
+
+    private static void Request(RaftState state, int member, Outputs outputs)
+    {
+        state.Peers[member].OpenRequests++;
+        Send(state, state.Quorum.ReplicaAt(member), QuiesceKind.Request, state.LastIndex, outputs);
     }
 
     private static void Send(RaftState state, uint replica, QuiesceKind kind, ulong index, Outputs outputs)

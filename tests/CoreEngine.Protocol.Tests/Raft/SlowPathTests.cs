@@ -26,6 +26,21 @@ public sealed class SlowPathTests
         Assert.Equal(2, cluster.History.Count(static mail => mail.Type == MessageType.PreVoteRequest));
     }
 
+    [Fact]
+    public void ALateAppend_DoesNotLeaveAQuiescentGroupsFollowersAwake()
+    {
+        var cluster = new Cluster(3, change: static options => options with { QuiesceAfterNs = 1000 * Ms });
+        cluster.Elect(1);
+        var distance = new Distance(cluster, 20);
+        distance.Run(3000);
+        Assert.All(cluster.Nodes, static node => Assert.True(node.State.IsQuiescent));
+
+        cluster.Wire.AddRange(cluster.History.Where(static mail => mail.Type == MessageType.AppendEntries).Take(2));
+        distance.Run(3000);
+        Assert.All(cluster.Nodes, static node => Assert.True(node.State.IsQuiescent));
+        Assert.Equal(2, cluster.History.Count(static mail => mail.Type == MessageType.PreVoteRequest));
+    }
+
     [Theory]
     [InlineData(0, 350, 0)]
     [InlineData(0, 500, 0)]

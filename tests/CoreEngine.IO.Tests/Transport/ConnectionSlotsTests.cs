@@ -27,8 +27,10 @@ public sealed class ConnectionSlotsTests
     {
         using var full = new FullTransport(TimeSpan.FromMinutes(2));
         RawPeer[] peers = [.. Enumerable.Range(0, Slots + 1).Select(_ => full.DialAndWait())];
-        Assert.Equal(HelloRefusal.PeerLimit, VerdictOf(peers[^1]));
-        Assert.DoesNotContain(peers[..^1], static peer => peer.HasBytes);
+
+        // A thread that waits for a lock looks like one that waits for a slot, so any of them may arrive last.
+        full.Rig.Until(() => peers.Any(static peer => peer.HasBytes), "one is refused");
+        Assert.Equal(HelloRefusal.PeerLimit, VerdictOf(Assert.Single(peers, static peer => peer.HasBytes)));
         Array.ForEach(peers, static peer => peer.Dispose());
     }
 

@@ -74,11 +74,18 @@ internal sealed class GroupSteps(
         return new(obstacle, isForced ? [.. groups.Select(static group => group.Number)] : [], []);
     }
 
-    /// <summary>A follower may merely be behind, so only a leader's configuration ends the change.</summary>
-    private string? FindLaterChange(Group[] changed) => changed.Any(it => it.Status.Leader == _self)
-        || (_plan.IsResumed && _plan.Adds(_self) && GroupsOf(host).Any(static it => it.Members.IsRemoved))
-        ? ChangeRun.Superseded
-        : changed.Select(static it => $"waiting for the leader of group '{it.Name}'").FirstOrDefault();
+    /// <summary>A follower may merely be behind, so only a leader's configuration ends the change. So may a newcomer
+    /// whose log does not name it yet.</summary>
+    private string? FindLaterChange(Group[] changed)
+    {
+        Group[] outside = _plan.IsResumed && _plan.Adds(_self)
+            ? [.. GroupsOf(host).Where(static it => it.Members is { IsRemoved: true, Epoch: > 0 })]
+            : [];
+        return changed.Any(it => it.Status.Leader == _self) || outside.Any(static it => it.HasLeft)
+            ? ChangeRun.Superseded
+            : changed.Concat(outside).Select(static it => $"waiting for the leader of group '{it.Name}'")
+                .FirstOrDefault();
+    }
 
     private bool HasSuccessor(Group group) => Roster.Spans(group.Runtime.Options) && group.Members.Members.Any(
         it => _plan.Retires(it.Replica) && it.Incarnation != 0 && !_plan.Incarnations.Contains(it.Incarnation));

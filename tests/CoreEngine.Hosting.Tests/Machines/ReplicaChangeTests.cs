@@ -50,6 +50,7 @@ public sealed class ReplicaChangeTests
         await cluster.StartAsync([1], [1]);
 
         await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange is null);
+        Assert.DoesNotContain(cluster.Log, static line => line.Contains("has ended", StringComparison.Ordinal));
         Assert.False(File.Exists(Path.Combine(cluster.DirectoryOf(1), "replica-change.json")));
         await VerifyAsync(cluster, 1, 2, 3);
 

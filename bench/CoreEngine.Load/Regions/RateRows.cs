@@ -22,6 +22,9 @@ internal sealed class RateRows(Site site, LabOptions options, int megabytes, int
     /// <summary>The rate is taken between these shares of the bytes: after the ramp, and before the tail.</summary>
     private const double RampShare = 0.3, TailShare = 0.9;
 
+    /// <summary>SOL_SOCKET and SO_RCVBUFFORCE.</summary>
+    private const int SocketLevel = 1, ForcedReceiveBuffer = 33;
+
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly int _values = megabytes * 1_000_000 / Trio.LargeBytes / (site.IsQuick ? 2 : 1);
@@ -91,6 +94,9 @@ internal sealed class RateRows(Site site, LabOptions options, int megabytes, int
     {
         using Socket listener = lab.OpenSocket(1);
         using Socket sender = lab.OpenSocket(0);
+
+        // With large packets the kernel's tuning can leave the window at 256 KiB, which would flatter the engine.
+        listener.SetRawSocketOption(SocketLevel, ForcedReceiveBuffer, BitConverter.GetBytes(16 << 20));
         listener.Bind(new IPEndPoint(Lab.AddressOf(1), 0));
         listener.Listen();
         await sender.ConnectAsync(listener.LocalEndPoint!);

@@ -20,6 +20,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     private const int SmallQueryReplyBytes = 96;
 
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan OpenRetryDelay = TimeSpan.FromSeconds(30);
 
     /// <summary>The shared pool keeps too few buffers for hundreds of proposals in flight.</summary>
@@ -289,8 +290,21 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
 
     private async ValueTask<GroupReply> CallPeerAsync(uint replica, GroupCall call, CancellationToken cancellationToken)
     {
-        CallResult result = await engine.Calls
-            .CallAsync(replica, _service, CallCodec.Encode(call), CallTimeout, cancellationToken).ConfigureAwait(false);
+        // A write on a slow link is still on its way, so it goes to another replica only if this one falls silent.
+        bool waits = call.Kind == CallKind.Propose && settings.Options.Timeout > CallTimeout;
+        Task<CallResult> sent = engine.Calls.CallAsync(
+            replica, _service, CallCodec.Encode(call), waits ? WriteTimeout : CallTimeout, cancellationToken);
+        while (waits && !sent.IsCompleted)
+        {
+            await ((Task)sent).WaitAsync(CallTimeout, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!sent.IsCompleted && !engine.Peers.Any(peer => peer.Replica == replica && peer.IsReachable))
+            {
+                return new GroupReply(GroupOutcome.Unknown);
+            }
+        }
+
+        CallResult result = await sent.ConfigureAwait(false);
         return result.Status == CallStatus.Replied
             ? CallCodec.DecodeReply(result.Reply)
             : new GroupReply(result.MayHaveRun ? GroupOutcome.Unknown : GroupOutcome.Refused);

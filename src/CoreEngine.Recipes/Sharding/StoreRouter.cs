@@ -111,7 +111,12 @@ internal sealed class StoreRouter(
                 return reply;
             }
 
-            hosts.Skip(replica);
+            // Another replica would only forward the call to the same busy leader.
+            if (reply.Refusal.Code is not (RefusalCode.UncommittedFull or RefusalCode.QueueFull))
+            {
+                hosts.Skip(replica);
+            }
+
             if (reply.Outcome == GroupOutcome.Unknown || reply.Refusal.Code != RefusalCode.None)
             {
                 return reply;

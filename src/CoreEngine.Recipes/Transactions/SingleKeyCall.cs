@@ -71,11 +71,13 @@ internal sealed class SingleKeyCall
     }
 
     private ValueTask<GroupReply> SendAsync(
-        IStoreRouter router, CallKind kind, StoreKey key, CancellationToken cancellationToken)
+        StoreClient client, CallKind kind, StoreKey key, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
+        IStoreRouter router = client.Router;
         var call = new GroupCall(kind, router.Locate(key).Group, _request.WrittenMemory, PlainWrite.ReplyBytesMax);
-        return router.SendAsync(call with { Reply = _reply }, cancellationToken);
+        ValueTask<GroupReply> attempt = router.SendAsync(call with { Reply = _reply }, cancellationToken);
+        return client.HasShortTimeout ? client.NewCall(cancellationToken).EndInTimeAsync(attempt) : attempt;
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -84,7 +86,7 @@ internal sealed class SingleKeyCall
     {
         long start = client.Router.Time.GetTimestamp();
         GroupReply reply =
-            await SendAsync(client.Router, CallKind.Propose, id.Anchor, cancellationToken).ConfigureAwait(false);
+            await SendAsync(client, CallKind.Propose, id.Anchor, cancellationToken).ConfigureAwait(false);
         if (Write.ReadReply(reply.Payload.Span) is var (clock, timestamp, entry))
         {
             Return();
@@ -104,7 +106,7 @@ internal sealed class SingleKeyCall
         Refusals.ThrowIf(Refusals.IfTooLarge(key));
         PlainRead.Encode(_request, key);
         long start = client.Router.Time.GetTimestamp();
-        GroupReply reply = await SendAsync(client.Router, CallKind.Query, key, cancellationToken).ConfigureAwait(false);
+        GroupReply reply = await SendAsync(client, CallKind.Query, key, cancellationToken).ConfigureAwait(false);
         if (StoreReply.Decode(reply.Payload.Span) is { Status: StoreStatus.Ok } read)
         {
             Return();

@@ -68,9 +68,9 @@ internal sealed class StoreCall(
             : SmallReplyBytes;
         for (bool isRepeat = false; ; isRepeat = true)
         {
-            GroupReply reply = request.IsQuery
-                ? await router.QueryAsync(group, bytes, cancellationToken).ConfigureAwait(false)
-                : await router.ProposeAsync(group, bytes, replyBytes, cancellationToken).ConfigureAwait(false);
+            GroupReply reply = await EndInTimeAsync(request.IsQuery
+                ? router.QueryAsync(group, bytes, cancellationToken)
+                : router.ProposeAsync(group, bytes, replyBytes, cancellationToken)).ConfigureAwait(false);
             StoreReply? decoded = Receive(reply);
             if (isRepeat || decoded?.Status != StoreStatus.ClockSkew)
             {
@@ -81,6 +81,22 @@ internal sealed class StoreCall(
                 .ConfigureAwait(false));
             bytes = request.Encode(clock.Groups);
         }
+    }
+
+    /// <summary>Stops waiting for an attempt shortly after the deadline. The margin lets a call that has run out of
+    /// time settle its outcome.</summary>
+    internal async ValueTask<GroupReply> EndInTimeAsync(ValueTask<GroupReply> attempt)
+    {
+        if (attempt.IsCompleted)
+        {
+            return await attempt.ConfigureAwait(false);
+        }
+
+        Task<GroupReply> task = attempt.AsTask();
+        TimeSpan left = timeout + (timeout / 20) - router.Time.GetElapsedTime(Start);
+        await ((Task)task).WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, router.Time)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return task.IsCompleted ? await task.ConfigureAwait(false) : new GroupReply(GroupOutcome.Unknown);
     }
 
     /// <summary>Decodes a reply and learns the group's clock. It is null unless the outcome is Applied.</summary>
@@ -131,7 +147,9 @@ internal sealed class StoreCall(
     /// <returns>False if the deadline has passed.</returns>
     internal async ValueTask<bool> BackOffAsync()
     {
-        if (IsOver)
+        // Under overload an attempt takes most of the timeout, so a later one would end as Unknown.
+        bool isOverloaded = Cause.Code is RefusalCode.UncommittedFull or RefusalCode.QueueFull;
+        if (IsOver || (isOverloaded && router.Time.GetElapsedTime(Start) >= timeout / 4))
         {
             return false;
         }

@@ -31,6 +31,9 @@ internal sealed class StoreClient
 
     internal IStoreRouter Router => _router;
 
+    /// <summary>Whether an attempt needs a timer. By default the engine's own timeouts end it in time.</summary>
+    internal bool HasShortTimeout => _timeout < TimeSpan.FromSeconds(10);
+
     internal ClientClock Clock { get; }
 
     internal LockResolver Resolver { get; }

@@ -4,6 +4,7 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
+using CoreEngine.Recipes.Tests.Sharding;
 using CoreEngine.Recipes.Transactions;
 using Xunit;
 using static CoreEngine.Recipes.Tests.Transactions.FakeBank;
@@ -36,6 +37,29 @@ public sealed class RefusalScenarioTests
             Array.ForEach(Accounts, account => transaction.Delete(account));
             return default;
         }
+    });
+
+    [Fact]
+    public void An_overloaded_group_is_not_retried_until_an_attempt_could_no_longer_end() => Run(async bank =>
+    {
+        StoreClient store = (await bank.NewUserAsync()).Store;
+        bank.GroupOf("k").Refuses = RefusalCode.UncommittedFull;
+        TimeSpan start = bank.Now;
+
+        AssertCause(RefusalCode.UncommittedFull, (await store.PutAsync("k", Bytes(1))).Refusal);
+        Assert.InRange((bank.Now - start).TotalSeconds, 2, 3);
+    });
+
+    [Fact]
+    public void A_call_ends_in_time_although_its_last_attempt_does_not() => Run(async bank =>
+    {
+        FakeUser user = await bank.NewUserAsync();
+        var store = new StoreClient(user.Store.Router, TimeSpan.FromMilliseconds(20));
+        bank.Cluster.Intercept = static _ => CallFault.DropRequest;
+        TimeSpan start = bank.Now;
+
+        Assert.Equal(Outcome.Unknown, (await store.PutAsync("k", Bytes(1))).Outcome);
+        Assert.InRange((bank.Now - start).TotalMilliseconds, 20, 21);
     });
 
     [Fact]

@@ -95,6 +95,10 @@ public sealed class SituationTests(ITestOutputHelper output)
     public void HotStuffOnAThinLink_SendsBlocksOnce() => Run(HotStuff with { UplinksMbit = [5] }, new(1, 4 * Large, 2));
 
     [Fact]
+    public void HotStuffOverload_IsRefusedEarly() =>
+        Run(HotStuff with { UplinksMbit = [5], RoundTripsMs = [250] }, new(48, 2 * Large, 2));
+
+    [Fact]
     public void HotStuffBetweenContinents_KeepsItsLeader() => Run(HotStuff with { RoundTripsMs = [300] }, new(1));
 
     [Fact]

@@ -176,6 +176,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         return false;
     }
 
+    public long CommitLatencyNs => Batches.LatencyNs;
+
     public int Submit(Span<byte> batch, out Refusal refusal)
     {
         refusal = Obstacle;

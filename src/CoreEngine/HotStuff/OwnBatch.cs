@@ -37,6 +37,11 @@ internal sealed class OwnBatch
 
     internal long Deadline { get; set; }
 
+    internal long CreatedNs { get; set; }
+
+    /// <summary>The bytes of the open batches when it was created, including its own.</summary>
+    internal int Backlog { get; set; }
+
     internal ulong Sequence { get; private set; }
 
     /// <summary>The members that reject some command.</summary>

@@ -21,12 +21,17 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     /// <summary>Each batch costs every replica a signature check, so further small ones wait and merge.</summary>
     private const int SmallBatchesMax = 3;
     private const int LargeQueueBytes = 128 * 1024;
+    private const int LimitBytesMin = 384 * 1024;
 
     private readonly List<OwnBatch> _open = [];
     private readonly Stack<OwnBatch> _free = new();
 
     /// <summary>How many of the open batches the current core has accepted.</summary>
     private int _submitted;
+    private long _latencyNs;
+
+    /// <summary>What can commit in a quarter of the timeout, at the rate that the last batch showed.</summary>
+    private double _limitBytes = LimitBytesMin;
 
     /// <summary>The pending withdrawal and the sequence of its empty batch. Nothing is submitted meanwhile.</summary>
     private (Blockade Cause, ulong Sequence)? _withdrawal;
@@ -44,17 +49,35 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
 
     internal bool HasWaiters => _open.Exists(static batch => batch.Waiters.Count > 0);
 
-    internal bool HasCapacity =>
-        _open.Count < SmallBatchesMax || (_submitted == _open.Count && group.Queue.Bytes >= LargeQueueBytes);
+    /// <summary>How long a batch takes to commit, as far as the last and the oldest open one show.</summary>
+    internal long LatencyNs => _open.Count == 0 ? 0 : long.Max(_latencyNs, loop.Shard.Now - _open[0].CreatedNs);
+
+    /// <summary>On a full link the rest stays in the queue, where it can still be refused.</summary>
+    internal bool HasCapacity => OpenBytes < _limitBytes
+        && (_open.Count < SmallBatchesMax || (_submitted == _open.Count && group.Queue.Bytes >= LargeQueueBytes));
 
     /// <summary>One more batch is allowed for reads and approvals, so that writes cannot starve them.</summary>
     internal bool HasControlCapacity => _open.Count <= SmallBatchesMax || _submitted == _open.Count;
+
+    private int OpenBytes
+    {
+        get
+        {
+            int bytes = 0;
+            foreach (OwnBatch batch in _open)
+            {
+                bytes += batch.Body.Length;
+            }
+
+            return bytes;
+        }
+    }
 
     /// <param name="proposals">A part of the proposal queue, or empty.</param>
     internal void Add(ReadOnlySpan<byte> proposals, ReadOnlySpan<byte> approval)
     {
         OwnBatch batch = _free.TryPop(out OwnBatch? free) ? free : new OwnBatch();
-        (batch.Number, batch.Deadline) = (++LastCreated, group.Proposals.HeadDeadline);
+        (batch.Number, batch.Deadline, batch.CreatedNs) = (++LastCreated, group.Proposals.HeadDeadline, loop.Shard.Now);
         batch.Body.Clear();
         CommandBatch.WriteHeader(batch.Body, group.Context.BootId, batch.Number, approval);
         Func<ReadOnlySpan<byte>, bool>? validator = group.Options.Byzantine!.ValidateCommand;
@@ -77,6 +100,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
         batch.Commands = batch.Waiters.Count;
         loop.Shard.Counters.Proposals += batch.Waiters.Count;
         _open.Add(batch);
+        batch.Backlog = OpenBytes;
     }
 
     internal void SubmitTo(HotStuffCore core)
@@ -115,7 +139,9 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
         {
             if (body.SequenceEqual(_open[i].Body.Written))
             {
-                LastCommitted = _open[i].Number;
+                (LastCommitted, _latencyNs) = (_open[i].Number, loop.Shard.Now - _open[i].CreatedNs);
+                double quarters = loop.Shard.ProposalTimeoutNs / (4.0 * (_latencyNs + 1));
+                _limitBytes = double.Max(LimitBytesMin, _open[i].Backlog * quarters);
                 AwaitApply(_open[i], index, term);
                 RemoveOldest(i + 1);
                 return;

@@ -31,6 +31,9 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     /// <summary>The group is led here, and node heartbeats replace most of its own.</summary>
     bool HasSlowHeartbeats => false;
 
+    /// <summary>How long submitted proposals now take to commit, if no admission window measures it.</summary>
+    long CommitLatencyNs => 0;
+
     /// <summary>An orderly shutdown should wait for the driver.</summary>
     bool DelaysClose => false;
 

@@ -232,7 +232,8 @@ internal static class Ingress
 
         // Under overload, a proposal that left the queue any later would end as Unknown.
         long patienceNs = refusal.Code is RefusalCode.UncommittedFull or RefusalCode.QueueFull
-            ? group.Proposals.Window?.PatienceNs ?? (shard.ProposalTimeoutNs / 2)
+            ? group.Proposals.Window?.PatienceNs
+                ?? AdmissionWindow.PatienceFor(shard.ProposalTimeoutNs, group.Driver.CommitLatencyNs)
             : shard.ProposalTimeoutNs;
         GroupProposals queued = group.Proposals;
         bool any = false;

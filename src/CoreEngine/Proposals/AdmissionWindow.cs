@@ -40,13 +40,16 @@ internal sealed class AdmissionWindow(GroupProposals group)
     }
 
     /// <summary>How long a proposal may wait for room and still commit well within its timeout.</summary>
-    internal long PatienceNs => long.Clamp((TimeoutNs / 3 * 2) - _latencyNs, TimeoutNs / 8, TimeoutNs / 2);
+    internal long PatienceNs => PatienceFor(TimeoutNs, _latencyNs);
 
     private long TimeoutNs => group.Shard.ProposalTimeoutNs;
 
     private long TargetNs => TimeoutNs / 4;
 
     private Batch Oldest => _older is { Count: > 0 } ? _older.Peek() : _newest;
+
+    internal static long PatienceFor(long timeoutNs, long latencyNs) =>
+        long.Clamp((timeoutNs / 3 * 2) - latencyNs, timeoutNs / 8, timeoutNs / 2);
 
     /// <summary>Batches of an earlier term may be lost, and must not keep the next leader waiting.</summary>
     internal void Follow(ulong term)

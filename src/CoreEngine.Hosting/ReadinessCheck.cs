@@ -18,8 +18,6 @@ namespace CoreEngine.Hosting;
 /// <remarks>The read proves at once that there is a leader with a quorum and that this replica has caught up.</remarks>
 internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
 {
-    private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(2);
-
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context, CancellationToken cancellationToken)
     {
@@ -31,7 +29,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
 
         Engine engine = services.GetRequiredService<Engine>();
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        timeout.CancelAfter(ReadTimeout);
+        timeout.CancelAfter(ReadTimeoutOf(engine));
 
         // Ask first: a group that a peer reports as formed then has the whole timeout to serve here too.
         uint[] up = [.. engine.Peers.Where(static peer => peer.IsReachable).Select(static peer => peer.Replica)];
@@ -63,6 +61,14 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         return group.Runtime.Feed?.Measure().Consumers >= GroupFeed.ConsumersMax
             ? problems.Append("the change feed refuses further consumers. Dispose some, or use other replicas")
             : problems;
+    }
+
+    /// <summary>A HotStuff read takes up to six round trips and writes. A probe must still end within five seconds.
+    /// </summary>
+    private static TimeSpan ReadTimeoutOf(Engine engine)
+    {
+        TimeSpan step = (engine.Peers.Max(static peer => peer.RoundTrip) ?? default) + (engine.DiskLatency ?? default);
+        return TimeSpan.FromSeconds(double.Min(2 + (6 * step.TotalSeconds), 4.5));
     }
 
     private static HealthCheckResult Summarize(Engine engine, Finding[] findings)

@@ -140,6 +140,16 @@ public sealed class StallExplainerTests
         Assert.Equal((ProgressCondition.Apply, 5000), StallExplainer.Find(status, notes, 5000, patience, 6000));
     }
 
+    [Fact]
+    public void Medium_IsNotNamedWhileASlowDiskTakesItsUsualTime()
+    {
+        var timeouts = new StallTimeouts(300, 600, 1000) { UsualWriteNs = 400 };
+        var status = new CoreStatus(Role.Follower, 3, 1, Mode.Target);
+        var notes = new ProgressSample(5000, 0, 0, 0, false, default(CoreProgress) with { DiskWaitsSinceNs = 5000 });
+        Assert.Equal(ProgressCondition.None, StallExplainer.Find(status, notes, 0, timeouts, 5800).Failing);
+        Assert.Equal(ProgressCondition.Medium, StallExplainer.Find(status, notes, 0, timeouts, 6300).Failing);
+    }
+
     private static Script Started(WorldOptions? options = null)
     {
         Script script = Script.Started(options ?? new WorldOptions { Seed = 7 });

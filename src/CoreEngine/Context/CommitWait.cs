@@ -25,8 +25,8 @@ internal static class CommitWait
 
         if (status.Role != Role.Leader)
         {
-            return $"proposals were forwarded to leader {status.Leader}, but no commit arrives; check its status, the "
-                + "bulk connections to it and the path's MTU";
+            return $"proposals were forwarded to leader {status.Leader}, but no commit arrives; check its status and "
+                + "load, this replica's disk, the bulk connections and the path's MTU";
         }
 
         string?[] causes =

@@ -16,6 +16,9 @@ internal readonly record struct StallTimeouts(long ContactNs, long LeaderNs, lon
 {
     private const long ApplyNsMin = 1_000_000_000;
 
+    /// <summary>How long a write usually takes. A slow disk is not a stalled one.</summary>
+    internal long UsualWriteNs { get; init; }
+
     internal static StallTimeouts Of(EngineOptions options)
     {
         long shortest = options.ElectionMin.Ticks * 100;
@@ -44,8 +47,8 @@ internal static class StallExplainer
             return Report(ProgressCondition.Stopped, nowNs - sample.TurnNs, $"the group has stopped: {fault.Reason}");
         }
 
-        StallTimeouts timeouts = StallTimeouts.Of(group.EngineOptions);
         ShardContext shard = group.Shard;
+        StallTimeouts timeouts = StallTimeouts.Of(group.EngineOptions) with { UsualWriteNs = shard.Log.Latency.At(0) };
         GroupContext? inline = shard.Calls.Inline;
         long blockedSince = inline?.InlineSince ?? shard.Completions.InlineSince;
         (ProgressCondition failing, long since) = Find(status, sample, blockedSince, timeouts, nowNs);
@@ -78,7 +81,7 @@ internal static class StallExplainer
 
         // A shard in application code receives nothing, so evaluate the other conditions as of when it entered.
         nowNs = inlineSinceNs != 0 ? inlineSinceNs : nowNs;
-        if (IsOver(core.DiskWaitsSinceNs, timeouts.ContactNs, nowNs))
+        if (IsOver(core.DiskWaitsSinceNs, long.Max(timeouts.ContactNs, 3 * timeouts.UsualWriteNs), nowNs))
         {
             return (ProgressCondition.Medium, core.DiskWaitsSinceNs);
         }

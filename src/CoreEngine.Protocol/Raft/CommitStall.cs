@@ -74,7 +74,7 @@ internal static class CommitStall
             return false;
         }
 
-        long sendNs = (state.Peers.Length - 1) * SlowByteNs * state.Options.AppendBytesMax;
+        long sendNs = int.Min(state.Peers.Length - 1, 2) * SlowByteNs * state.Options.AppendBytesMax;
         long timeoutNs = Handover.Factor(state) * (state.Options.CommitStallNs + sendNs + (4 * state.RoundTripNs));
         ulong reached = Everyone(state) & ~UnreachedFor(state, timeoutNs);
         if (!HasWaited(state, timeoutNs) || state.Quorum.IsQuorum(reached) || !Handover.IsPossible(state))

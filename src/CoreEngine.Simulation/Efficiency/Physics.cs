@@ -8,10 +8,8 @@ namespace CoreEngine.Simulation.Efficiency;
 /// </summary>
 internal sealed class Physics(Conditions conditions, Load load, uint leader)
 {
-    /// <summary>The log has four writes of 256 KiB in flight at first.</summary>
-    private const double BytesPerFsync = 1024 * 1024;
-
     private const double PageBytes = 4096;
+    private const double SmallBatchBytes = 128 * 1024;
 
     /// <summary>The bytes that one call puts on a link: its command, headers, and in HotStuff two signed blocks.
     /// </summary>
@@ -21,7 +19,7 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
     internal double StepSeconds => Ids.Max(a => Ids.Max(b => RoundTrip(a, b))) + (2 * Ids.Max(id => Disk(id, 0)));
 
     /// <summary>A lone call, on connections whose windows have closed.</summary>
-    internal double LoneSeconds => Callers.Max(caller => Latency(caller, SlowStartRounds(CallBytes)));
+    internal double LoneSeconds => Callers.Max(caller => Latency(caller, SlowStartRounds(CallBytes), CallBytes));
 
     /// <summary>A call that also waits for all other callers' bytes.</summary>
     internal double LoadedSeconds => LoneSeconds + (int.Max(0, load.Callers - 1) * CallBytes / Capacity);
@@ -33,7 +31,11 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
         {
             // A connection that waits for a slow disk goes idle.
             int rounds = conditions.FsyncsMs.Max() > 100 ? SlowStartRounds(load.Callers * CallBytes) : 0;
-            double cycle = (2 * Callers.Max(caller => Latency(caller, rounds))) + (load.PauseMs / 2000.0);
+            double cycle = (2 * Callers.Max(at => Latency(at, rounds, CallBytes))) + (load.PauseMs / 2000.0);
+
+            // Callers that fit into one small batch can move in step, so that its links and disks take turns.
+            double batch = load.Callers * CallBytes;
+            cycle = batch > SmallBatchBytes ? cycle : Math.Max(cycle, Callers.Max(at => Latency(at, rounds, batch)));
             return Math.Min(Capacity / CallBytes, load.Callers / cycle);
         }
     }
@@ -75,13 +77,13 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
     private static int SlowStartRounds(double bytes) =>
         (int)Math.Log2((Math.Min(bytes, 2 * TcpStream.WindowBytesMax) / TcpStream.InitialWindowBytes) + 1);
 
-    private double Latency(uint caller, int slowStartRounds)
+    private double Latency(uint caller, int slowStartRounds, double size)
     {
         uint source = SourceFor(caller);
         double forward = caller == source
             ? 0
-            : ((1 + (2 * slowStartRounds)) * RoundTrip(caller, source)) + (CallBytes / Uplink(caller));
-        double send = CallBytes * (conditions.Replicas - 1) / Uplink(source);
+            : ((1 + (2 * slowStartRounds)) * RoundTrip(caller, source)) + (size / Uplink(caller));
+        double send = size * (conditions.Replicas - 1) / Uplink(source);
         double Round(int rounds, double bytes) => Math.Max(
             Disk(source, bytes), OfQuorum(source, peer => (rounds * RoundTrip(source, peer)) + Disk(peer, bytes)));
 
@@ -91,12 +93,12 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
         return forward + send + wait + conditions.Kind switch
         {
             // A block, and then the child whose certificate commits it.
-            Replicated.HotStuff => Round(1 + slowStartRounds, CallBytes) + Round(1, 0),
+            Replicated.HotStuff => Round(1 + slowStartRounds, size) + Round(1, 0),
 
             // A change leaves only once it is durable.
-            Replicated.Document => Disk(source, CallBytes) + Round(1 + slowStartRounds, CallBytes),
+            Replicated.Document => Disk(source, size) + Round(1 + slowStartRounds, size),
             _ when load.IsRead => OfQuorum(source, peer => RoundTrip(source, peer)),
-            _ => Round(1 + slowStartRounds, CallBytes),
+            _ => Round(1 + slowStartRounds, size),
         };
     }
 
@@ -130,6 +132,9 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
 
     private double Disk(uint id, double bytes) =>
         (conditions.FsyncMs(id) / 1000) + ((bytes + PageBytes) / conditions.DiskBytesPerSecond(id));
+
+    /// <summary>The log keeps four writes of 256 KiB in flight, and two if groups share it.</summary>
+    private double BytesPerFsync => (conditions is { Groups: > 1 } or { HasDocument: true } ? 2 : 4) * 256 * 1024;
 
     private double DiskRate(uint id) => BytesPerFsync / Disk(id, BytesPerFsync);
 }

@@ -42,7 +42,7 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 configuration=Release
 framework=net10.0
-# The commits of 0.1.0 and 0.2.0.
+# The commits of 0.1.0, 0.2.0 and 0.3.0.
 releases=(bdaa3b4 d157cc7b 84418fd7)
 
 # English output, for the sums below; no build servers that outlive the script and hold its output open.
@@ -88,7 +88,7 @@ compile() {
         rm -f "$log"
         return 0
     fi
-    grep -E '(error|warning) [A-Z]+[0-9]+' "$log" | sed 's/ *\[[^]]*proj\]$//' | sort -u >&2 || cat "$log" >&2
+    grep -E '(error|warning) [A-Z]+[0-9]*:' "$log" | sed 's/ *\[[^]]*proj\]$//' | sort -u >&2 || cat "$log" >&2
     rm -f "$log"
     return 1
 }

@@ -24,6 +24,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>A group that has the link to itself may queue this long a time's worth of entries.</summary>
     private const long QueueNs = 500_000_000;
     private const int WindowBytesMin = 1024 * 1024;
+    private const int AppendBytesMin = 256 * 1024;
 
     /// <summary>On a shorter path a group's share is enough, and keeps the other groups' latency low.</summary>
     private const long LongPathNs = 10_000_000;
@@ -124,22 +125,13 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>When appends that the follower has not reported are next checked for loss.</summary>
     internal long CheckDueNs(long timeoutNs) => long.Max(ReceivedMovedNs, CheckedNs) + timeoutNs + RoundTripNs;
 
-    /// <summary>Whether the window has space: twice what the path delivers until an append is acknowledged.</summary>
-    /// <remarks>So a window that limits the rate doubles, and the queue on a slow link stays short.</remarks>
-    /// <param name="shareBytes">The least window; <see cref="int.MaxValue"/> if no other group sends.</param>
-    internal bool HasSpace(int shareBytes)
-    {
-        bool isAlone = shareBytes == int.MaxValue;
-        if (IsLinkFull || Inflights.HasSpace(isAlone ? WindowBytesMin : shareBytes))
-        {
-            return !IsLinkFull;
-        }
+    /// <inheritdoc cref="WindowBytes" path="/param"/>
+    internal bool HasSpace(int shareBytes) => !IsLinkFull && Inflights.HasSpace(WindowBytes(shareBytes));
 
-        // An append waits for the follower's write in flight, then for its own.
-        long delayNs = RoundTripNs + (2 * 1000L * FlushMicros);
-        long spanNs = isAlone ? (2 * delayNs) + QueueNs : delayNs >= LongPathNs ? 2 * delayNs : 0;
-        return Inflights.HasSpace(path.BytesIn(spanNs));
-    }
+    /// <summary>The size limit of an append. If one filled the window, the link would idle while it is written.
+    /// </summary>
+    internal int AppendBytes(int shareBytes, int bytesMax) =>
+        (int)long.Min(bytesMax, long.Max(AppendBytesMin, WindowBytes(shareBytes) / 2));
 
     /// <summary>Starts a new leadership, assuming that the follower has everything before the given index.</summary>
     internal void Reset(ulong next, long nowNs)
@@ -271,5 +263,17 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
         Next = ulong.Max(Next, durable + 1);
         path.Delivered(Inflights.FreeThrough(durable), nowNs);
         return true;
+    }
+
+    /// <summary>Twice what the path delivers until an append is acknowledged.</summary>
+    /// <remarks>So a window that limits the rate doubles, and the queue on a slow link stays short.</remarks>
+    /// <param name="shareBytes">The least window; <see cref="int.MaxValue"/> if no other group sends.</param>
+    private long WindowBytes(int shareBytes)
+    {
+        // An append waits for the follower's write in flight, then for its own.
+        bool isAlone = shareBytes == int.MaxValue;
+        long delayNs = RoundTripNs + (2 * 1000L * FlushMicros);
+        long spanNs = isAlone ? (2 * delayNs) + QueueNs : delayNs >= LongPathNs ? 2 * delayNs : 0;
+        return long.Max(isAlone ? WindowBytesMin : shareBytes, path.BytesIn(spanNs));
     }
 }

@@ -416,8 +416,8 @@ internal static class Replication
     {
         Progress peer = state.Peers[member];
         RaftOptions options = state.Options;
-        if (!state.Log.TryRange(
-            peer.Next, state.LastIndex, options.AppendEntriesMax, options.AppendBytesMax, out SuffixRange range))
+        int bytesMax = peer.AppendBytes(state.InflightCreditBytes, options.AppendBytesMax);
+        if (!state.Log.TryRange(peer.Next, state.LastIndex, options.AppendEntriesMax, bytesMax, out SuffixRange range))
         {
             return false;
         }

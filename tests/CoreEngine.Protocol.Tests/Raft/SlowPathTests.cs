@@ -155,6 +155,19 @@ public sealed class SlowPathTests
         Assert.Equal(2, EntriesSentTo(cluster, 1));
     }
 
+    [Fact]
+    public void OneAppend_TakesAtMostHalfOfTheWindow()
+    {
+        const int Share = 512 * 1024;
+        var cluster = new Cluster(3, chunkBytes: 2 * Share, capacityBytes: 16 * Share);
+        cluster.Elect(1);
+        cluster[1].Turn(static (core, _) => core.ReportCredit(Share));
+        cluster[1].Propose([.. Enumerable.Repeat(new string('x', 60_000), 50)]);
+        cluster.Settle();
+        Assert.Equal(51UL, cluster[2].Durable);
+        Assert.InRange(cluster.History.Max(static mail => mail.Body.Length), Share / 4, Share / 2);
+    }
+
     [Theory]
     [InlineData(1, 1)]
     [InlineData(200, 21)]

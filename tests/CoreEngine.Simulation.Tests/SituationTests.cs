@@ -102,6 +102,10 @@ public sealed class SituationTests(ITestOutputHelper output)
     public void HotStuffBetweenContinents_KeepsItsLeader() => Run(HotStuff with { RoundTripsMs = [300] }, new(1));
 
     [Fact]
+    public void HotStuffWithTwoSlowDisks_KeepsItsLeader() =>
+        Run(HotStuff with { FsyncsMs = [100, 400, 400, 100] }, new(4, 4 * Large, At: 4));
+
+    [Fact]
     public void HotStuffInAFarRegion_CatchesUpAtTheRateOfTheLink() =>
         Run(HotStuff with { RoundTripsMs = [150] }, new(4, 4 * Large, At: 0), FollowerRestarts);
 

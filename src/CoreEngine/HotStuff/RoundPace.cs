@@ -7,11 +7,11 @@ namespace CoreEngine.HotStuff;
 
 /// <summary>Estimates the time that links and disks add to a round, so that a slow leader is not taken for a dead one.
 /// </summary>
-/// <remarks>The leader's disk does not count: if it is much slower than a quorum's, another member should lead.
+/// <remarks>The leader's disk counts only as one of a quorum: if it is much slower, another member should lead.
 /// </remarks>
 internal sealed class RoundPace(ShardContext shard, GroupLinks links, LogWrites writes)
 {
-    private readonly long[] _rounds = new long[Limits.ReplicasMax];
+    private readonly long[] _rounds = new long[Limits.ReplicasMax + 1];
     private long _measuredNs = shard.Now;
 
     /// <summary>How long this replica would wait for a quorum's votes. Only more than f members can raise it.</summary>
@@ -27,7 +27,9 @@ internal sealed class RoundPace(ShardContext shard, GroupLinks links, LogWrites 
     /// <summary>Once per heartbeat: updates the estimates, and what this replica reports.</summary>
     internal void Measure(KeyRing ring, uint leader)
     {
-        (int up, bool isSending) = (0, false);
+        // This replica votes too, so its own disk may be the one that a quorum waits for.
+        _rounds[0] = writes.LatencyNs;
+        (int up, bool isSending) = (1, false);
         for (int i = 0; i < ring.Count; i++)
         {
             if (links.FindUp(ring[i].Replica) is { } peer)
@@ -39,8 +41,7 @@ internal sealed class RoundPace(ShardContext shard, GroupLinks links, LogWrites 
 
         // A quorum does not wait for the slowest members.
         _rounds.AsSpan(0, up).Sort();
-        int needed = int.Min(ring.Quorum - 1, up);
-        _quorumNs = needed == 0 ? 0 : long.Min(_rounds[needed - 1], 3 * Pace.DelayNsMax);
+        _quorumNs = long.Min(_rounds[int.Min(ring.Quorum, up) - 1], 3 * Pace.DelayNsMax);
         links.Pace = new Pace(writes.LatencyNs, isSending);
 
         bool isBusy = leader == shard.Replica

@@ -46,6 +46,9 @@ public sealed partial class Engine : IAsyncDisposable
     /// <summary>This replica's ID.</summary>
     public uint Replica => _host.Options.Replica;
 
+    /// <summary>The <see cref="EngineOptions.ProposalTimeout"/> in effect.</summary>
+    public TimeSpan ProposalTimeout => _host.Options.ProposalTimeout;
+
     /// <summary>The IDs of this replica, its <see cref="EngineOptions.Peers"/> and the cluster's
     /// <see cref="Members"/>, in ascending order.</summary>
     public IReadOnlyList<uint> Replicas => _host.ConfiguredReplicas();

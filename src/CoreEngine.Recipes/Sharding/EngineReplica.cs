@@ -20,7 +20,6 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     private const int SmallQueryReplyBytes = 96;
 
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan OpenRetryDelay = TimeSpan.FromSeconds(30);
 
     /// <summary>The shared pool keeps too few buffers for hundreds of proposals in flight.</summary>
@@ -291,9 +290,10 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     private async ValueTask<GroupReply> CallPeerAsync(uint replica, GroupCall call, CancellationToken cancellationToken)
     {
         // A write on a slow link is still on its way, so it goes to another replica only if this one falls silent.
-        bool waits = call.Kind == CallKind.Propose && settings.Options.Timeout > CallTimeout;
+        bool waits = call.Kind == CallKind.Propose && settings.Options.Timeout > CallTimeout
+            && engine.ProposalTimeout > CallTimeout;
         Task<CallResult> sent = engine.Calls.CallAsync(
-            replica, _service, CallCodec.Encode(call), waits ? WriteTimeout : CallTimeout, cancellationToken);
+            replica, _service, CallCodec.Encode(call), waits ? engine.ProposalTimeout : CallTimeout, cancellationToken);
         while (waits && !sent.IsCompleted)
         {
             await ((Task)sent).WaitAsync(CallTimeout, CancellationToken.None)

@@ -29,7 +29,7 @@ public sealed record ShardedStoreOptions
     public uint? MapGroup { get; init; }
 
     /// <summary>How long a call retries before it reports Unavailable or Unknown. The attempt in flight may add up to
-    /// <see cref="EngineOptions.ProposalTimeout"/>. The default is 10 seconds.</summary>
+    /// 5%, and <see cref="ExternalConsistency"/> its wait. The default is 10 seconds.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>Whether a commit waits out <see cref="MaxClockError"/> before it returns, so that a snapshot opened

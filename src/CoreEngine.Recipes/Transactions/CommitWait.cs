@@ -1,5 +1,4 @@
 using System;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Storage;
 
@@ -8,8 +7,7 @@ namespace CoreEngine.Recipes.Transactions;
 /// <summary>Delays a result until its timestamp is in the past on every replica's clock (Spanner, 4.1.2).</summary>
 /// <param name="time">This replica's clocks.</param>
 /// <param name="maxError">How far any replica's wall clock may be from true time.</param>
-/// <param name="timeout">How much longer than the bound explains a wait may be.</param>
-internal sealed class CommitWait(TimeProvider time, TimeSpan maxError, TimeSpan timeout)
+internal sealed class CommitWait(TimeProvider time, TimeSpan maxError)
 {
     /// <summary>How far two clocks can differ, and one millisecond for the counter of a timestamp.</summary>
     private readonly TimeSpan _margin = TimeSpan.FromMilliseconds(Math.Ceiling(2 * maxError.TotalMilliseconds) + 1);
@@ -18,8 +16,10 @@ internal sealed class CommitWait(TimeProvider time, TimeSpan maxError, TimeSpan 
     internal bool IsBeyondBound(ulong clock) => clock > HybridTime.Of(time.GetUtcNow() + _margin);
 
     /// <returns>False if the timestamp is too far ahead to wait for.</returns>
-    internal async ValueTask<bool> TryWaitOutAsync(ulong timestamp, CancellationToken cancellationToken)
+    internal async ValueTask<bool> TryWaitOutAsync(ulong timestamp, StoreCall call)
     {
+        // A wait that the bound explains is never cut short, because external consistency depends on it.
+        TimeSpan limit = call.Left + (2 * _margin);
         long start = time.GetTimestamp();
         while (true)
         {
@@ -29,14 +29,14 @@ internal sealed class CommitWait(TimeProvider time, TimeSpan maxError, TimeSpan 
                 return true;
             }
 
-            if (leftMs > (timeout + (2 * _margin) - time.GetElapsedTime(start)).TotalMilliseconds)
+            if (leftMs > (limit - time.GetElapsedTime(start)).TotalMilliseconds)
             {
                 // A later snapshot must still meet the commit's intents in the groups whose clocks are right.
-                await Task.Delay(_margin, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(_margin, time, call.Cancellation).ConfigureAwait(false);
                 return false;
             }
 
-            await Task.Delay(TimeSpan.FromMilliseconds(leftMs), time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(leftMs), time, call.Cancellation).ConfigureAwait(false);
         }
     }
 }

@@ -101,7 +101,7 @@ internal sealed class Coordinator
         {
             if (committedIn.HasValue || !_turn.CanRetry)
             {
-                await _turn.LeaveAsync(committedIn).ConfigureAwait(false);
+                await _call.TryWaitAsync(_turn.LeaveAsync(committedIn)).ConfigureAwait(false);
             }
         }
     }
@@ -203,7 +203,7 @@ internal sealed class Coordinator
             return new StoreReply(StoreStatus.TooLarge);
         }
 
-        StoreCall call = _client.NewCall(CancellationToken.None);
+        StoreCall call = _client.NewCall(_call.Start, CancellationToken.None);
         var prepare = new StoreRequest(StoreOperation.Prepare) { Owner = _owner };
         (GroupOutcome Outcome, StoreReply? Reply)[] results = await Task.WhenAll(others.Select(part =>
                 call.SendAsync(part.Group, prepare with { Checks = part.Checks, Writes = part.Writes }).AsTask()))
@@ -285,7 +285,8 @@ internal sealed class Coordinator
         // The abort is not recorded. Releasing the locks without it is safe only if nobody can commit with them.
         if (!_isInDoubt && _locked.Count > 0 && (_hasPrivateLocks ? Id : _source?.WithdrawId()) is { } id)
         {
-            await _client.Resolver.StartCleanup(_owner, null, _locked, finishes: false).ConfigureAwait(false);
+            await _call.TryWaitAsync(_client.Resolver.StartCleanup(_owner, null, _locked, finishes: false))
+                .ConfigureAwait(false);
             return TransactionResult.Refused(id, reason);
         }
 
@@ -303,7 +304,8 @@ internal sealed class Coordinator
         {
             // If another coordinator of the same ID committed, its locks may be elsewhere. The sweep finishes it.
             bool finishes = decision is { Unfinished: not null } && decision.Prepares.SequenceEqual(_prepares);
-            await _client.Resolver.StartCleanup(_owner, decision, _locked, finishes).ConfigureAwait(false);
+            await _call.TryWaitAsync(_client.Resolver.StartCleanup(_owner, decision, _locked, finishes))
+                .ConfigureAwait(false);
         }
 
         if (decision is null)

@@ -50,8 +50,12 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
                 .ConfigureAwait(false);
             if (reply is null)
             {
-                if (await call.BackOffAsync().ConfigureAwait(false)
-                    && looksAgain && router.Time.GetElapsedTime(start) >= LockTimeout)
+                if (!await call.BackOffAsync().ConfigureAwait(false))
+                {
+                    return false;
+                }
+
+                if (looksAgain && router.Time.GetElapsedTime(start) >= LockTimeout)
                 {
                     return true;
                 }
@@ -66,7 +70,7 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
                 return await ReleaseAsync(call, held.Owner, decision, held.Range).ConfigureAwait(false);
             }
 
-            await call.PauseAsync().ConfigureAwait(false);
+            await call.TryWaitAsync(call.PauseAsync()).ConfigureAwait(false);
         }
 
         return false;

@@ -25,6 +25,7 @@ internal sealed class SingleKeyCall
 
     private readonly ArrayBufferWriter<byte> _request = new();
     private readonly ArrayBufferWriter<byte> _reply = new();
+    private readonly AttemptDeadline _deadline = new();
 
     private PlainWrite Write => new(_request.WrittenSpan[2..]);
 
@@ -68,16 +69,25 @@ internal sealed class SingleKeyCall
         {
             Pool.Enqueue(this);
         }
+        else
+        {
+            _deadline.StopTimer();
+        }
     }
 
     private ValueTask<GroupReply> SendAsync(
-        StoreClient client, CallKind kind, StoreKey key, CancellationToken cancellationToken)
+        StoreClient client, CallKind kind, StoreKey key, long start, CancellationToken cancellationToken)
     {
-        cancellationToken.ThrowIfCancellationRequested();
+        if (cancellationToken.IsCancellationRequested)
+        {
+            _deadline.StopTimer();
+            throw new OperationCanceledException(cancellationToken);
+        }
+
         IStoreRouter router = client.Router;
         var call = new GroupCall(kind, router.Locate(key).Group, _request.WrittenMemory, PlainWrite.ReplyBytesMax);
         ValueTask<GroupReply> attempt = router.SendAsync(call with { Reply = _reply }, cancellationToken);
-        return client.HasShortTimeout ? client.NewCall(cancellationToken).EndInTimeAsync(attempt) : attempt;
+        return _deadline.WaitAsync(attempt, router.Time, start, client.CallLimit);
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -86,7 +96,7 @@ internal sealed class SingleKeyCall
     {
         long start = client.Router.Time.GetTimestamp();
         GroupReply reply =
-            await SendAsync(client, CallKind.Propose, id.Anchor, cancellationToken).ConfigureAwait(false);
+            await SendAsync(client, CallKind.Propose, id.Anchor, start, cancellationToken).ConfigureAwait(false);
         if (Write.ReadReply(reply.Payload.Span) is var (clock, timestamp, entry))
         {
             Return();
@@ -95,6 +105,7 @@ internal sealed class SingleKeyCall
             return TransactionResult.Committed(id, timestamp, [entry], isSerializable: true);
         }
 
+        _deadline.StopTimer();
         var write = new KeyWrite(id.Anchor, Write.CopyValue());
         return await client.WriteAsync(client.NewCall(start, cancellationToken), id, write, reply)
             .ConfigureAwait(false);
@@ -106,7 +117,8 @@ internal sealed class SingleKeyCall
         Refusals.ThrowIf(Refusals.IfTooLarge(key));
         PlainRead.Encode(_request, key);
         long start = client.Router.Time.GetTimestamp();
-        GroupReply reply = await SendAsync(client, CallKind.Query, key, cancellationToken).ConfigureAwait(false);
+        GroupReply reply =
+            await SendAsync(client, CallKind.Query, key, start, cancellationToken).ConfigureAwait(false);
         if (StoreReply.Decode(reply.Payload.Span) is { Status: StoreStatus.Ok } read)
         {
             Return();
@@ -115,6 +127,7 @@ internal sealed class SingleKeyCall
             return read.Items is [var item] ? item.Value : null;
         }
 
+        _deadline.StopTimer();
         StoreCall call = client.NewCall(start, cancellationToken);
         return (await client.ReadAsync(call, KeyRange.Of(key), HybridTime.Latest, 1, first: reply)
             .ConfigureAwait(false)).FirstValue;

@@ -31,7 +31,14 @@ internal sealed class StoreCall(
     /// <summary>The engine's last refusal of a request, or <c>default</c>.</summary>
     internal Refusal Cause => _cause is Refusal cause ? cause : default;
 
-    internal ValueTask<bool> HasLeftAsync(ulong history) => router.HasLeftAsync(history, cancellationToken);
+    /// <summary>The time until the deadline, rounded up to a timer's milliseconds.</summary>
+    internal TimeSpan Left => TimeSpan.FromMilliseconds(Math.Ceiling(Until(timeout).TotalMilliseconds));
+
+    /// <summary>How long a call may take. The margin lets one that has run out of time settle its outcome.</summary>
+    internal static TimeSpan LimitOf(TimeSpan timeout) => timeout + (timeout / 20);
+
+    internal ValueTask<bool> HasLeftAsync(ulong history) => EndInTimeAsync(
+        router.HasLeftAsync(history, cancellationToken), late: router.History != 0 && router.History != history);
 
     /// <summary>The reason for giving up after a reply, or after none.</summary>
     internal StoreRefusal RefusalOf(StoreReply? reply) => reply?.Status switch
@@ -68,35 +75,39 @@ internal sealed class StoreCall(
             : SmallReplyBytes;
         for (bool isRepeat = false; ; isRepeat = true)
         {
-            GroupReply reply = await EndInTimeAsync(request.IsQuery
+            ValueTask<GroupReply> attempt = request.IsQuery
                 ? router.QueryAsync(group, bytes, cancellationToken)
-                : router.ProposeAsync(group, bytes, replyBytes, cancellationToken)).ConfigureAwait(false);
+                : router.ProposeAsync(group, bytes, replyBytes, cancellationToken);
+            GroupReply reply = await EndInTimeAsync(attempt, late: new(GroupOutcome.Unknown)).ConfigureAwait(false);
             StoreReply? decoded = Receive(reply);
             if (isRepeat || decoded?.Status != StoreStatus.ClockSkew)
             {
                 return (reply.Outcome, decoded);
             }
 
-            clock.ObserveGroup(await router.PollClocksAsync(group, reply.Leader, decoded.Clock, cancellationToken)
-                .ConfigureAwait(false));
+            Task<ulong> poll = router.PollClocksAsync(group, reply.Leader, decoded.Clock, cancellationToken);
+            if (!await TryWaitAsync(poll).ConfigureAwait(false))
+            {
+                return (reply.Outcome, decoded);
+            }
+
+            clock.ObserveGroup(await poll.ConfigureAwait(false));
             bytes = request.Encode(clock.Groups);
         }
     }
 
-    /// <summary>Stops waiting for an attempt shortly after the deadline. The margin lets a call that has run out of
-    /// time settle its outcome.</summary>
-    internal async ValueTask<GroupReply> EndInTimeAsync(ValueTask<GroupReply> attempt)
+    /// <summary>Waits for a task until the deadline.</summary>
+    /// <returns>False if the task is still running.</returns>
+    internal async ValueTask<bool> TryWaitAsync(Task task)
     {
-        if (attempt.IsCompleted)
+        await task.WaitAsync(Left, router.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!task.IsCompleted)
         {
-            return await attempt.ConfigureAwait(false);
+            return false;
         }
 
-        Task<GroupReply> task = attempt.AsTask();
-        TimeSpan left = timeout + (timeout / 20) - router.Time.GetElapsedTime(Start);
-        await ((Task)task).WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, router.Time)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return task.IsCompleted ? await task.ConfigureAwait(false) : new GroupReply(GroupOutcome.Unknown);
+        await task.ConfigureAwait(false);
+        return true;
     }
 
     /// <summary>Decodes a reply and learns the group's clock. It is null unless the outcome is Applied.</summary>
@@ -154,7 +165,7 @@ internal sealed class StoreCall(
             return false;
         }
 
-        await router.BackoffAsync(_backoffs++, cancellationToken).ConfigureAwait(false);
+        await TryWaitAsync(router.BackoffAsync(_backoffs++, cancellationToken).AsTask()).ConfigureAwait(false);
         return true;
     }
 
@@ -165,4 +176,19 @@ internal sealed class StoreCall(
         var pause = TimeSpan.FromMilliseconds(1 + (int)(router.NewId() % (uint)range));
         return Task.Delay(pause, router.Time, cancellationToken);
     }
+
+    private async ValueTask<T> EndInTimeAsync<T>(ValueTask<T> attempt, T late)
+    {
+        if (attempt.IsCompleted)
+        {
+            return await attempt.ConfigureAwait(false);
+        }
+
+        Task<T> task = attempt.AsTask();
+        await ((Task)task).WaitAsync(Until(LimitOf(timeout)), router.Time)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return task.IsCompleted ? await task.ConfigureAwait(false) : late;
+    }
+
+    private TimeSpan Until(TimeSpan age) => new(long.Max((age - router.Time.GetElapsedTime(Start)).Ticks, 0));
 }

@@ -22,8 +22,8 @@ internal sealed class StoreClient
     /// <param name="maxClockError">The bound that commits wait out, or null if they do not wait.</param>
     internal StoreClient(IStoreRouter router, TimeSpan timeout, TimeSpan? maxClockError = null)
     {
-        CommitWait = maxClockError is { } error ? new CommitWait(router.Time, error, timeout) : null;
-        (_router, _timeout) = (router, timeout);
+        CommitWait = maxClockError is { } error ? new CommitWait(router.Time, error) : null;
+        (_router, _timeout, CallLimit) = (router, timeout, StoreCall.LimitOf(timeout));
         Clock = new ClientClock(router.Time);
         Contended = new ContendedKeys(router.Time);
         Resolver = new LockResolver(router, Clock, timeout);
@@ -31,8 +31,7 @@ internal sealed class StoreClient
 
     internal IStoreRouter Router => _router;
 
-    /// <summary>Whether an attempt needs a timer. By default the engine's own timeouts end it in time.</summary>
-    internal bool HasShortTimeout => _timeout < TimeSpan.FromSeconds(10);
+    internal TimeSpan CallLimit { get; }
 
     internal ClientClock Clock { get; }
 
@@ -183,15 +182,14 @@ internal sealed class StoreClient
         TransactionResult result = decision is null
             ? TransactionResult.Unknown(id, call.RefusalOf(reply))
             : TransactionResult.Of(id, decision, isSerializable: false);
-        result = await AcknowledgeAsync(result, cancellationToken).ConfigureAwait(false);
+        result = await AcknowledgeAsync(result, call).ConfigureAwait(false);
         return await call.HasLeftAsync(id.History).ConfigureAwait(false) ? result.InOtherHistory() : result;
     }
 
     /// <summary>Waits a commit out, if the store is externally consistent.</summary>
-    internal async ValueTask<TransactionResult> AcknowledgeAsync(
-        TransactionResult result, CancellationToken cancellationToken) =>
+    internal async ValueTask<TransactionResult> AcknowledgeAsync(TransactionResult result, StoreCall call) =>
         CommitWait is { } wait && result.IsCommitted
-        && await wait.TryWaitOutAsync(result.Timestamp, cancellationToken).ConfigureAwait(false)
+        && await wait.TryWaitOutAsync(result.Timestamp, call).ConfigureAwait(false)
             ? result with { IsWaitedOut = true }
             : result;
 
@@ -278,7 +276,7 @@ internal sealed class StoreClient
                 .RunAsync(first).ConfigureAwait(false);
             if (result is not { Outcome: Outcome.Refused, Refusal.Code: StoreRefusalCode.Expired } || call.IsOver)
             {
-                return await AcknowledgeAsync(result, call.Cancellation).ConfigureAwait(false);
+                return await AcknowledgeAsync(result, call).ConfigureAwait(false);
             }
         }
     }

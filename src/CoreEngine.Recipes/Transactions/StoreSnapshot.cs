@@ -101,7 +101,7 @@ public sealed class StoreSnapshot : IAsyncDisposable
     private async ValueTask<ReadPage> AcceptAsync(StoreCall call, ReadPage page)
     {
         if (_wait is { } wait && (wait.IsBeyondBound(page.Clock)
-            || !await wait.TryWaitOutAsync(page.ValidFrom, call.Cancellation).ConfigureAwait(false)))
+            || !await wait.TryWaitOutAsync(page.ValidFrom, call).ConfigureAwait(false)))
         {
             _wait = null;
         }

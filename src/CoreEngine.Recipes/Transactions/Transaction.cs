@@ -204,7 +204,7 @@ public sealed class Transaction
 
         TransactionResult result = await new Coordinator(_client, call, _id, checks, writes, _options.Id.HasValue, this)
             .RunAsync().ConfigureAwait(false);
-        return await _client.AcknowledgeAsync(result, cancellationToken).ConfigureAwait(false);
+        return await _client.AcknowledgeAsync(result, call).ConfigureAwait(false);
     }
 
     /// <summary>Replaces an ID that the application has not seen, so that nobody can ever commit under it.</summary>

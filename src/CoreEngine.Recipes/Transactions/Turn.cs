@@ -72,7 +72,7 @@ internal sealed class Turn(StoreClient client, ulong began)
         while ((position = await EnqueueAsync(call).ConfigureAwait(false)) > 1 && !call.IsOver)
         {
             var pause = TimeSpan.FromMilliseconds(ulong.Min(position - 1, PollMaxMs));
-            await Task.Delay(pause, call.Router.Time, call.Cancellation).ConfigureAwait(false);
+            await call.TryWaitAsync(Task.Delay(pause, call.Router.Time, call.Cancellation)).ConfigureAwait(false);
         }
 
         return position > 0;
@@ -99,7 +99,7 @@ internal sealed class Turn(StoreClient client, ulong began)
         }
         finally
         {
-            await LeaveAsync().ConfigureAwait(false);
+            await call.TryWaitAsync(LeaveAsync()).ConfigureAwait(false);
         }
     }
 

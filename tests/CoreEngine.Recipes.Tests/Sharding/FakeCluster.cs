@@ -44,7 +44,6 @@ internal sealed record FakeCall(FakeProcess From, uint To, GroupCall Call)
 /// after every change of ownership that no key has two owners.</summary>
 internal sealed class FakeCluster
 {
-    private static readonly TimeSpan CallTimeout = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan ElectionTime = TimeSpan.FromMilliseconds(300);
 
     private readonly Dictionary<uint, FakeProcess> _replicas = [];
@@ -101,6 +100,9 @@ internal sealed class FakeCluster
 
     /// <summary>The share of calls that get a random fault, and a tenth of the share that meet a new leader.</summary>
     internal double FaultRate { get; set; }
+
+    /// <summary>When a call without a reply ends as Unknown.</summary>
+    internal TimeSpan CallTimeout { get; set; } = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Sees each call as it is sent. It may kill the sender, whose request is then still in flight.</summary>
     internal Func<FakeCall, CallFault>? Intercept { get; set; }

@@ -1,7 +1,9 @@
 using System;
 using System.Buffers;
 using System.Collections.Concurrent;
+using System.Collections.Generic;
 using System.Diagnostics;
+using System.Linq;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
@@ -96,12 +98,11 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         command = command with { Writer = writer.Id, SizeLimit = options.SizeLimit };
         try
         {
-            while (value.Length > CacheCommand.PartBytes)
+            if (value.Length > CacheCommand.PartBytes)
             {
-                command = command with { Part = (byte)(command.Part + 1) };
-                var part = command with { Operation = CacheOperation.Part, Key = "", Sequence = writer.Next() };
-                await CommitAsync(part, value.Slice(0, CacheCommand.PartBytes), start, token).ConfigureAwait(false);
-                value = value.Slice(CacheCommand.PartBytes);
+                command = command with { Part = (byte)((value.Length - 1) / CacheCommand.PartBytes) };
+                await StorePartsAsync(command, value, writer, start, token).ConfigureAwait(false);
+                value = value.Slice(command.Part * CacheCommand.PartBytes);
             }
 
             command = command with { Sequence = writer.Next() };
@@ -110,6 +111,23 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         finally
         {
             _idleWriters.Enqueue(writer);
+        }
+    }
+
+    /// <summary>Removes the parts that certainly took effect. The state ignores one that a later one overtook.
+    /// </summary>
+    /// <param name="parts">In the order in which they were proposed.</param>
+    /// <param name="receipts">Those of the leading parts; null while undecided.</param>
+    internal static void RemoveStored(List<int> parts, Receipt?[] receipts)
+    {
+        ulong earliest = ulong.MaxValue;
+        for (int i = receipts.Length - 1; i >= 0 && receipts[i] is { Outcome: not Outcome.Unknown } receipt; i--)
+        {
+            if (receipt.Outcome == Outcome.Committed && receipt.Coordinate.Index < earliest)
+            {
+                earliest = receipt.Coordinate.Index;
+                parts.RemoveAt(i);
+            }
         }
     }
 
@@ -221,6 +239,50 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         }
     }
 
+    /// <summary>Proposes the parts together, so that they share their round trips.</summary>
+    /// <remarks>A part is repeated with a new sequence, because storing it twice does no harm.</remarks>
+    private async Task StorePartsAsync(
+        CacheCommand set, ReadOnlySequence<byte> value, Writer writer, long start, CancellationToken token)
+    {
+        List<int> missing = [.. Enumerable.Range(0, set.Part)];
+        CacheCommand part = set with { Operation = CacheOperation.Part, Key = "" };
+        Refusal cause = default;
+        while (true)
+        {
+            ulong term = group.Status.Term;
+            List<Task<Receipt>> sent = [];
+            foreach (int i in missing.TakeWhile(_ => sent is [] || ReceiptOf(sent[^1])?.Outcome != Outcome.Refused))
+            {
+                part = part with { Part = (byte)(i + 1), Sequence = writer.Next() };
+                sent.Add(Propose(part, value.Slice(i * CacheCommand.PartBytes, CacheCommand.PartBytes)));
+            }
+
+            await WaitInTermAsync(Task.WhenAll(sent), term, start, token).ConfigureAwait(false);
+            Receipt?[] receipts = [.. sent.Select(ReceiptOf)];
+            RemoveStored(missing, receipts);
+            if (missing.Count == 0)
+            {
+                return;
+            }
+
+            cause = Array.FindLast(receipts, static it => it is { Outcome: not Outcome.Committed })?.Refusal ?? cause;
+            await PauseAsync(cause, start, token).ConfigureAwait(false);
+        }
+
+        static Receipt? ReceiptOf(Task<Receipt> proposal) => proposal.IsCompleted ? proposal.Result : null;
+    }
+
+    /// <summary>A proposal that was sent to a failed leader can stay undecided for longer than the timeout.</summary>
+    private async Task WaitInTermAsync(Task proposal, ulong term, long start, CancellationToken token)
+    {
+        do
+        {
+            await proposal.WaitAsync(TermCheckInterval, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            token.ThrowIfCancellationRequested();
+        }
+        while (!proposal.IsCompleted && !IsLate(start) && group.Status.Term == term);
+    }
+
     private async Task<long> CommitAsync(
         CacheCommand command, ReadOnlySequence<byte> value, long start, CancellationToken token)
     {
@@ -230,16 +292,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             long sentAt = WallTime;
             ulong term = group.Status.Term;
             Task<Receipt> proposal = Propose(command, value);
-
-            // A proposal that was sent to a failed leader can stay undecided for longer than the timeout.
-            do
-            {
-                Task wait = ((Task)proposal).WaitAsync(TermCheckInterval, token);
-                await wait.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                token.ThrowIfCancellationRequested();
-            }
-            while (!proposal.IsCompleted && !IsLate(start) && group.Status.Term == term);
-
+            await WaitInTermAsync(proposal, term, start, token).ConfigureAwait(false);
             if (proposal.IsCompleted)
             {
                 Receipt receipt = await proposal.ConfigureAwait(false);
@@ -286,7 +339,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             + (group.ExplainProgress() is { Failing: not ProgressCondition.None } stall ? $" {stall}" : ""));
     }
 
-    /// <summary>Has one command in flight at a time, so its latest sequence is enough to recognize repeats.</summary>
+    /// <summary>Has one write in flight at a time, so its latest sequence is enough to recognize repeats.</summary>
     private sealed class Writer
     {
         private ulong _sequence;

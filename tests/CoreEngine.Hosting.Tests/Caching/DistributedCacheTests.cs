@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Collections.Generic;
 using System.Diagnostics;
 using System.Linq;
 using System.Net.Http;
@@ -7,6 +8,7 @@ using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Caching;
+using CoreEngine.Model;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.Http;
@@ -361,9 +363,45 @@ public class DistributedCacheTests
         await cluster.PrepareHotStuffAsync("cache");
         await cluster.StartAllAsync();
         string key = new('k', 4096);
-        byte[] value = RandomNumberGenerator.GetBytes(2 * CacheCommand.PartBytes);
+        byte[] value = RandomNumberGenerator.GetBytes(18 * CacheCommand.PartBytes);
         await CacheOf(cluster).SetAsync(key, value, Forever);
         Assert.Equal(value, await CacheOf(cluster, 3).GetAsync(key));
+    }
+
+    [Fact]
+    public async Task The_parts_of_a_value_are_in_flight_together_and_outlast_an_election()
+    {
+        await using var cluster = new HostCluster(2, static engine => engine.AddDistributedCache(options: Patient));
+        await cluster.StartAllAsync();
+        await cluster.StopAsync(2);
+        byte[] value = RandomNumberGenerator.GetBytes(4 << 20);
+        Task write = CacheOf(cluster).SetAsync("k", value, Forever);
+        Assert.InRange(GroupOf(cluster).Status.PendingProposals, 16, 18);
+
+        await cluster.StartAllAsync();
+        await write;
+        Assert.Equal(value, await CacheOf(cluster, 2).GetAsync("k"));
+    }
+
+    /// <summary>A digit is a part's log index. The others are refused, unknown or undecided.</summary>
+    [Theory]
+    [InlineData("1234", "")]
+    [InlineData("1342", "12")]
+    [InlineData("1r23", "1")]
+    [InlineData("12r", "23")]
+    [InlineData("2u34", "01")]
+    [InlineData("23?4", "012")]
+    public void A_part_is_repeated_if_a_later_one_may_have_overtaken_it(string outcomes, string repeated)
+    {
+        List<int> parts = [0, 1, 2, 3];
+        CacheClient.RemoveStored(parts, [.. outcomes.Select(static Receipt? (it) => it switch
+        {
+            '?' => null,
+            'r' => new Receipt { Outcome = Outcome.Refused },
+            'u' => new Receipt { Outcome = Outcome.Unknown },
+            _ => new Receipt { Outcome = Outcome.Committed, Coordinate = new(1, 1, 1, it) },
+        })]);
+        Assert.Equal(repeated, string.Concat(parts));
     }
 
     private static void UseSynchronously(IBufferDistributedCache cache)

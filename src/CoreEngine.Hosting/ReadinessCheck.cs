@@ -29,7 +29,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
 
         Engine engine = services.GetRequiredService<Engine>();
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        timeout.CancelAfter(ReadTimeoutOf(engine));
+        timeout.CancelAfter(ReadTimeoutOf(engine.Peers, engine.DiskLatency));
 
         // Ask first: a group that a peer reports as formed then has the whole timeout to serve here too.
         uint[] up = [.. engine.Peers.Where(static peer => peer.IsReachable).Select(static peer => peer.Replica)];
@@ -65,9 +65,9 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
 
     /// <summary>A HotStuff read takes up to six round trips and writes. A probe must still end within five seconds.
     /// </summary>
-    private static TimeSpan ReadTimeoutOf(Engine engine)
+    internal static TimeSpan ReadTimeoutOf(IEnumerable<ReplicaStatus> peers, TimeSpan? diskLatency)
     {
-        TimeSpan step = (engine.Peers.Max(static peer => peer.RoundTrip) ?? default) + (engine.DiskLatency ?? default);
+        TimeSpan step = (peers.Max(static peer => peer.RoundTrip) ?? default) + (diskLatency ?? default);
         return TimeSpan.FromSeconds(double.Min(2 + (6 * step.TotalSeconds), 4.5));
     }
 

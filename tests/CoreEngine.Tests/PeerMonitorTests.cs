@@ -104,8 +104,8 @@ public sealed class PeerMonitorTests
         {
             string text = new((char)('a' + (written++ % 26)), 50_000);
             _ = await document.CommitAsync(new DocumentChange().Set(document.Register("note"), text));
-            return engines[1].Peers is [{ ReceiveRate: > 10_000 }] && engines.All(
-                static engine => engine is { DiskLatency.Ticks: > 0, Peers: [{ RoundTrip.Ticks: > 0 }] });
+            return engines[0].Peers is [{ DeliveryRate: > 10_000 }] && engines[1].Peers is [{ ReceiveRate: > 10_000 }]
+                && engines.All(static it => it is { DiskLatency.Ticks: > 0, Peers: [{ RoundTrip.Ticks: > 0 }] });
         });
     }
 

@@ -167,6 +167,19 @@ internal sealed class AntiEntropy
         }
     }
 
+    /// <summary>Adds the acknowledged bytes to the shard's delivery rates. Shard's thread only.</summary>
+    internal void ReportDeliveries(PeerPaths paths)
+    {
+        foreach (SyncPeer peer in _sync.Peers)
+        {
+            if (peer.UnreportedBytes > 0)
+            {
+                paths.Delivered(peer.Id, peer.UnreportedBytes, _sync.NowNs);
+                peer.UnreportedBytes = 0;
+            }
+        }
+    }
+
     /// <summary>Logs the confirmation of our boot once a peer knows it, or at once if there are no peers.</summary>
     private void Confirm()
     {

@@ -59,6 +59,7 @@ internal static class Pushing
         if (peer.PushActor != 0 && peer.DropAcknowledged())
         {
             sync.Measure(peer.PushPath, before - peer.PushedBytes);
+            peer.UnreportedBytes += before - peer.PushedBytes;
             peer.ResendNs = 0;
             peer.ResendAtNs = peer.PushedCount > 0 ? sync.NowNs + sync.Options.ResendNs : long.MaxValue;
         }

@@ -102,6 +102,9 @@ internal sealed class SyncPeer(uint id)
     /// <summary>The rate at which it acknowledges pushed events.</summary>
     internal PeerPath PushPath { get; } = new(id);
 
+    /// <summary>The acknowledged bytes that the shard's path to the peer has not counted yet.</summary>
+    internal long UnreportedBytes { get; set; }
+
     /// <summary>The rate at which it delivers a state.</summary>
     internal PeerPath FetchPath { get; } = new(id);
 

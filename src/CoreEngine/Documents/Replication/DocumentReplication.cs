@@ -177,6 +177,7 @@ internal sealed class DocumentReplication : ISyncPort
         }
 
         _sync.Tick(_loop.Shard.Now, _loop.Shard.WallNs);
+        _sync.ReportDeliveries(_loop.Shard.Paths);
         _waits.Poll(_loop.Shard.Now);
         lock (ControlMachine.Gate)
         {

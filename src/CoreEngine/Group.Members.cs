@@ -147,14 +147,13 @@ public sealed partial class Group
             new MembershipChange { Set = [new Member { Replica = replica }] }, cancellationToken);
 
     /// <summary>Removes a member, which can still serve local reads afterwards. A leader first gets two election
-    /// timeouts to transfer leadership.</summary>
+    /// timeouts to transfer leadership, and longer on a long path or a slow disk.</summary>
     /// <inheritdoc cref="ChangeMembersAsync"/>
     public async Task<MembershipOutcome> RemoveAsync(uint replica, CancellationToken cancellationToken = default)
     {
         if (Status.Leader == replica)
         {
-            long ticks = long.Min(2 * _runtime.EngineOptions.ElectionMax.Ticks, TimeSpan.TicksPerHour);
-            var timeout = TimeSpan.FromTicks(ticks);
+            TimeSpan timeout = TransferTimeout.Of(_runtime.Context);
             _ = await TransferLeadershipAsync(null, timeout, cancellationToken).ConfigureAwait(false);
         }
 

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Simulation.Efficiency;
@@ -81,6 +82,41 @@ public sealed class CallDeadlineTests
 
             Assert.InRange(cluster.Now - reads.Peek().BeganNs, 0, 680 * Millisecond);
         }
+    }
+
+    [Theory]
+    [InlineData(1, 500)]
+    [InlineData(300, 300)]
+    [InlineData(300, 500)]
+    public void AReadAtANewLeader_WaitsForItsFirstCommit(double roundTripMs, double fsyncMs)
+    {
+        using RealCluster cluster = Settled(new Conditions { RoundTripsMs = [roundTripMs], FsyncsMs = [1] });
+        Array.ForEach(cluster.Ids, id => cluster.SetDisk(id, fsyncMs, 1e9));
+        cluster.Links.Stall(1, 3, Lane.Bulk);
+        _ = cluster.Await(cluster.WriteAsync(1));
+        cluster.Kill(1);
+        Assert.True(cluster.TryRunUntil(() => cluster.Raft![2].IsLeader, 10 * Second));
+        Assert.Equal(RefusalCode.None, cluster.Await(cluster.ReadAsync(2)).Point.Refusal.Code);
+    }
+
+    [Theory]
+    [InlineData(1, 500)]
+    [InlineData(300, 1)]
+    [InlineData(150, 300)]
+    [InlineData(300, 500)]
+    public void TheTransferBeforeALeadersRemoval_HasTimeToSucceed(double roundTripMs, double fsyncMs)
+    {
+        using RealCluster cluster = Settled(new Conditions { RoundTripsMs = [roundTripMs], FsyncsMs = [fsyncMs] });
+        Task<TransferResult>? transfer = null;
+        for (int i = 0; transfer is not { IsCompleted: true } && i < 1000; i++)
+        {
+            _ = cluster.WriteAsync(1);
+            cluster.RunFor(20 * Millisecond);
+            TimeSpan timeout = TransferTimeout.Of(cluster.GroupOf(1).Runtime.Context);
+            transfer = i == 200 ? cluster.Raft![1].TransferAsync(0, timeout.Ticks * 100) : transfer;
+        }
+
+        Assert.Equal(RefusalCode.None, cluster.Await(transfer!, 0).Refusal.Code);
     }
 
     [Fact]

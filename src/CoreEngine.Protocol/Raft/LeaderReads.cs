@@ -33,7 +33,7 @@ internal static class LeaderReads
         bool isInFlight = Confirmed(state) < state.Round;
         ulong round = isShared ? state.Round : state.Round + 1;
         ulong index = state.HasCommittedInTerm ? state.CommitIndex : 0;
-        long timeoutNs = (state.HasCommittedInTerm ? TimeoutsMax : 1) * state.Options.ElectionMaxNs;
+        long timeoutNs = state.HasCommittedInTerm ? TimeoutsMax * state.Options.ElectionMaxNs : AnchorTimeoutNs(state);
         var read = new PendingRead(readId, from, sequence, index, round, state.NowNs + timeoutNs);
         bool isOfLimbo = isOfKey && !state.HasCommittedInTerm;
         if (isOfLimbo && state.KeyReads == ReadQueue.None)
@@ -125,7 +125,7 @@ internal static class LeaderReads
 
         while (state.KeyReads.DeadlineNs <= state.NowNs)
         {
-            ulong timeoutMs = (ulong)(state.Options.ElectionMaxNs / 1_000_000);
+            ulong timeoutMs = (ulong)(AnchorTimeoutNs(state) / 1_000_000);
             Refuse(state, state.KeyReads.Take(), new Refusal(RefusalCode.NoQuorum, timeoutMs), outputs);
         }
     }
@@ -143,6 +143,10 @@ internal static class LeaderReads
             Refuse(state, state.KeyReads.Take(), refusal, outputs);
         }
     }
+
+    /// <summary>A new leader's first commit takes a probe, an append and the followers' writes.</summary>
+    private static long AnchorTimeoutNs(RaftState state) =>
+        long.Min(CheckQuorum.TimeoutNs(state), TimeoutsMax * state.Options.ElectionMaxNs);
 
     private static ulong NewestRound(RaftState state)
     {

@@ -180,8 +180,9 @@ internal sealed class GroupSteps(
             return await group.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
         }
 
+        TimeSpan timeout = TransferTimeout.Of(group.Runtime.Context);
         TransferResult moved = await group
-            .TransferLeadershipAsync(null, 2 * host.Options.ElectionMax, cancellationToken).ConfigureAwait(false);
+            .TransferLeadershipAsync(null, timeout, cancellationToken).ConfigureAwait(false);
         return new(moved.IsDone ? Outcome.Committed : Outcome.Refused, 0, moved.Refusal);
     }
 

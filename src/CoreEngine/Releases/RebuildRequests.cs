@@ -55,7 +55,7 @@ internal sealed class RebuildRequests(
         if (group.Core.Status.Role == Role.Leader && outbox.HasReached(_transferAtNs))
         {
             _transferAtNs = _shard.Now + _shard.ProposalTimeoutNs;
-            _ = driver.TransferAsync(0, _shard.LeaderlessTimeoutNs).AsTask();
+            _ = driver.TransferAsync(0, ShardContext.Nanoseconds(TransferTimeout.Of(group))).AsTask();
         }
 
         if (group.IsRebuilding && !snapshots.IsInstalling && outbox.IsDue(ReleaseAction.Rebuild, pause.Index))

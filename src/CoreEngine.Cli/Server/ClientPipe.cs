@@ -64,6 +64,16 @@ internal sealed class ClientPipe(Socket socket, ClientLogin login, TransferPermi
         return _held.Slice(0, _parsingBytes);
     }
 
+    /// <summary>Ends when <see cref="ReadAsync"/> would not wait. Its last bytes become invalid.</summary>
+    internal Task WaitForInputAsync()
+    {
+        (_held, _parsingBytes) = (_held.Slice(_parsingBytes), 0);
+        Advance();
+        return _held.IsEmpty && !_isCompleted && !_isCanceled
+            ? _ahead ??= _input.ReadAsync().AsTask()
+            : Task.CompletedTask;
+    }
+
     internal ValueTask FlushAsync()
     {
         ValueTask<FlushResult> flush = permit.WatchAsync(Output.FlushAsync());

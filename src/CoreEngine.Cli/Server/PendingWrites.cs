@@ -31,7 +31,10 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
     private int _refused;
     private int _unknown;
 
-    /// <summary>Writes that wait.</summary>
+    /// <summary>The leading writes of the batch that have been answered. Less than a nonzero count.</summary>
+    private int _answered;
+
+    /// <summary>The writes of the open batch.</summary>
     internal int Count { get; private set; }
 
     /// <summary>True when the batch must be settled before another write is proposed.</summary>
@@ -69,13 +72,30 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
         // many.
         int last = Count - 1;
         Receipt latest = await _receipts[last];
-        for (int i = 0; i < last; i++)
+        for (int i = _answered; i < last; i++)
         {
             Answer(output, await _receipts[i], i);
         }
 
         Answer(output, latest, last);
         Reset();
+    }
+
+    /// <summary>Answers the writes that are decided, once there is one or another task has ended. Allocates.</summary>
+    internal async Task AnswerDecidedAsync(RespWriter output, Task other)
+    {
+        Task<Receipt> oldest = _receipts[_answered].AsTask();
+        _receipts[_answered] = new(oldest);
+        await Task.WhenAny(oldest, other);
+        for (; _answered < Count && _receipts[_answered].IsCompleted; _answered++)
+        {
+            Answer(output, await _receipts[_answered], _answered);
+        }
+
+        if (_answered == Count)
+        {
+            Reset();
+        }
     }
 
     /// <summary>Proposes an entry while no write is pending, and waits for it.</summary>
@@ -103,13 +123,14 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
         bool wasFull = Count == _receipts.Length;
         Array.Clear(_receipts, 0, Count);
         Count = 0;
+        _answered = 0;
         _bytes = 0;
         _committed = 0;
         _refused = 0;
         _unknown = 0;
         if (wasFull && _receipts.Length < ServerLimits.PendingMax)
         {
-            int capacity = _receipts.Length * 2;
+            int capacity = int.Min(_receipts.Length * 4, ServerLimits.PendingMax);
             _receipts = new ValueTask<Receipt>[capacity];
             _codes = new CommandCode[capacity];
             _replies = new byte[capacity * KeyValueReply.CommandReplyBytesMax];

@@ -16,10 +16,9 @@ namespace CoreEngine.Cli.Server;
 /// <summary>One connection: commands come in, replies leave in the same order.</summary>
 /// <remarks>
 /// One async loop. Consecutive writes are proposed together, consecutive reads share one read point; a read waits until
-/// the writes before
-/// it are decided, and a write until the reads before it are answered: a connection sees its own commands in their
-/// order. When the input
-/// is used up, what is pending is settled and the replies leave in one send.
+/// the writes before it are decided, and a write until the reads before it are answered: a connection sees its own
+/// commands in their order. When the input is used up, what is pending is settled and the replies leave in one send.
+/// Only slow writes overlap with further input.
 /// </remarks>
 [SuppressMessage("Usage", "CA2213", Justification = "the parts go back to the pool")]
 internal sealed class RespSession : IDisposable
@@ -63,6 +62,9 @@ internal sealed class RespSession : IDisposable
     /// <summary>No more commands are taken: the client said QUIT, or something that is no RESP.</summary>
     private bool _isEnding;
 
+    /// <summary>The last batch was slow, and the client sent more without waiting for it.</summary>
+    private bool _isStreaming;
+
     /// <param name="socket">Owned from here on.</param>
     /// <param name="server">What all share.</param>
     /// <param name="pool">Where the session's parts come from and go back to.</param>
@@ -87,6 +89,11 @@ internal sealed class RespSession : IDisposable
     }
 
     private bool IsSettled => _writes.Count == 0 && _reads.Count == 0 && _documents.Count == 0;
+
+    private bool HasLargeCommand => _reader.ArgumentBytes + _transaction.Bytes > ServerLimits.LargeCommandBytes;
+
+    private bool MayOverlap => _isStreaming && _writes.Count > 0 && !HasLargeCommand && !_permit.IsHeld
+        && !_isEnding && !_isStopping && !_pipe.IsAtEnd && !_pipe.IsOverrun;
 
     /// <summary>Serves until the client leaves or the server stops it.</summary>
     /// <exception cref="IOException">The connection broke.</exception>
@@ -154,8 +161,10 @@ internal sealed class RespSession : IDisposable
             }
 
             _reader.Trim();
-            await SettleAsync();
-            _server.Memory.Release(ref _reservedBytes);
+            if (!await TrySettleAsync())
+            {
+                continue;
+            }
 
             // Decided before the replies leave, or a client that reacts to each would keep the session alive.
             _isEnding |= _pipe.IsAtEnd || (_isStopping && !_pipe.HasInput);
@@ -168,7 +177,7 @@ internal sealed class RespSession : IDisposable
 
             await SendAsync();
             _isEnding |= _pipe.IsOverrun;
-            if (_reader.ArgumentBytes + _transaction.Bytes > ServerLimits.LargeCommandBytes && !_isEnding)
+            if (HasLargeCommand && !_isEnding)
             {
                 await _permit.AcquireAsync();
             }
@@ -188,6 +197,29 @@ internal sealed class RespSession : IDisposable
         }
     }
 
+    /// <summary>Settles what is pending, unless further input should join the writes first. Between regions it would
+    /// otherwise wait for up to one more round trip.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<bool> TrySettleAsync()
+    {
+        long start = Environment.TickCount64;
+        while (MayOverlap)
+        {
+            await SendAsync();
+            Task input = _pipe.WaitForInputAsync();
+            await _writes.AnswerDecidedAsync(_replies, input);
+            if (input.IsCompleted && MayOverlap)
+            {
+                return false;
+            }
+        }
+
+        await SettleAsync();
+        _server.Memory.Release(ref _reservedBytes);
+        _isStreaming = Environment.TickCount64 - start >= ServerLimits.SlowBatchMs && _pipe.HasInput;
+        return true;
+    }
+
     /// <summary>Answers the command that threw, and ends this connection after refusing the ones behind it.</summary>
     private void Fail(Exception error)
     {
@@ -201,6 +233,7 @@ internal sealed class RespSession : IDisposable
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     private async ValueTask TakeAsync(RespReadStatus status)
     {
+        long earlierBytes = _reservedBytes;
         CommandEntry? entry = status == RespReadStatus.Command ? CommandTable.Find(_reader.Argument(0)) : null;
         string? problem = status == RespReadStatus.Command ? await CheckAsync(entry)
             : Encoding.ASCII.GetString(_reader.Problem);
@@ -208,6 +241,8 @@ internal sealed class RespSession : IDisposable
         if (!MayJoin(kind))
         {
             await SettleAsync();
+            _reservedBytes -= earlierBytes;
+            _server.Memory.Release(ref earlierBytes);
         }
 
         _commands++;

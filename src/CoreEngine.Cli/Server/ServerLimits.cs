@@ -8,6 +8,10 @@ internal static class ServerLimits
     /// <summary>Commands of one connection that wait for their outcome at a time.</summary>
     internal const int PendingMax = 1024;
 
+    /// <summary>After a batch that took this long, a connection's further writes do not wait for earlier ones.
+    /// </summary>
+    internal const int SlowBatchMs = 20;
+
     /// <summary>Bytes of such commands, so that one connection cannot fill the group's queue alone.</summary>
     internal const int PendingBytesMax = 1024 * 1024;
 

@@ -73,6 +73,9 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
     internal double BytesInFlight(uint member) => SourcesOf(member).Max(source => Math.Min(
         TcpStream.WindowBytesMax, Uplink(source) * (RoundTrip(source, member) + (conditions.QueueMs / 1000.0))));
 
+    /// <summary>What a replica's log can write, given its disk's throughput and fsync time.</summary>
+    internal double DiskRate(uint id) => BytesPerFsync / Disk(id, BytesPerFsync);
+
     /// <summary>The round trips that pass before a new connection has sent the last of so many bytes.</summary>
     private static int SlowStartRounds(double bytes) =>
         (int)Math.Log2((Math.Min(bytes, 2 * TcpStream.WindowBytesMax) / TcpStream.InitialWindowBytes) + 1);
@@ -135,6 +138,4 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
 
     /// <summary>The log keeps four writes of 256 KiB in flight, and two if groups share it.</summary>
     private double BytesPerFsync => (conditions is { Groups: > 1 } or { HasDocument: true } ? 2 : 4) * 256 * 1024;
-
-    private double DiskRate(uint id) => BytesPerFsync / Disk(id, BytesPerFsync);
 }

@@ -1,3 +1,5 @@
+using System.Linq;
+using CoreEngine.IO.Transport;
 using CoreEngine.Simulation.Efficiency;
 using Xunit;
 using Xunit.Abstractions;
@@ -127,6 +129,24 @@ public sealed class SituationTests(ITestOutputHelper output)
     [Fact]
     public void ADocumentInAFarRegion_IsSentOnlyByItsWriters() =>
         Run(Document with { Replicas = 5, RoundTripsMs = [250] }, new(4, 4 * Large, At: 0), FollowerRestarts);
+
+    [Fact]
+    public void ADocumentsEventsThatWaitForAStalledWriter_AreSentOnce()
+    {
+        using var cluster = new RealCluster(Document with { Replicas = 5, RoundTripsMs = [150] });
+        var callers = new Callers(cluster);
+        cluster.Settle();
+        callers.Start(new(8, 4 * Large, At: 0));
+        callers.RunFor(3 * RealCluster.Second / 2);
+        cluster.Links.Stall(1, 5, Lane.Bulk);
+        callers.RunFor(RealCluster.Second);
+        cluster.Links.Stall(1, 5, Lane.Bulk, isStalled: false);
+        callers.Stop();
+        callers.RunFor(10 * RealCluster.Second);
+
+        long lacked = callers.All.Where(static call => call.Replica != 5).Sum(static call => call.Bytes);
+        Assert.InRange(cluster.Links.DataBytesTo(5), lacked, lacked + Large);
+    }
 
     [Fact]
     public void ADrawnSeed_IsOneRun()

@@ -49,8 +49,8 @@ internal sealed class SyncOptions
     /// <summary>Buffered intervals that wait for their dependencies.</summary>
     internal int EarlyMax { get; init; } = 64;
 
-    /// <summary>Their bytes.</summary>
-    internal int EarlyBytesMax { get; init; } = 2 * 1024 * 1024;
+    /// <summary>Their bytes. Several writers' windows must fit, because the rest is dropped and sent again.</summary>
+    internal int EarlyBytesMax { get; init; } = 16 * 1024 * 1024;
 
     /// <summary>How far a timestamp may be ahead of our wall clock.</summary>
     internal long DriftMs { get; init; } = 500;

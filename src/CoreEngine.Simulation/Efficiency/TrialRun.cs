@@ -38,9 +38,15 @@ internal sealed class TrialRun
     private int ThrottledBytesPerSecond => int.Max(100_000, _load.Callers * _load.Bytes / 6);
 
     /// <summary>The most that any replica has had to be sent so far.</summary>
-    private double WrittenBytes => (_callers.BackgroundWrites * 250.0) + _callers.All
+    private double WrittenBytes => (_callers.BackgroundWrites * 250.0) + CheckpointBytes + _callers.All
         .Where(static call => call.Outcome != Outcome.Refused || call.EndNs == 0)
         .Sum(call => new Physics(_cluster.Conditions, new Load(Bytes: call.Bytes), 1).CallBytes);
+
+    /// <summary>HotStuff's entries that no caller wrote: signed votes, each with its part of a block.</summary>
+    private double CheckpointBytes => _cluster.HotStuff is null ? 0 : 400.0 * long.Max(
+        0,
+        (long)_cluster.Running.Max(id => _cluster.GroupOf(id).Frontiers.Applied)
+            - _callers.All.Count(static call => call.Bytes > 0 && call.Outcome != Outcome.Refused));
 
     /// <summary>Runs the trial that a seed draws.</summary>
     internal static RunResult Run(SimulatorOptions options) => Run(Trial.Draw(options.Seed), options);

@@ -20,21 +20,21 @@ internal sealed class AuthorityChecker(World world)
     private readonly (Configuration? Counted, long SinceNs)[] _adopted =
         new (Configuration?, long)[world.Options.Replicas + 1];
 
+    private readonly (long TickNs, long LongestNs, long LatestNs)[] _timeouts =
+        new (long, long, long)[world.Options.Replicas + 1];
+
     /// <summary>A replica has turned.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
-
-        // A measurement may have shortened the timeout since the tick.
-        long timeoutNs = long.Max(CheckQuorum.TimeoutNs(core), _standing[replica.Id].TimeoutNs);
+        long timeoutNs = TimeoutAtTick(replica);
         _standing[replica.Id] = new Standing(
             replica.BootId,
             core.Term,
             core.Role == Role.Follower ? core.Leader : 0,
             core.LeaderContactNs,
             core.HardStateTicket <= core.DurableTicket,
-            core.IsQuiescent || core.TrustsLeaderNode,
-            CheckQuorum.TimeoutNs(core));
+            core.IsQuiescent || core.TrustsLeaderNode);
         if (core.Role == Role.Candidate && _campaigns[replica.Id].Term != core.Term)
         {
             // Its requests leave when its vote is durable: by then it may count by other members.
@@ -91,6 +91,15 @@ internal sealed class AuthorityChecker(World world)
             $"replica {candidate} entered term {term} with {BitOperations.PopCount(granted)} pre-votes");
     }
 
+    /// <summary>A measurement may have shortened the timeout since the core's last tick, some turns ago.</summary>
+    private long TimeoutAtTick(SimulatedReplica replica)
+    {
+        ref (long TickNs, long LongestNs, long LatestNs) seen = ref _timeouts[replica.Id];
+        (long tickNs, long latestNs) = (replica.Core.NowNs, CheckQuorum.TimeoutNs(replica.Core));
+        seen = (tickNs, long.Max(latestNs, tickNs == seen.TickNs ? seen.LongestNs : seen.LatestNs), latestNs);
+        return seen.LongestNs;
+    }
+
     private static bool Leads(SimulatedReplica replica, ulong term) => replica.IsLeader && replica.Core.Term == term;
 
     /// <summary>Who has answered within an election timeout, by the leader's own notes.</summary>
@@ -109,5 +118,5 @@ internal sealed class AuthorityChecker(World world)
 
     /// <summary>How a replica stood when its last turn had ended.</summary>
     private readonly record struct Standing(
-        int BootId, ulong Term, uint Leader, long HeardNs, bool IsDurable, bool TrustsNode, long TimeoutNs);
+        int BootId, ulong Term, uint Leader, long HeardNs, bool IsDurable, bool TrustsNode);
 }

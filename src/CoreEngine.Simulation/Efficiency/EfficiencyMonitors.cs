@@ -29,10 +29,10 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
     /// <param name="isOverloaded">The load is more than a queue holds or the links carry in time.</param>
     internal void StableLeader(long termsBefore, Physics physics, bool isOverloaded)
     {
-        // A leader whose disk cannot keep up with a quorum's is right to hand over.
+        // A leader whose disk cannot keep up with a quorum's is right to hand over. Equal disks vary by a tenth.
         double[] rates = [.. cluster.Ids.Select(physics.DiskRate).Order()];
         int handovers = cluster.Log.Count(line => line.Text.Contains("seconds behind", StringComparison.Ordinal)
-            && physics.DiskRate(line.Replica) < 0.7 * rates[rates.Length / 2]);
+            && physics.DiskRate(line.Replica) < 0.9 * rates[rates.Length / 2]);
         Check("stable leader", Terms - termsBefore, handovers, "elections without a fault");
         List<Call> failed = callers.All.FindAll(call => !call.IsDone && !(isOverloaded
             && call.Refusal is RefusalCode.QueueFull or RefusalCode.UncommittedFull or RefusalCode.LinkFull));

@@ -54,7 +54,10 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
             Replicated.Document => 1 / ((1 / Math.Min(quorum, shared)) + (1 / DiskRate(source))),
             _ => shared,
         };
-        return Math.Min(Math.Min(quorum, shared), Math.Min(Uplink(caller), WindowRate(caller, source)));
+
+        // The caller's replica answers from its own state, so its log must keep up even if no quorum needs it.
+        double own = Math.Min(DiskRate(caller), Math.Min(Uplink(caller), WindowRate(caller, source)));
+        return Math.Min(Math.Min(quorum, shared), own);
     });
 
     private IEnumerable<uint> Ids => Enumerable.Range(1, conditions.Replicas).Select(static id => (uint)id);

@@ -324,7 +324,7 @@ internal static class Quiescence
             return ReceiveResult.Stale;
         }
 
-        if (!state.WasQuiesceRequested && !HasAgreed(state, peer))
+        if (!state.WasQuiesceRequested && !state.IsQuiescent && !HasAgreed(state, peer))
         {
             // A heartbeat has followed the request, and wakes the follower. The last word must be a request.
             Request(state, member, outputs);

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Tests.Harness;
 using Xunit;
 
@@ -39,6 +40,26 @@ public sealed class SlowPathTests
         distance.Run(3000);
         Assert.All(cluster.Nodes, static node => Assert.True(node.State.IsQuiescent));
         Assert.Equal(2, cluster.History.Count(static mail => mail.Type == MessageType.PreVoteRequest));
+    }
+
+    [Fact]
+    public void ALateAgreementFromASilentNode_GetsNoAnswerFromAQuiescentLeader()
+    {
+        var cluster = new Cluster(3, change: static options => options with { QuiesceAfterNs = 1000 * Ms });
+        cluster.Elect(1);
+        var distance = new Distance(cluster, 70);
+        distance.Run(3000);
+        Mail agreement = cluster.History.First(static mail => mail is { Type: MessageType.Quiesce, From: 3 });
+        cluster[3].Crash();
+        Quiescence.OnPeerChanged(cluster[1].State, 3, PeerLiveness.Silent, wasLost: false);
+        Quiescence.Touch(cluster[1].State);
+        distance.Run(3000);
+        Assert.True(cluster[1].State is { IsQuiescent: true, WasQuiesceRequested: false });
+
+        int sent = cluster.History.Count(static mail => mail.From == 1);
+        cluster.Wire.Add(agreement);
+        distance.Run(500);
+        Assert.Equal(sent, cluster.History.Count(static mail => mail.From == 1));
     }
 
     [Theory]

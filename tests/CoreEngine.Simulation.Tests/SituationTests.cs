@@ -108,6 +108,10 @@ public sealed class SituationTests(ITestOutputHelper output)
         Run(HotStuff with { FsyncsMs = [100, 400, 400, 100] }, new(4, 4 * Large, At: 4));
 
     [Fact]
+    public void HotStuffWritesThatWaitOneSlowTurn_AreNotRefused() => Run(
+        HotStuff with { RoundTripsMs = [300], FsyncsMs = [500] }, new(64, 1000), LeaderDiskThrottled);
+
+    [Fact]
     public void HotStuffInAFarRegion_CatchesUpAtTheRateOfTheLink() =>
         Run(HotStuff with { RoundTripsMs = [150] }, new(4, 4 * Large, At: 0), FollowerRestarts);
 

@@ -176,7 +176,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         return false;
     }
 
-    public long CommitLatencyNs => Batches.LatencyNs;
+    public long? PatienceNs => Batches.PatienceNs;
 
     public int Submit(Span<byte> batch, out Refusal refusal)
     {

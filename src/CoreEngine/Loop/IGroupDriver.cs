@@ -31,8 +31,8 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     /// <summary>The group is led here, and node heartbeats replace most of its own.</summary>
     bool HasSlowHeartbeats => false;
 
-    /// <summary>How long submitted proposals now take to commit, if no admission window measures it.</summary>
-    long CommitLatencyNs => 0;
+    /// <summary>How long a proposal may wait for capacity, if the driver limits its own proposals.</summary>
+    long? PatienceNs => null;
 
     /// <summary>An orderly shutdown should wait for the driver.</summary>
     bool DelaysClose => false;

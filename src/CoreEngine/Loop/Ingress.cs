@@ -232,8 +232,7 @@ internal static class Ingress
 
         // Under overload, a proposal that left the queue any later would end as Unknown.
         long patienceNs = refusal.Code is RefusalCode.UncommittedFull or RefusalCode.QueueFull
-            ? group.Proposals.Window?.PatienceNs
-                ?? AdmissionWindow.PatienceFor(shard.ProposalTimeoutNs, group.Driver.CommitLatencyNs)
+            ? group.Proposals.Window?.PatienceNs ?? group.Driver.PatienceNs ?? (shard.ProposalTimeoutNs / 2)
             : shard.ProposalTimeoutNs;
         GroupProposals queued = group.Proposals;
         bool any = false;

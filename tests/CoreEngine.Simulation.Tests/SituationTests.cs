@@ -135,6 +135,12 @@ public sealed class SituationTests(ITestOutputHelper output)
         Run(Document with { Replicas = 5, RoundTripsMs = [250] }, new(4, 4 * Large, At: 0), FollowerRestarts);
 
     [Fact]
+    public void InterleavedWritersEvents_AreLoggedOnceInACatchUp() => Run(
+        Document with { Replicas = 5, RoundTripsMs = [3], FsyncsMs = [8], DisksMBps = [1] },
+        new(64, 1000, At: 0, PauseMs: 500),
+        FollowerRestarts);
+
+    [Fact]
     public void ADocumentsEventsThatWaitForAStalledWriter_AreSentOnce()
     {
         using var cluster = new RealCluster(Document with { Replicas = 5, RoundTripsMs = [150] });

@@ -89,6 +89,23 @@ internal readonly ref struct Interval
         return true;
     }
 
+    /// <summary>Leaves out the events up to a sequence, which must be before the last.</summary>
+    internal Interval After(ulong sequence)
+    {
+        Invariant.Holds(sequence < Last);
+        var reader = new ByteReader(Events);
+        (ulong first, ulong bootId) = (First, BootId);
+        for (; first <= sequence && reader.TryBytes(CrdtLimits.EventBytesMax, out ReadOnlySpan<byte> bytes); first++)
+        {
+            if (((EventFlags)bytes[0] & EventFlags.Begins) != 0 && EventCodec.TryRead(bytes, out EventView view))
+            {
+                bootId = BinaryPrimitives.ReadUInt64LittleEndian(view.Value);
+            }
+        }
+
+        return this with { First = first, Count = Count - (int)(first - First), BootId = bootId, Events = reader.Rest };
+    }
+
     private static bool AreValid(
         ReadOnlySpan<byte> events, int count, int actor, ulong maxTimestamp, out EventView view)
     {

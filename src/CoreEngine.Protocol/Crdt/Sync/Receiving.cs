@@ -47,7 +47,7 @@ internal static class Receiving
             return;
         }
 
-        if (!TryTake(sync, peer, interval, body))
+        if (!TryTake(sync, peer, interval))
         {
             // The sender has all of the interval's dependencies.
             sync.Counters.Early++;
@@ -77,7 +77,7 @@ internal static class Receiving
 
                     // Validate again, because its actor may have been retired since it arrived.
                     if (interval.Last <= before || peer is null || Validate(sync, peer, interval) != RejectReason.None
-                        || TryTake(sync, peer, interval, sync.Early.Read(i, out _)))
+                        || TryTake(sync, peer, interval))
                     {
                         sync.Early.Drop(i);
                     }
@@ -107,16 +107,18 @@ internal static class Receiving
 
     /// <summary>Proposes an interval, or its leading transactions whose dependencies are present.</summary>
     /// <returns>False if part of it must still wait.</returns>
-    private static bool TryTake(SyncState sync, SyncPeer peer, in Interval interval, ReadOnlySpan<byte> body)
+    private static bool TryTake(SyncState sync, SyncPeer peer, in Interval whole)
     {
-        if (interval.First > sync.Proposed[interval.Actor] + 1)
+        if (whole.First > sync.Proposed[whole.Actor] + 1)
         {
             return false;
         }
 
+        // Writers whose events depend on each other's are taken in many turns, and each event is logged once.
+        Interval interval = whole.After(sync.Proposed[whole.Actor]);
         int count = CountReady(sync, peer, interval, out int length);
         ulong last = interval.First + (ulong)count - 1;
-        if (count == 0 || last <= sync.Proposed[interval.Actor])
+        if (count == 0)
         {
             return false;
         }
@@ -124,17 +126,8 @@ internal static class Receiving
         ByteBuffer command = sync.Body;
         command.Clear();
         command.Byte((byte)DocumentCommand.Interval);
-        if (count == interval.Count)
-        {
-            command.Raw(body);
-        }
-        else
-        {
-            Interval.WriteHead(
-                command, interval.Actor, interval.First, count, interval.BootId, interval.MaxTimestamp);
-            command.Raw(interval.Events[..length]);
-        }
-
+        Interval.WriteHead(command, interval.Actor, interval.First, count, interval.BootId, interval.MaxTimestamp);
+        command.Raw(interval.Events[..length]);
         if (!sync.Port.TryPropose(command.Written))
         {
             sync.Wake(sync.NowNs + sync.Options.RetryNs);

@@ -34,7 +34,7 @@ public static class DataProtectionExtensions
         Type standard = services.Last(static it => it.ServiceType == typeof(IKeyRingProvider)).ImplementationType
             ?? throw new InvalidOperationException("An application has one key ring. Call AddDataProtectionKeys once.");
 
-        // A Raft replica that restarts without a leader has only the keys in its snapshot. HotStuff replays its whole
+        // After a crash, a Raft replica needs a leader unless a snapshot covers its log. HotStuff replays its whole
         // log, and would never be idle, because its snapshots add entries.
         configure ??= static group => group;
         builder.AddGroup<KeyRingMachine>(name, group => configure(group with

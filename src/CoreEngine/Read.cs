@@ -46,10 +46,9 @@ public readonly record struct Read
     /// <summary>Includes everything committed before the call. Concurrent reads share one quorum round trip.</summary>
     public static Read Linearizable => default;
 
-    /// <summary>Reads the local state, however stale. Just after opening, the log may not be replayed yet.</summary>
-    /// <remarks>After a restart the state can be older than before it, even empty: the replica replays its log in the
-    /// background, and only as far as it knows the log to be committed, which may require a leader. To never read
-    /// backwards, keep the token of the last receipt and use <c>AtLeast</c>.</remarks>
+    /// <summary>Reads the local state, however stale.</summary>
+    /// <remarks>After a restart it waits until the log is replayed, or is refused with NotReached. After a crash, Raft
+    /// needs a leader to replay the entries after the last snapshot.</remarks>
     public static Read Local => new(ReadLevel.Local, 0);
 
     /// <summary>A linearizable read on the leader without a round trip, provided that clocks stay within the bound in

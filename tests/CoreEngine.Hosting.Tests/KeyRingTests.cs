@@ -39,6 +39,25 @@ public class KeyRingTests
     }
 
     [Fact]
+    public async Task A_revocation_after_the_last_snapshot_holds_when_the_instance_restarts_alone()
+    {
+        await using var cluster = new HostCluster(2, static engine => engine.AddDataProtectionKeys(
+            configure: static group => group with { Snapshots = new() }));
+        await cluster.StartAllAsync();
+        string revoked = Protect(cluster[1]);
+        Assert.True((await cluster.Group<KeyRingMachine>().Group.SnapshotAsync()).IsTaken);
+        Keys(cluster[1]).RevokeAllKeys(DateTimeOffset.UtcNow);
+        string fresh = Protect(cluster[1]);
+
+        await cluster.StopAsync(1);
+        await cluster.StopAsync(2);
+        await cluster.StartAsync(1);
+
+        Assert.Throws<CryptographicException>(() => Unprotect(cluster[1], revoked));
+        Assert.Equal("ada", Unprotect(cluster[1], fresh));
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task An_instance_starts_without_a_quorum_and_reads_cookies_alone_when_a_rotation_is_due()
     {

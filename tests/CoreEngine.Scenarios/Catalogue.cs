@@ -140,6 +140,7 @@ internal static class Catalogue
         new("Fallback", 2, FallbackScenarios.QuietReplicaKeepsItsAge),
         new("Fallback", 1, FallbackScenarios.RefreshesEnd),
         new("Fallback", 2, FallbackScenarios.UnknownAgeServesOnlyLocal),
+        new("Fallback", 6, FallbackScenarios.RestartDoesNotGoBack),
         new("Fallback", 2, FallbackScenarios.EachReadKeepsItsDeadline),
         new("Fallback", 1, FallbackScenarios.OnlyTransientRefusalsFallBack, "PermanentRefusalFallsBack"),
         new("Fallback", 2, FallbackScenarios.BothBoundsHold),

@@ -92,7 +92,7 @@ internal static class FallbackScenarios
             script.World.Network.Isolate(replica);
             if (replica == 3)
             {
-                script.Restart(replica);
+                StopAndStart(script, replica);
             }
 
             ReadResult stale = Ask(script, replica, Quick.OrStale(Ms(3_600_000)));
@@ -100,6 +100,41 @@ internal static class FallbackScenarios
             ReadResult local = Ask(script, replica, Quick.OrLocal());
             script.Holds(local is { IsDegraded: true, Age: null }, $"a local fallback ended as {local}");
         }
+    }
+
+    /// <summary>Alone, a replica serves what it had at a clean stop. After a crash it refuses, also if it is stopped
+    /// cleanly since, until a leader has confirmed or replaced the end of its log.</summary>
+    internal static void RestartDoesNotGoBack(ulong seed)
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = seed });
+        uint cut = seed % 2 == 0 ? 1u : 3u;
+        ulong index = script.Commit(cut).Coordinate.Index;
+        script.World.Network.Isolate(cut);
+        script.EntriesOnlyTo(cut == 1 ? [] : [2]);
+        script.Append(1, 5);
+        for (int stops = 1; stops <= 2; stops++)
+        {
+            StopAndStart(script, cut);
+            script.Holds(Ask(script, cut, Read.Local).Index >= index, $"went back after {stops} clean stops");
+        }
+
+        script.Free();
+        script.UntilEqual();
+        script.Elect(2);
+        index = script.Commit(2).Coordinate.Index;
+        script.UntilSpread(2);
+        script.EntriesOnlyTo();
+        script.World.Network.Isolate(2);
+        script.Append(2, 5);
+        script.World.RunFor(100 * Script.Millisecond);
+        script.Restart(2);
+        Expect(script, Ask(script, 2, Read.Local), RefusalCode.NotReached);
+        StopAndStart(script, 2);
+        Expect(script, Ask(script, 2, Quick.OrLocal()), RefusalCode.NoLeader);
+        script.Elect(3);
+        script.Free();
+        script.UntilEqual();
+        script.Holds(Ask(script, 2, Read.Local).Index >= index, $"still refuses, although it has caught up");
     }
 
     /// <summary>Reads of one turn share a batch, and those of many turns exceed the batches. Each ends at its own
@@ -222,6 +257,13 @@ internal static class FallbackScenarios
     }
 
     private static TimeSpan Ms(int milliseconds) => TimeSpan.FromMilliseconds(milliseconds);
+
+    private static void StopAndStart(Script script, uint replica)
+    {
+        script[replica].BeginStop();
+        script.Until(script[replica].TryStop, "the replica stops");
+        script[replica].Start();
+    }
 
     /// <summary>Reads, and requires an answer by the read's deadline.</summary>
     private static ReadResult Ask(Script script, uint replica, Read read)

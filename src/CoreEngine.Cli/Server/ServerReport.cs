@@ -148,7 +148,7 @@ internal static class ServerReport
                 machine.Store.Count, machine.Store.ChargedBytes, machine.Store.HeldBytes, machine.Index,
                 machine.StateDigest, machine.Store.Deadlines.Count),
             false,
-            Read.Local);
+            Read.Local.Within(TimeSpan.FromMilliseconds(100)));
         if (!result.Point.IsGranted)
         {
             Add(text, "unreadable", result.Point.Refusal);

@@ -19,12 +19,19 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
     private static readonly Read Latest = Read.Linearizable.Within(TimeSpan.FromSeconds(1));
+    private static readonly Read Replayed = Read.Local.Within(RetryDelay);
+
+    /// <summary>Until a read has been granted, the copy may lack a revocation that it had before a restart.</summary>
+    private volatile bool _hasReplayed;
 
     /// <summary>Replaces the default, the content root, which can differ between instances.</summary>
     public string Discriminator => group.Group.Name;
 
     /// <summary>This replica's copy. It is immutable, so it needs no query, and each change is a new object.</summary>
     internal ImmutableList<string> Elements => group.Machine.State;
+
+    /// <summary>Whether <see cref="Elements"/> may be used without a quorum.</summary>
+    internal bool HasKeys => _hasReplayed && !Elements.IsEmpty;
 
     /// <summary>The <see cref="Environment.TickCount64"/> at which this instance last tried to store a key.</summary>
     internal long? KeyOfferedAt { get; private set; }
@@ -66,7 +73,13 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
     internal ImmutableList<string> CatchUp()
     {
         ReadResult read = group.Group.ReadAsync(Latest).AsTask().GetAwaiter().GetResult();
-        return read.IsGranted || !Elements.IsEmpty ? Elements : throw new IOException(
+        if (!_hasReplayed
+            && (read.IsGranted || group.Group.ReadAsync(Replayed).AsTask().GetAwaiter().GetResult().IsGranted))
+        {
+            _hasReplayed = true;
+        }
+
+        return read.IsGranted || HasKeys ? Elements : throw new IOException(
             $"This replica has no keys yet, and needs a quorum of group '{group.Group.Name}'. {read.Refusal}");
     }
 

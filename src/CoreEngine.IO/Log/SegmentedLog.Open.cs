@@ -68,6 +68,21 @@ internal sealed partial class SegmentedLog
         return Fault is null && isSealing;
     }
 
+    /// <summary>Makes space for more records just before <see cref="Seal"/>. Blocks.</summary>
+    /// <returns>False if nothing could be written.</returns>
+    internal bool TryFlush()
+    {
+        (_ring as RetryingRing)?.IsEnabled = false;
+        ulong before = DurableEnd;
+        var events = new IoEvent[16];
+        while (Fault is null && DurableEnd == before && (TrySubmit() || InFlight > 0 || _spares.IsRunning))
+        {
+            Drain(events);
+        }
+
+        return DurableEnd > before;
+    }
+
     private void Drain(IoEvent[] events)
     {
         int count = _ring.SubmitAndReap(events, 1_000_000_000);

@@ -144,4 +144,7 @@ internal readonly record struct RaftRecovery(
 {
     /// <summary>The certificate of the snapshot at the log's base; default if there is none.</summary>
     internal TrimCertificate Base { get; init; }
+
+    /// <summary>The certificate that was stored with this very log at a clean stop; otherwise default.</summary>
+    internal CommitCertificate Proof { get; init; }
 }

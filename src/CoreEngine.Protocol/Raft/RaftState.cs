@@ -261,6 +261,13 @@ internal sealed class RaftState
             Frontiers.Recover(new SyncCompletion(Log.LastIndex));
         }
 
+        if (recovered.Proof.IsValid && recovered.Proof.Index > CommitIndex)
+        {
+            CommitProof = recovered.Proof;
+            Frontiers.Commit(CommitProof);
+            Log.Configurations.Commit(CommitIndex);
+        }
+
         if (Log.FirstCached <= Log.LastIndex)
         {
             Clock.Observe(Log.StampAt(Log.LastIndex));

@@ -240,10 +240,9 @@ internal sealed class Applier(
     private void MarkFree()
     {
         // The engine's own state machines do not block, and their readers must wait out a long restore.
-        bool isOwn = group.Options.IsLocal || group.Id == 0;
         _freeAtNs = shard.Now;
         IsStalled = false;
-        StallDeadline = isOwn ? long.MaxValue : shard.Now + shard.ProposalTimeoutNs;
+        StallDeadline = group.IsInternal ? long.MaxValue : shard.Now + shard.ProposalTimeoutNs;
     }
 
     private void RefuseReadsIfStalled()

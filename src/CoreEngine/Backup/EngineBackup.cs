@@ -67,7 +67,8 @@ internal static class EngineBackup
 
         await new DocumentBackup(writer).WriteAsync(documents).ConfigureAwait(false);
         await writer.EndAsync().ConfigureAwait(false);
-        info.Warnings = [.. info.Warnings, .. names is null ? omitted : []];
+        IEnumerable<string> behind = groups.Select(static group => group.Warning).OfType<string>();
+        info.Warnings = [.. info.Warnings, .. behind, .. names is null ? omitted : []];
         return info;
     }
 

@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Lifecycle;
@@ -16,6 +17,12 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
 
     private SnapshotResult _taken;
     private StaleBackup? _stale;
+    private bool _isBehind;
+
+    internal string? Warning => _isBehind
+        ? $"Group '{Name}' is saved up to index {_taken.Index} and may lack writes that this replica had applied "
+            + "before it restarted. Back up again once it has a leader and has replayed its log."
+        : null;
 
     internal string Name => group.Name;
 
@@ -39,14 +46,22 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
             return;
         }
 
-        if (!allowStale)
+        Read level = allowStale ? Read.Local : Read.Linearizable;
+        ReadResult read = await handle.ReadAsync(level, cancellationToken).ConfigureAwait(false);
+
+        // A survivor that has crashed cannot replay its log alone, but its snapshot may be the last copy.
+        _isBehind = allowStale && read.Refusal is { Code: RefusalCode.NotReached, First: > 0 };
+        if (!_isBehind)
         {
-            ReadResult read = await handle.ReadAsync(Read.Linearizable, cancellationToken).ConfigureAwait(false);
             EngineBackup.ThrowIfRefused(group, read.Refusal);
         }
 
         _taken = await handle.SnapshotAsync(cancellationToken).ConfigureAwait(false);
         EngineBackup.ThrowIfRefused(group, _taken.Refusal);
+        if (Warning is { } warning)
+        {
+            group.EngineOptions.Report(LogEvent.BackupInconsistent, warning);
+        }
     }
 
     internal async Task WriteAsync(BackupWriter writer, CancellationToken cancellationToken)

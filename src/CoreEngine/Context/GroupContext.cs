@@ -80,6 +80,16 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>The newest commit certificate. It covers every applied entry.</summary>
     internal CommitCertificate CommitProof { get; set; }
 
+    /// <summary>The control group or a document's log.</summary>
+    internal bool IsInternal => Options.IsLocal || Id == 0;
+
+    /// <summary>How far this replica may have applied before the group opened: the commit index of a clean stop, or
+    /// else the end of the recovered log. Only truncation lowers it.</summary>
+    internal ulong RestartIndex { get; set; }
+
+    /// <summary>The state may be older than it was before the group opened, so it must not be served.</summary>
+    internal bool IsReplaying => Frontiers.Applied < RestartIndex;
+
     /// <summary>Any thread. The latest configuration in the log as of the last turn. It may not be committed.</summary>
     internal Configuration Configuration
     {

@@ -42,6 +42,11 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
             return false;
         }
 
+        if (!Deletes && !Persister.TryStageStop(loop, group) && loop.Shard.Now < _deadlineNs)
+        {
+            return false;
+        }
+
         loop.Fail(group, Closed);
         _lastLsn = _lastLsn == 0 ? loop.Shard.Log.StagedEnd : _lastLsn;
         return loop.Shard.Log.DurableEnd >= _lastLsn && !loop.Shard.Calls.IsRunning(group.Context)

@@ -90,6 +90,11 @@ internal static class Closing
         foreach (GroupRuntime group in loop.Groups)
         {
             loop.Proposals.EndAll(group.Proposals);
+            bool canWrite = true;
+            while (canWrite && !Persister.TryStageStop(loop, group))
+            {
+                canWrite = loop.Shard.Log.TryFlush();
+            }
         }
 
         if (!loop.Shard.Log.Seal())

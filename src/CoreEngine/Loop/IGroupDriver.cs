@@ -128,6 +128,10 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     {
     }
 
+    /// <summary>Stages the last record of a clean stop, so that the next start can replay without a leader.</summary>
+    /// <returns>False if the log has no space now.</returns>
+    bool TryStageStop() => true;
+
     /// <summary>Ends all pending calls of a stopped group. Repeated for calls that arrive late, on any one thread
     /// once the shard's has ended.</summary>
     void Stop(Refusal refusal);

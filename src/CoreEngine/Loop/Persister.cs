@@ -25,6 +25,11 @@ internal static class Persister
         {
             bool hasEntries = item.Kind == PersistKind.Entries && item.First <= item.Last;
             group.Backlog.Add(item, hasEntries ? group.Suffix.BytesAfter(item.First - 1) : 0);
+            if (item.Kind is PersistKind.Truncate or PersistKind.Snapshot)
+            {
+                // Entries that a leader replaces were never committed, so they were never applied.
+                group.Context.RestartIndex = ulong.Min(group.Context.RestartIndex, item.Last);
+            }
         }
     }
 
@@ -52,6 +57,25 @@ internal static class Persister
         }
 
         return any;
+    }
+
+    /// <summary>Stages the last records of a group that stops. Returns false if the log has no space now.</summary>
+    internal static bool TryStageStop(EngineLoop loop, GroupRuntime group)
+    {
+        if (group.Fault is not null || (group.Context.HasOutputs && !group.Outputs.Persist.IsEmpty))
+        {
+            return true;
+        }
+
+        while (!group.Backlog.IsEmpty)
+        {
+            if (!Stage(loop, group))
+            {
+                return false;
+            }
+        }
+
+        return group.Driver.TryStageStop();
     }
 
     /// <summary>Stages one round of a group's backlog.</summary>

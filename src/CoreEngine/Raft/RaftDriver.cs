@@ -9,6 +9,7 @@ using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Recovery;
 using CoreEngine.Snapshots;
 using CoreEngine.Threading;
 
@@ -260,6 +261,22 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
             _ = Transfers.TryAdd(0, withinNs);
             group.Signal();
         }
+    }
+
+    public bool TryStageStop()
+    {
+        // A sole voter needs no record. A new hard state would hide that a vote may be lost.
+        // A traced core follows the specification, in which a restart forgets the commit index.
+        if (core is not RaftCore { State: { IsAlone: false, CommitProof.IsValid: true } state }
+            || !core.Status.Repair.IsIntact || group.Context.IsInternal || loop.Shard.Log.IsOnReserve
+            || state.CommitIndex < group.Context.RestartIndex)
+        {
+            return true;
+        }
+
+        var item = new PersistItem(PersistKind.HardState, 0, state.Term, state.Vote, state.CommitIndex, 0, 0);
+        var stop = new CleanStop(state.CommitProof, state.LastIndex, state.Log.LastTerm);
+        return RaftRecords.StageHardState(loop, group.Context, item, stop);
     }
 
     public void Stop(Refusal refusal)

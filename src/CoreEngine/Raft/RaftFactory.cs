@@ -74,10 +74,14 @@ internal sealed class RaftFactory : IProtocolFactory
         var found = new RaftRecovery(term, vote, recovered.Commit, recovered.Suffix, recovered.PossibleLoss)
         {
             Base = recovered.Base,
+            Proof = CleanStop.ProofOf(recovered, descriptor.Contract),
         };
         var core = new RaftCore(raft, found);
         IRaftCore tapped = loop.Shard.Options.Taps?.Core(core) ?? core;
-        return new ProtocolInstance(tapped, core.Frontiers, group => new RaftDriver(loop, group, tapped));
+        return new ProtocolInstance(tapped, core.Frontiers, group => new RaftDriver(loop, group, tapped))
+        {
+            WasStoppedCleanly = found.Proof.IsValid,
+        };
     }
 
     /// <summary>The configuration to bootstrap; null if the group has one or this replica is joining.</summary>

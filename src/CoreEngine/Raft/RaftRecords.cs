@@ -46,19 +46,22 @@ internal sealed class RaftRecords : IProtocolRecovery
         _ => throw new InvariantException($"no such persist item: {item.Kind}"),
     };
 
-    /// <summary>Writes a hard-state record: <c>u32 vote | u32 zero | u64 commit</c>, its term in the header.</summary>
-    private static int WriteHardState(Span<byte> target, uint group, ulong term, uint vote, ulong commit)
+    /// <summary>Stages a hard-state record: <c>u32 vote | u32 zero | u64 commit</c>, its term in the header.</summary>
+    internal static bool StageHardState(
+        EngineLoop loop, GroupContext group, in PersistItem item, CleanStop? stop = null)
     {
-        Span<byte> record = target[..RecordHeader.SizeOf(HardStateBodyBytes)];
+        int length = HardStateBodyBytes + (stop is null ? 0 : CleanStop.Bytes);
+        Span<byte> record = (stackalloc byte[128])[..RecordHeader.SizeOf(length)];
         Span<byte> body = record[RecordHeader.Bytes..];
-        BinaryPrimitives.WriteUInt32LittleEndian(body, vote);
+        BinaryPrimitives.WriteUInt32LittleEndian(body, item.Vote);
         BinaryPrimitives.WriteUInt32LittleEndian(body[4..], 0);
-        BinaryPrimitives.WriteUInt64LittleEndian(body[8..], commit);
-        RecordHeader.Seal(record, HardStateBodyBytes, RecordType.HardState, 0, group, commit, term);
-        return record.Length;
+        BinaryPrimitives.WriteUInt64LittleEndian(body[8..], item.Commit);
+        stop?.Write(body[HardStateBodyBytes..]);
+        RecordHeader.Seal(record, length, RecordType.HardState, 0, group.Id, item.Commit, item.Term);
+        return loop.Shard.Log.TryAppend(record);
     }
 
-    /// <summary>Reads what <see cref="WriteHardState"/> wrote.</summary>
+    /// <summary>Reads what <see cref="StageHardState"/> wrote.</summary>
     private static bool TryReadHardState(ReadOnlySpan<byte> record, out uint vote, out ulong commit)
     {
         vote = 0;
@@ -72,13 +75,6 @@ internal sealed class RaftRecords : IProtocolRecovery
         vote = BinaryPrimitives.ReadUInt32LittleEndian(body);
         commit = BinaryPrimitives.ReadUInt64LittleEndian(body[8..]);
         return true;
-    }
-
-    private static bool StageHardState(EngineLoop loop, GroupContext group, in PersistItem item)
-    {
-        Span<byte> record = stackalloc byte[64];
-        int length = WriteHardState(record, group.Id, item.Term, item.Vote, item.Commit);
-        return loop.Shard.Log.TryAppend(record[..length]);
     }
 
     private static bool StageBootstrap(EngineLoop loop, GroupContext group)
@@ -99,6 +95,9 @@ internal sealed class RaftRecords : IProtocolRecovery
         }
 
         group.SetHardState(header.Term, vote, commit);
+        group.Stop = header.BodyLength >= HardStateBodyBytes + CleanStop.Bytes
+            ? CleanStop.Read(header.Group, record[(RecordHeader.Bytes + HardStateBodyBytes)..])
+            : null;
     }
 
     private static void ReplayBootstrap(RecoveredGroup group, in RecordHeader header, ReadOnlySpan<byte> record)

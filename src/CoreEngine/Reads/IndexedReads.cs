@@ -7,7 +7,7 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Reads;
 
-/// <summary>The AtLeast and AsOf reads that wait until their index is applied.</summary>
+/// <summary>The reads that wait until an index is applied: AtLeast, AsOf, and Local after a restart.</summary>
 /// <remarks>Bounded. Owned by the shard's thread.</remarks>
 internal sealed class IndexedReads
 {
@@ -65,7 +65,7 @@ internal sealed class IndexedReads
         for (int i = 0; i < _waiting.Count; i++)
         {
             (IReadRequest request, long deadlineNs) = _waiting[i];
-            ulong wanted = request.Level.Amount;
+            ulong wanted = request.Level.Level == ReadLevel.Local ? group.RestartIndex : request.Level.Amount;
             if (wanted <= applied)
             {
                 ready.Add(new ReadyRead(request, ResultOf(group, request.Level, applied)));
@@ -80,7 +80,7 @@ internal sealed class IndexedReads
             else
             {
                 _waiting[kept++] = _waiting[i];
-                _least = ulong.Min(_least, wanted);
+                _least = ulong.Min(_least, request.Level.Amount);
                 DeadlineNs = long.Min(DeadlineNs, deadlineNs);
             }
         }
@@ -105,6 +105,11 @@ internal sealed class IndexedReads
     /// <summary>Builds the result once the index is applied. Refuses it if the entry has another term.</summary>
     internal static ReadResult ResultOf(GroupContext group, in Read read, ulong applied)
     {
+        if (read.Level == ReadLevel.Local)
+        {
+            return ReadProofs.Local(group, null);
+        }
+
         ulong target = read.Amount;
         bool isKnown = target > group.Frontiers.Values.Trimmed;
         if (IsLost(group, read))

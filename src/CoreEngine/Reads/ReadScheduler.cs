@@ -326,14 +326,14 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         ReadResult.Refused(new Refusal(RefusalCode.LeaseNotHeld, group.Core.Status.Leader));
 
     private ulong SlackOf(ReadBatch batch, ulong applied) =>
-        batch.Class == ReadClass.Entries
+        batch.Class == ReadClass.Entries && !group.IsReplaying
         && (batch.SlackAgeNs == Recency.AnyAge || Stale.IsWithin(batch.SlackAgeNs, shard.Now))
             ? ulong.Min(batch.Slack, ulong.MaxValue - applied)
             : 0;
 
     private void Classify(IReadRequest request, in Read read, bool mayBatch)
     {
-        if (read.Level is ReadLevel.AtLeast or ReadLevel.AsOf)
+        if (read.Level is ReadLevel.AtLeast or ReadLevel.AsOf || (read.Level == ReadLevel.Local && group.IsReplaying))
         {
             AddIndexed(request, read);
         }
@@ -358,7 +358,10 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
     private void AddIndexed(IReadRequest request, in Read read)
     {
-        long deadlineNs = read.TimeoutNs != 0 ? request.DeadlineNs : shard.Now + shard.LeaderlessTimeoutNs;
+        bool needsNoLeader = read.Level == ReadLevel.Local
+            && (group.RestartIndex <= group.Frontiers.Committed || group.Configuration.Members.Length == 1);
+        long deadlineNs =
+            read.TimeoutNs != 0 || needsNoLeader ? request.DeadlineNs : shard.Now + shard.LeaderlessTimeoutNs;
         if (IndexedReads.IsLost(group, read))
         {
             _now.Add((request, new Refusal(RefusalCode.NoHistory, read.Amount)));

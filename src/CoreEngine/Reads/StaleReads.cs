@@ -19,11 +19,13 @@ internal sealed class StaleReads(GroupContext group)
         && (ulong)Freshness.AgeNs(currentNs, nowNs) <= maxAgeNs;
 
     /// <summary>The result of a local read, with the age if it is known.</summary>
-    internal ReadResult Local(long nowNs) => ReadProofs.Local(
-        group,
-        Freshness.TryFind(group.Frontiers.Applied, out _, out long currentNs)
-            ? ReadProofs.Span(Freshness.AgeNs(currentNs, nowNs))
-            : null);
+    internal ReadResult Local(long nowNs) => group.IsReplaying
+        ? ReadResult.Refused(new Refusal(RefusalCode.NotReached, group.Frontiers.Applied, group.RestartIndex))
+        : ReadProofs.Local(
+            group,
+            Freshness.TryFind(group.Frontiers.Applied, out _, out long currentNs)
+                ? ReadProofs.Span(Freshness.AgeNs(currentNs, nowNs))
+                : null);
 
     /// <summary>Grants or refuses a read by the state's age.</summary>
     /// <param name="entries">A bound on the lag that the caller has established, for the label.</param>

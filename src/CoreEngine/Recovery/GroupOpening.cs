@@ -113,7 +113,14 @@ internal static class GroupOpening
         GroupDescriptor wanted = WantedOf(loop, request, membership);
         ProtocolInstance parts = options.Factory.Open(loop, recovered, options, membership, wanted);
         var setup = new GroupSetup(name, machine, options, contract, parts.Core, recovered.Suffix, parts.Frontiers);
-        var group = new GroupRuntime(loop, setup, parts.CreateDriver);
+        var group = new GroupRuntime(loop, setup, parts.CreateDriver) { CommitProof = parts.Frontiers.Proof };
+        if (!group.Context.IsInternal)
+        {
+            group.Context.RestartIndex = parts.WasStoppedCleanly
+                ? parts.Frontiers.Committed
+                : ulong.Max(recovered.Suffix.LastIndex, recovered.LostBase);
+        }
+
         if (recovered.LostBase > 0)
         {
             loop.Shard.Options.Report(
@@ -124,7 +131,6 @@ internal static class GroupOpening
 
         if (recovered.Snapshot is { } snapshot)
         {
-            group.CommitProof = recovered.Base.CommitAtSnapshot;
             group.Snapshots.BeginWith(snapshot);
         }
 

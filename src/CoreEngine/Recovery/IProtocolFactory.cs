@@ -15,7 +15,11 @@ internal enum ProtocolKind : byte
 /// <summary>The protocol-specific parts of a group.</summary>
 /// <param name="CreateDriver">Called once, when the group's stages exist.</param>
 internal sealed record ProtocolInstance(
-    IProtocolCore Core, Frontiers Frontiers, Func<GroupRuntime, IGroupDriver> CreateDriver);
+    IProtocolCore Core, Frontiers Frontiers, Func<GroupRuntime, IGroupDriver> CreateDriver)
+{
+    /// <summary>The recovered commit index covers all that this replica had applied.</summary>
+    internal bool WasStoppedCleanly { get; init; }
+}
 
 /// <summary>Creates a protocol's core and driver when a group opens.</summary>
 internal interface IProtocolFactory

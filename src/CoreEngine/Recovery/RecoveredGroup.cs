@@ -26,6 +26,9 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     /// <summary>The last stored commit index, a lower bound of the real one.</summary>
     internal ulong Commit { get; set; }
 
+    /// <summary>Null unless the last hard state was written at a clean stop.</summary>
+    internal CleanStop? Stop { get; set; }
+
     internal GroupDescriptor? Descriptor { get; set; }
 
     /// <summary>The first configuration; null until the group has been bootstrapped here.</summary>
@@ -153,6 +156,7 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
         Term = term;
         Vote = vote;
         Commit = commit;
+        Stop = null;
         PossibleLoss &= ~StateLoss.Vote;
     }
 }

@@ -33,6 +33,25 @@ public class FallbackTests
         Assert.Equal((false, false, Guarantee.Bottom), (refused.IsGranted, refused.IsDegraded, refused.Guarantee));
     }
 
+    [Theory]
+    [InlineData(StateKind.Memory, false)]
+    [InlineData(StateKind.Sqlite, false)]
+    [InlineData(StateKind.Memory, true)]
+    [InlineData(StateKind.Sqlite, true)]
+    public async Task A_replica_that_restarts_alone_serves_what_it_had(StateKind kind, bool isByzantine)
+    {
+        await using Deployment service = await Deployment.StartAsync<Change>(kind, isByzantine, new());
+        Assert.Equal("100", (await service.SendAsync(3, new Deposit(100))).Reply);
+        service.Partition(3);
+        await service.DeployAsync<Change>(new(), 3);
+
+        foreach (Read level in (Read[])[Read.Local, Read.Local.OrStale(Hour), Quick.OrLocal()])
+        {
+            (ReadResult read, long balance) = await QueryAsync(service, level);
+            Assert.Equal((default, 100), (read.Refusal, balance));
+        }
+    }
+
     [Fact]
     public async Task A_replica_that_waits_to_raise_its_version_still_falls_back()
     {

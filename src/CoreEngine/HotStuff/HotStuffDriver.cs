@@ -286,6 +286,19 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     public ValueTask<TransferResult> TransferAsync(uint target, long withinNs) =>
         new(new TransferResult(0, 0, Unsupported));
 
+    public bool TryStageStop()
+    {
+        if (!Writes.IsHolding)
+        {
+            return true;
+        }
+
+        // Held entries may have been applied, and the close timeout can end before they are due.
+        PersistItem held = Writes.TakeHeld();
+        _group.Backlog.Add(held, _group.Suffix.BytesAfter(held.First - 1));
+        return Persister.TryStageStop(_loop, _group);
+    }
+
     public void Stop(Refusal refusal)
     {
         Batches.Abandon();

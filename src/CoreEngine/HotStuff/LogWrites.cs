@@ -84,6 +84,14 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
         }
     }
 
+    /// <summary>Takes the held entries between turns, when the group has no outputs.</summary>
+    internal PersistItem TakeHeld()
+    {
+        HeldUntilNs = long.MaxValue;
+        _appends.Add(++_issued, _held.Last);
+        return new PersistItem(PersistKind.Entries, _issued, 0, 0, 0, _held.First, _held.Last);
+    }
+
     /// <summary>Notes where the newest entry's payload is in its block, so that it need not be written again.</summary>
     internal void Share(ReadOnlySpan<byte> block, ReadOnlySpan<byte> payload)
     {

@@ -258,10 +258,11 @@ internal sealed class AdminCommand(
         try
         {
             Group group = Select(name)[0];
-            string? obstacle = GroupRebuild.Obstacle(engine, group);
+            string? obstacle = await GroupRebuild.CheckAsync(engine, group, waiting).ConfigureAwait(false);
             Require(obstacle is null, Refused, obstacle!);
             ulong index = await GroupRebuild.StartAsync(engine, group).ConfigureAwait(false);
-            Report($"{group.Name}: paused until a peer has sent a snapshot of index {index} or later");
+            Report($"{group.Name}: paused until a peer has sent a snapshot of index {index} or later. If none "
+                + "arrives, see the leader's health");
             rebuilt = group.WaitAsync(Frontier.Applied, index, waiting);
         }
         finally

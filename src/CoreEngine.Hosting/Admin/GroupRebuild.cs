@@ -1,6 +1,8 @@
 using System.Linq;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Reconfiguration;
 
 namespace CoreEngine.Hosting.Admin;
 
@@ -10,7 +12,7 @@ namespace CoreEngine.Hosting.Admin;
 internal static class GroupRebuild
 {
     /// <returns>Why the group cannot be rebuilt, or null.</returns>
-    internal static string? Obstacle(Engine engine, Group group)
+    internal static async Task<string?> CheckAsync(Engine engine, Group group, CancellationToken cancellationToken)
     {
         uint[] holders =
         [
@@ -20,7 +22,7 @@ internal static class GroupRebuild
             ? "only a typed state machine can be rebuilt, and not while EngineOptions.FeatureLevel is set"
             : holders.Length < 2 || !holders.Contains(engine.Replica)
             ? "this replica and at least one other must be members that hold the state; otherwise restore a backup"
-            : null;
+            : await StateCheck.BeforeRebuildAsync(group, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Starts a rebuild. Calls for one group must not overlap.</summary>

@@ -58,6 +58,23 @@ internal static class VerdictRule
     internal static StateReport? MajorityReport(ReleaseLedger ledger, Configuration members) =>
         Majority(Reported(ledger, members, out int voters), voters)?[0].Report;
 
+    /// <summary>The voters that have not reported a state; none if a majority has.</summary>
+    internal static List<uint> MissingConfirmations(ReleaseLedger ledger, Configuration members, StateReport state)
+    {
+        List<uint> missing = [];
+        int voters = 0;
+        foreach (ConfigurationMember member in members.Members)
+        {
+            voters += member.MayLead ? 1 : 0;
+            if (member.MayLead && ledger.Find(member.Replica)?.Report?.DiffersFrom(state) != false)
+            {
+                missing.Add(member.Replica);
+            }
+        }
+
+        return 2 * missing.Count < voters ? [] : missing;
+    }
+
     private static List<LedgerMember> Reported(ReleaseLedger ledger, Configuration members, out int voters)
     {
         List<LedgerMember> reported = [];

@@ -98,8 +98,8 @@ internal static class Ingress
             loop.Shard.Options.Report(
                 LogEvent.IdentityMismatch,
                 $"ignoring replica {change.Peer}: it is known under another incarnation. If its data directory "
-                + "was reformatted, run 'coreengine admin replace' (Engine.ChangeReplicasAsync). If no group was ever "
-                + "bootstrapped, reformat all data directories");
+                + "was reformatted, run 'coreengine admin replace' (Engine.ChangeReplicasAsync). If it was restored "
+                + "from a backup, restore every member from that backup");
             return;
         }
 

@@ -17,6 +17,7 @@ namespace CoreEngine.Peers;
 /// 2. It stays out until a membership change names the new incarnation (<c>coreengine admin replace</c>). Peers accept
 /// it when that configuration reaches their log (<c>MemberIncarnations</c>), and the leader catches it up.
 /// 3. A peer that missed the change asks the others whether it was committed (<c>IncarnationResolver</c>).
+/// Until a first group has formed, no vote can have been forgotten, and a new incarnation replaces the old one.
 /// HotStuff shards identify members by key, and skip this check.
 /// An incarnation is logged on first contact. The groups stage nothing until that record is staged, so it is durable no
 /// later than their writes. Record, in group 0: <c>u32 replica | u32 zero | u64 incarnation</c>, little endian. The
@@ -50,6 +51,9 @@ internal sealed class PeerIncarnations
         get => _queriesRefused;
         set => _queriesRefused = value;
     }
+
+    /// <summary>The shard has, or may have had, a configuration that names a peer.</summary>
+    internal bool HasFormed { get; set; }
 
     /// <summary>Any thread: whether a replica may connect.</summary>
     internal bool Admits(uint replica, ulong incarnation) => CheckAndRecord(replica, incarnation) || _queriesRefused;

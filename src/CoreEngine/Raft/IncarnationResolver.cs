@@ -76,9 +76,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         loop.Peers.QueriesRefused = queriesRefused;
         foreach ((uint replica, ulong incarnation) in _refused)
         {
-            // This shard may have no group that names it, and need it for a new one.
-            if (loop.Shard.Roster?.Rows.Where(row => row.Replica == replica).DistinctBy(static row => row.Incarnation)
-                .ToArray() is [var named] && named.Incarnation == incarnation)
+            if (NeedsNoWitness(replica, incarnation))
             {
                 Readmit(replica, incarnation);
             }
@@ -98,6 +96,20 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             }
         }
     }
+
+    private bool NeedsNoWitness(uint replica, ulong incarnation) => loop.Shard.Roster?.Rows switch
+    {
+        null => false,
+
+        // The first contact may have been with a directory that was yet to be restored. Bootstrap agrees on the
+        // incarnations by itself, as it must for members that have never met.
+        [] => !loop.Peers.HasFormed && loop.Groups.Length > 0
+            && (!loop.Peers.IsLinked(replica) || loop.Peers.LinkedIncarnation(replica) == incarnation),
+
+        // This shard may have no group that names it, and need it for a new one.
+        var rows => rows.Where(row => row.Replica == replica).DistinctBy(static row => row.Incarnation)
+            .ToArray() is [var named] && named.Incarnation == incarnation,
+    };
 
     /// <summary>Returns the next group that is led here and has the replica under another incarnation, or 0. Only a
     /// leader may fence it, because a joining, retired or stale replica has no quorum.</summary>

@@ -46,6 +46,7 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
                 continue;
             }
 
+            loop.Peers.HasFormed = true;
             bool mayChange = (!isPast && member.Replica != leader) || !loop.Peers.IsLinked(member.Replica);
             if (member.Incarnation != 0 && mayChange && !IsSurvivor(configuration, member)
                 && !IsNamedElsewhere(member))

@@ -50,7 +50,13 @@ internal sealed record ChangeRequest(ChangeStage Stage, ChangePlan Plan, uint[] 
 /// that were recovered.</param>
 /// <param name="Joins">Check: the groups on subsets that newcomers are to join.</param>
 /// <param name="Dropped">Check: what is stored, but no longer added by the application.</param>
-internal sealed record ChangeReply(string? Obstacle, uint[] Groups, GroupJoin[] Joins, string[]? Dropped = null);
+/// <param name="Typed">Survey: the typed groups. Null from an older engine.</param>
+internal sealed record ChangeReply(
+    string? Obstacle, uint[] Groups, GroupJoin[] Joins, string[]? Dropped = null, TypedGroup[]? Typed = null);
+
+/// <param name="IsServing">The replica is a voter that has caught up and has not paused.</param>
+internal sealed record TypedGroup(
+    uint Replica, uint Group, string Name, int DeclaredVersion, int ActiveVersion, bool IsServing);
 
 internal sealed record GroupJoin(uint Replica, uint Group, string Name);
 

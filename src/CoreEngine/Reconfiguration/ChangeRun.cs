@@ -66,7 +66,7 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
         _degraded = [.. replies.SelectMany(static reply => reply.Groups)];
         _dropped = string.Join("', '", replies.SelectMany(static reply => reply.Dropped ?? []).Distinct().Order());
         string? obstacle = ObstacleIn(replies) ?? FindUnopened([.. replies.SelectMany(static reply => reply.Joins)]);
-        return obstacle ?? (hasBegun ? null : Objection ?? await CallOwnersAsync(isCheck: true).ConfigureAwait(false));
+        return obstacle ?? await CheckGroupsAsync(hasBegun).ConfigureAwait(false);
     }
 
     /// <summary>Takes the next steps after a check, and returns what is left, or null.</summary>
@@ -74,6 +74,9 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
         ObstacleIn(await RequestAsync(ChangeStage.Purge).ConfigureAwait(false))
         ?? ObstacleIn(await RequestAsync(ChangeStage.Add).ConfigureAwait(false))
         ?? await CallOwnersAsync(isCheck: false).ConfigureAwait(false)
+
+        // A group that has stopped on a newcomer since the check reports nothing left to add.
+        ?? (plan is { Add: [_, ..], Remove: [_, ..] } ? await CheckAsync(hasBegun: true).ConfigureAwait(false) : null)
         ?? ObstacleIn(await RequestAsync(ChangeStage.Remove).ConfigureAwait(false));
 
     /// <summary>Recovers the groups without a quorum, and returns them with what is left, or null.</summary>
@@ -172,6 +175,24 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
         string? name = joins.FirstOrDefault(it => it.Group == missing)?.Name
             ?? GroupSteps.GroupsOf(host).FirstOrDefault(it => it.Number == missing)?.Name;
         return $"group '{name ?? $"{missing}"}' is not running on replica {at}. Open it there, or retire that replica";
+    }
+
+    private async Task<string?> CheckGroupsAsync(bool hasBegun)
+    {
+        var serving = new ServingCheck(plan, _surveys.Where(it => Counts(it.Key)).ToDictionary());
+        return hasBegun ? serving.Obstacle : Objection ?? serving.Obstacle
+            ?? await CallOwnersAsync(isCheck: true).ConfigureAwait(false)
+            ?? await CompareSourcesAsync(serving).ConfigureAwait(false);
+    }
+
+    private async Task<string?> CompareSourcesAsync(ServingCheck serving)
+    {
+        string?[] differences = await Task.WhenAll(GroupSteps.GroupsOf(host).Select(
+            it => StateCheck.FindDifferenceAsync(it, serving.SourcesOf(it.Number), cancellationToken)))
+            .ConfigureAwait(false);
+        return differences.OfType<string>()
+            .Select(static it => $"{it}, and a newcomer would copy one. First rebuild or retire those that are wrong")
+            .FirstOrDefault();
     }
 
     private async Task<string?> CallOwnersAsync(bool isCheck)

@@ -5,6 +5,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Documents;
+using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
@@ -42,7 +43,7 @@ internal sealed class GroupSteps(
                 _ = await documents.ControlAsync(cancellationToken).ConfigureAwait(false);
             }
 
-            return new(null, [.. GroupsOf(host).Select(static group => group.Number)], []);
+            return new(null, [.. GroupsOf(host).Select(static group => group.Number)], [], Typed: SurveyTyped());
         }
 
         Group[] groups = [.. GroupsOf(host).Where(group => !group.Members.IsRemoved
@@ -73,6 +74,16 @@ internal sealed class GroupSteps(
         string? obstacle = left is [_, _, ..] ? $"{left[0]} (and {left.Length - 1} more)" : left.FirstOrDefault();
         return new(obstacle, isForced ? [.. groups.Select(static group => group.Number)] : [], []);
     }
+
+    private TypedGroup[] SurveyTyped() =>
+    [
+        .. from it in GroupsOf(host)
+           let releases = it.Runtime.Releases
+           where releases is not null && !IsFixed(it)
+           let isServing = releases.IsServing && it.Runtime.Configuration.Find(_self) is { MayLead: true }
+           select new TypedGroup(
+               _self, it.Number, it.Name, releases.DeclaredVersion, releases.ActiveVersion, isServing),
+    ];
 
     /// <summary>A follower may merely be behind, so only a leader's configuration ends the change. So may a newcomer
     /// whose log does not name it yet.</summary>
@@ -152,6 +163,7 @@ internal sealed class GroupSteps(
         (string? left, MembershipChange? change) = request.Stage == ChangeStage.Add
             ? await NextAdditionAsync(group, now).ConfigureAwait(false)
             : NextRemoval(now);
+        left ??= FindUnapplied(group, now);
         MembershipOutcome outcome = default;
         if (request.Stage == ChangeStage.Force)
         {
@@ -208,6 +220,21 @@ internal sealed class GroupSteps(
         ulong? match = (await group.GetPeersAsync(cancellationToken).ConfigureAwait(false))
             .FirstOrDefault(peer => peer.Replica == first.Replica)?.MatchIndex;
         return ($"replica {first.Replica} is catching up{(match > 0 ? $", at entry {match}" : "")}", null);
+    }
+
+    /// <summary>A newcomer votes once it stores the log, but can take another's place only once it has applied it.
+    /// </summary>
+    private string? FindUnapplied(Group group, Configuration now)
+    {
+        if (request.Stage != ChangeStage.Add || !_plan.Adds(_self))
+        {
+            return null;
+        }
+
+        ulong applied = group.Frontiers.Applied;
+        return group.Runtime.Context.Problems.TryGetValue(LogEvent.ReplicaPaused, out string? reason)
+            ? $"replica {_self} has paused, so nobody is retired ({reason})"
+            : applied < now.Epoch ? $"replica {_self} is applying the log, at entry {applied}" : null;
     }
 
     /// <summary>Replicas that are down go first, so that every configuration on the way has a quorum.</summary>

@@ -95,6 +95,7 @@ internal sealed class GroupRecovery(
         }
 
         Join(_groups, snapshots, index);
+        Peers.HasFormed = Corruptions.Count > 0 || StoredVoters.Distinct().Count() > 1;
     }
 
     /// <summary>An empty recovery with the same settings, for replaying closed groups.</summary>

@@ -70,6 +70,19 @@ internal sealed class GroupReleases : IReleaseStage
 
     internal bool CanRebuild => _group.EngineOptions.MaxFeatureLevel >= FeatureLevels.Releases;
 
+    /// <summary>Any thread.</summary>
+    internal int DeclaredVersion => _version;
+
+    /// <summary>Any thread.</summary>
+    internal int ActiveVersion => _ledger.Version;
+
+    /// <summary>Any thread.</summary>
+    internal bool IsServing => (_negotiation.IsCaughtUp || IsDisabled) && _group.Pause is null;
+
+    /// <summary>Any thread: a state is compared before it is copied. With HotStuff, a quorum signs it instead.
+    /// </summary>
+    internal bool ChecksSource => _ledger.IsStrict && _group.Options is { Byzantine: null, DigestEvery: not 0 };
+
     internal long Deadline => _outbox.Deadline;
 
     /// <inheritdoc cref="RebuildRequests.Open"/>
@@ -192,7 +205,7 @@ internal sealed class GroupReleases : IReleaseStage
         }
 
         _driver.RequestLevel(FeatureLevels.Releases);
-        _rebuilds.Step();
+        _rebuilds.Step(_ledger);
         if (_group.Pause is { } pause)
         {
             Gate.Refuse(pause.Refusal, isFinal: false);
@@ -202,7 +215,7 @@ internal sealed class GroupReleases : IReleaseStage
         _negotiation.Step(_ledger, _comparison.HasData);
         if (_ledger.IsStrict && _negotiation.IsAnnounced && Gate.IsOpen)
         {
-            _comparison.Propose(_ledger, _negotiation.Members);
+            _comparison.Propose(_ledger, _negotiation.Members, _rebuilds.HeldSince);
         }
 
         if (_snapshots.Signed?.Agreement is { } agreement)
@@ -241,6 +254,12 @@ internal sealed class GroupReleases : IReleaseStage
         _group.SetProblem(LogEvent.ReplicaPaused, "this replica has paused to be rebuilt from a peer, as requested");
         return index;
     }
+
+    /// <inheritdoc cref="StateComparison.CompareAfter"/>
+    internal void CompareAfter(ulong index) => _comparison.CompareAfter(index);
+
+    /// <inheritdoc cref="StateComparison.ReportedAfter"/>
+    internal LedgerMember[] ReportedAfter(ulong index) => _comparison.ReportedAfter(index);
 
     internal void Stop(Refusal refusal)
     {
@@ -290,7 +309,7 @@ internal sealed class GroupReleases : IReleaseStage
         switch (entry.Action)
         {
             case ReleaseAction.Announce:
-                _ = _rebuilds.Open.Remove(entry.Replica);
+                _rebuilds.Close(entry.Replica);
                 break;
             case ReleaseAction.Activate when _ledger.IsUnverified:
                 // Replaying older entries with a later release would compare their replies' bytes.
@@ -303,9 +322,9 @@ internal sealed class GroupReleases : IReleaseStage
                 _comparison.Begin(index, _negotiation.IsCaughtUp && index >= _applier.ResumeIndex);
                 break;
             case ReleaseAction.Report when index > _applier.ResumeIndex:
-                return TryContinue(_comparison.Verify(_ledger, _negotiation.IsCaughtUp), index);
+                return TryContinue(_comparison.Verify(_ledger, _negotiation.IsCaughtUp, _rebuilds.IsHolding), index);
             case ReleaseAction.Rebuild when _negotiation.IsCaughtUp:
-                _rebuilds.Received(entry);
+                _rebuilds.Received(entry, index, ChecksSource, _comparison.IsDisputed);
                 break;
         }
 
@@ -355,6 +374,7 @@ internal sealed class GroupReleases : IReleaseStage
     {
         if (divergence is null)
         {
+            _comparison.PublishReports(_ledger);
             WakeUp();
         }
         else if (_group.Options.Rebuild)

@@ -28,6 +28,16 @@ internal sealed class ReleaseNegotiation(
     /// <summary>The highest version that every member has announced; -1 if one has not announced itself.</summary>
     private int _commonVersion = -1;
 
+    /// <summary>The applied index when <see cref="_starts"/> last changed. An announcement up to it may be from a
+    /// member that has stopped since, to be rolled back. So each announces itself again before the version rises.
+    /// </summary>
+    /// <remarks>Replicas may differ in it. The one with the lowest sees every running member pass it.</remarks>
+    private ulong _confirmAfter;
+    private (uint Replica, uint BootId)[] _starts = [];
+
+    /// <summary>Every other member has announced itself after <see cref="_confirmAfter"/>.</summary>
+    private bool _areOthersRunning;
+
     /// <summary>The replica has applied an announcement of its current start, and so all earlier entries.</summary>
     internal bool IsCaughtUp { get; private set; }
 
@@ -65,7 +75,7 @@ internal sealed class ReleaseNegotiation(
 
         if (!IsAnnounced)
         {
-            Announce(ledger);
+            Announce(ledger, _announceAfter);
         }
 
         bool isSettled = IsAnnounced && Advance(ledger, hasData);
@@ -79,7 +89,7 @@ internal sealed class ReleaseNegotiation(
             ? _shard.LeaderlessTimeoutNs
             : long.Max(_shard.LeaderlessTimeoutNs, _shard.ProposalTimeoutNs / 4);
         _openAtNs = IsCaughtUp ? long.Min(_openAtNs, _shard.Now + graceNs) : _openAtNs;
-        if (isSettled || (outbox.HasReached(_openAtNs) && !IsAdvancing(ledger)))
+        if (isSettled || (outbox.HasReached(_openAtNs) && !IsAdvancing(ledger, hasData)))
         {
             ReportLaggards(ledger);
             gate.Open();
@@ -122,32 +132,44 @@ internal sealed class ReleaseNegotiation(
         _commonVersion = known.Length > 0 && known.Length == Members.Length
             ? known.Min(static member => member.Release.Version)
             : -1;
+        TrackStarts(known);
         IsMixed = known.Any(member => member.Release.Build != _own.Build);
         gate.SetReaders(
             new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]),
             ledger.IsStrict);
     }
 
-    private void Announce(ReleaseLedger ledger)
+    private void TrackStarts(LedgerMember[] known)
     {
-        if (outbox.IsDue(ReleaseAction.Announce, (2 * _announceAfter) + (ledger.IsStrict ? 1UL : 0)))
+        (uint, uint)[] starts = [.. known.Select(static member => (member.Replica, member.Release.BootId))];
+        if (!starts.SequenceEqual(_starts) || known.Length < Members.Length)
+        {
+            (_starts, _confirmAfter) = (starts, group.Frontiers.Applied);
+        }
+
+        _areOthersRunning = known.All(member => member.Replica == _shard.Replica || member.Index > _confirmAfter);
+    }
+
+    private void Announce(ReleaseLedger ledger, ulong after)
+    {
+        if (outbox.IsDue(ReleaseAction.Announce, (2 * after) + (ledger.IsStrict ? 1UL : 0)))
         {
             outbox.Propose(new(ReleaseAction.Announce, _shard.Replica) { Release = _own });
         }
     }
 
     /// <summary>Every member is ready for a step that has not been applied yet.</summary>
-    private bool IsAdvancing(ReleaseLedger ledger) =>
-        ledger.IsStrict ? !IsAnnounced || _commonVersion > ledger.Version
+    private bool IsAdvancing(ReleaseLedger ledger, bool hasData) =>
+        ledger.IsStrict ? !IsAnnounced || (_commonVersion > ledger.Version && (_areOthersRunning || !hasData))
         : group.Options.Byzantine is null ? group.Configuration.Level >= FeatureLevels.Releases
         : _commonVersion >= 0;
 
     /// <returns>True if nothing more is expected to change.</returns>
     private bool Advance(ReleaseLedger ledger, bool hasData)
     {
-        if (!IsAdvancing(ledger))
+        if (!IsAdvancing(ledger, hasData))
         {
-            return ledger.IsStrict && _commonVersion >= 0;
+            return ledger.IsStrict && _commonVersion >= 0 && !ConfirmVersion(ledger);
         }
 
         if (!ledger.IsStrict && outbox.IsDue(ReleaseAction.Activate, 0))
@@ -160,6 +182,18 @@ internal sealed class ReleaseNegotiation(
         }
 
         return false;
+    }
+
+    /// <returns>True if a higher version waits for the members to show that they are running.</returns>
+    private bool ConfirmVersion(ReleaseLedger ledger)
+    {
+        bool isWaiting = _commonVersion > ledger.Version;
+        if (isWaiting && ledger.Find(_shard.Replica)!.Index <= _confirmAfter)
+        {
+            Announce(ledger, _confirmAfter);
+        }
+
+        return isWaiting;
     }
 
     private void ReportLaggards(ReleaseLedger ledger)

@@ -1,4 +1,5 @@
 using System.Linq;
+using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Protocol.Releases;
@@ -29,12 +30,19 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     private long _stateBytes;
     private long _comparedNs = group.Shard.Now;
     private long _probedNs = long.MinValue / 2;
+    private volatile Reports _published = new(0, []);
+
+    /// <summary>A caller waits for a comparison at or above this index.</summary>
+    private ulong _wantedFrom;
 
     /// <summary>The state was restored or replayed, and has not been compared since.</summary>
     private bool _isUnchecked = true;
 
     /// <summary>The group has had a command, or began from a snapshot.</summary>
     internal bool HasData { get; private set; }
+
+    /// <summary>The last verdict left it to the operator to choose a state, by letting its replica lead.</summary>
+    internal bool IsDisputed { get; private set; }
 
     private long PauseNs => long.Max(SecondNs, _stateBytes * NsPerByte);
 
@@ -43,10 +51,29 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     internal void Restored()
     {
         Cancel();
-        (HasData, _isUnchecked, _probe) = (true, true, null);
+        (HasData, _isUnchecked, _probe, IsDisputed) = (true, true, null, false);
     }
 
     internal void Cancel() => _probe?.Cancel();
+
+    /// <summary>Any thread: asks for a comparison above an index.</summary>
+    internal void CompareAfter(ulong index)
+    {
+        Volatile.Write(ref _wantedFrom, index + 1);
+        group.Control.RequestArrived();
+    }
+
+    /// <summary>Any thread: the members that have reported, if the latest comparison is above an index.</summary>
+    internal LedgerMember[] ReportedAfter(ulong index) =>
+        _published is var latest && latest.Index > index ? latest.Members : [];
+
+    internal void PublishReports(ReleaseLedger ledger)
+    {
+        if (Volatile.Read(ref _wantedFrom) != 0)
+        {
+            _published = new(ledger.ComparedAt, [.. ledger.Members.Where(static it => it.Report is not null)]);
+        }
+    }
 
     /// <summary>A comparison's entry is applied next.</summary>
     /// <param name="isCurrent">False in a replay, when nobody waits for this replica's report any more.</param>
@@ -70,7 +97,8 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     }
 
     /// <summary>Proposes this replica's report, or the next comparison.</summary>
-    internal void Propose(ReleaseLedger ledger, uint[] members)
+    /// <param name="heldSince">See <see cref="RebuildRequests.HeldSince"/>.</param>
+    internal void Propose(ReleaseLedger ledger, uint[] members, ulong heldSince)
     {
         if (_probe is { Report: { } report } probe)
         {
@@ -86,7 +114,8 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
             }
         }
 
-        if (_probe is null && members.Length > 1 && group.Options.DigestEvery != 0 && IsDue(ledger, members)
+        if (_probe is null && members.Length > 1 && group.Options.DigestEvery != 0
+            && (IsAwaited(ledger, heldSince) || IsDue(ledger, members))
             && outbox.IsDue(ReleaseAction.Compare, ledger.ComparedAt))
         {
             outbox.Propose(new(ReleaseAction.Compare, _shard.Replica, ledger.ComparedAt));
@@ -94,7 +123,8 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     }
 
     /// <summary>Handles a report. Returns why this replica must stop using its state, or null.</summary>
-    internal string? Verify(ReleaseLedger ledger, bool isCurrent)
+    /// <param name="isHolding">A member waits to be rebuilt, and so will not report.</param>
+    internal string? Verify(ReleaseLedger ledger, bool isCurrent, bool isHolding)
     {
         StateVerdict verdict = VerdictRule.Decide(ledger, group.Configuration, _shard.Replica);
         if (verdict == StateVerdict.Open)
@@ -105,6 +135,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
         StateReport own = ledger.Find(_shard.Replica)!.Report!;
         string others = string.Join(", ", ledger.Members
             .Where(member => member.Report?.DiffersFrom(own) == true).Select(static member => member.Replica).Order());
+        IsDisputed = verdict == StateVerdict.Undecided ? IsDisputed : verdict == StateVerdict.Disputed;
         if (verdict == StateVerdict.Confirmed)
         {
             group.ClearProblem(LogEvent.StateDiverged);
@@ -119,7 +150,8 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
             return null;
         }
 
-        if (verdict == StateVerdict.Undecided)
+        bool yields = isCurrent && YieldsToSource(ledger, own);
+        if (verdict == StateVerdict.Undecided && !(yields && isHolding))
         {
             group.SetProblem(
                 LogEvent.StateDiverged,
@@ -128,7 +160,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
             return null;
         }
 
-        if (verdict == StateVerdict.Diverged || (isCurrent && group.Options.Rebuild && DiffersFromSource(ledger, own)))
+        if (verdict == StateVerdict.Diverged || yields)
         {
             group.ClearProblem(LogEvent.StateDiverged);
             return $"its state has diverged from that of replica {others} at or before index {ledger.ComparedAt}";
@@ -143,9 +175,16 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     }
 
     /// <summary>A rebuild copies the leader's snapshot with Raft, and a quorum's with HotStuff.</summary>
-    private bool DiffersFromSource(ReleaseLedger ledger, StateReport own) => (group.Options.Byzantine is null
-        ? ledger.Find(group.Core.Status.Leader)?.Report
-        : VerdictRule.MajorityReport(ledger, group.Configuration))?.DiffersFrom(own) == true;
+    private bool YieldsToSource(ReleaseLedger ledger, StateReport own) => group.Options.Rebuild
+        && (group.Options.Byzantine is null
+            ? ledger.Find(group.Core.Status.Leader)?.Report
+            : VerdictRule.MajorityReport(ledger, group.Configuration))?.DiffersFrom(own) == true;
+
+    /// <summary>A held rebuild repeats the comparison, because a member may have missed it.</summary>
+    private bool IsAwaited(ReleaseLedger ledger, ulong heldSince) =>
+        ledger.ComparedAt < ulong.Max(heldSince, Volatile.Read(ref _wantedFrom))
+            ? outbox.HasReached(_comparedNs + (SecondNs / 4))
+            : heldSince != 0 && outbox.HasReached(_comparedNs + long.Max(StragglerNs, PauseNs));
 
     private bool IsDue(ReleaseLedger ledger, uint[] members)
     {
@@ -178,4 +217,6 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
             group.SetProblem(LogEvent.CallbackFailed, $"the state cannot be compared: {probe.Error.Message}");
         }
     }
+
+    private sealed record Reports(ulong Index, LedgerMember[] Members);
 }

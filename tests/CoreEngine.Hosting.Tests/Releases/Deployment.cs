@@ -51,13 +51,15 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys)
     /// <summary>Rebuilds a replica's state without restarting its engine.</summary>
     internal async Task RebuildAsync(uint replica)
     {
-        Assert.Null(GroupRebuild.Obstacle(_cluster[replica], this[replica]));
+        Assert.Null(await GroupRebuild.CheckAsync(_cluster[replica], this[replica], default));
         ulong index = await GroupRebuild.StartAsync(_cluster[replica], this[replica]);
         await this[replica].WaitAsync(Frontier.Applied, index).WaitAsync(TimeSpan.FromMinutes(1));
         Assert.Same(this[replica], Assert.Single(_cluster[replica].Groups));
     }
 
     internal void Partition(uint replica) => _cluster.Partition(replica);
+
+    internal Engine EngineOf(uint replica) => _cluster[replica];
 
     internal IAccount MachineOf(uint replica) => _running[replica].Machine;
 

@@ -1,0 +1,170 @@
+// Goal: a rebuild, a change of replicas, a higher version and a restore each check what they rely on.
+// Method: each starts while another replica is edited, outdated, paused, down or forgotten.
+using System;
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Hosting.Admin;
+using CoreEngine.Model;
+using Microsoft.Data.Sqlite;
+using Microsoft.Extensions.DependencyInjection;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Releases;
+
+public class RepairTests
+{
+    [Fact]
+    public async Task A_running_replica_is_compared_before_it_gives_up_its_state()
+    {
+        await using Deployment service = await StartAsync(StateKind.Sqlite, new());
+        Assert.Null(await GroupRebuild.CheckAsync(service.EngineOf(2), service[2], default));
+        await LeadAsync(service, 1);
+        await EditAsync(service, 1);
+        string? refusal = await GroupRebuild.CheckAsync(service.EngineOf(2), service[2], default);
+        Assert.Matches(@"\[1\] and \[2, 3\]", refusal);
+        Assert.Matches("diverged", await service.FaultAsync(1));
+        await service.RebuildAsync(1);
+        await service.ExpectAsync(10);
+    }
+
+    [Fact]
+    public async Task No_newcomer_is_added_to_replicas_that_differ()
+    {
+        await using var cluster = new HostCluster(3, static engine =>
+        {
+            engine.Services.AddKeyedSingleton("account", new MemoryAccount<Change>(new()));
+            engine.AddGroup<MemoryAccount<Change>>("account");
+        });
+        cluster.Peers = [1, 2];
+        await Task.WhenAll(cluster.StartAsync(1), cluster.StartAsync(2));
+        cluster.Group<MemoryAccount<Change>>(1).Machine.Drift = 7;
+        _ = await HostCluster.CommitAsync<Change, string>(cluster.Group<MemoryAccount<Change>>(2), new Deposit(1));
+        (cluster.Peers, cluster.Settings["Join"]) = (null, "true");
+        await cluster.StartAsync(3);
+        Engine first = cluster[1].GetRequiredService<Engine>();
+        ReplicaChangeResult result = await first.ChangeReplicasAsync([cluster.PeerOf(3)], []);
+        Assert.Matches("Nothing was changed.*differ", result.Message);
+    }
+
+    [Fact]
+    public async Task A_rebuild_waits_while_the_leaders_state_is_unconfirmed()
+    {
+        await using Deployment service = await StartAsync(StateKind.Sqlite, new());
+        await service.DeployAsync<Change>(new() { Unlucky = 5 }, 3);
+        Assert.Equal("15", (await service.SendAsync(1, new Deposit(5))).Reply);
+        Assert.Matches("unlucky", await service.FaultAsync(3));
+        await LeadAsync(service, 1);
+        await EditAsync(service, 1);
+
+        await service.DeployAsync<Change>(new() { Unlucky = 5, Rebuilds = true }, 3);
+        await UntilAsync(() => service.HasLogged(3, "was rebuilt")
+            || (service.HasLogged(1, "sends no snapshot") && service.HasLogged(2, "must report to decide")));
+        Assert.False(service.HasLogged(3, "was rebuilt"));
+
+        await LeadAsync(service, 2);
+        await service.DeployAsync<Change>(new() { Rebuilds = true }, 1);
+        await UntilAsync(() => service.HasLogged(1, "was rebuilt"));
+        await service.ExpectAsync(15);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_canary_that_is_down_holds_the_version_back_and_can_be_rolled_back(bool isByzantine)
+    {
+        await using Deployment service = await StartAsync(StateKind.Memory, new(), isByzantine);
+        await service.DeployAsync<Change>(new(Version: 1), 1);
+        Assert.Equal("11", (await service.SendAsync(1, new Deposit(1))).Reply);
+        await service.StopAsync(1);
+        await service.DeployAsync<Change>(new(Version: 1), service.Replicas[1..]);
+        Assert.Equal("12", (await service.SendAsync(service.Replicas[^1], new Deposit(1))).Reply);
+
+        await service.DeployAsync<Change>(new(), 1);
+        Assert.Equal("13", (await service.SendAsync(1, new Deposit(1))).Reply);
+        await service.DeployAsync<Change>(new(Version: 1), 1);
+        await UntilAsync(() => service.MachineOf(1).ActiveApplicationVersion == 1);
+    }
+
+    [Fact]
+    public async Task The_last_replica_that_serves_is_not_retired()
+    {
+        await using Deployment service = await StartAsync(StateKind.Memory, new(Version: 1));
+        await service.DeployAsync<Change>(new(), 2, 3);
+        await Task.WhenAll(service.UntilPausedAsync(2), service.UntilPausedAsync(3));
+        ReplicaChangeResult result = await service.EngineOf(1).ChangeReplicasAsync([], [1]);
+        Assert.Equal(Outcome.Refused, result.Outcome);
+        Assert.Matches("no voter that stays serves group 'account'", result.Message);
+    }
+
+    [Theory]
+    [InlineData(1, "Nothing was changed.*declares application version 0")]
+    [InlineData(0, "replica 2 has paused")]
+    public async Task A_newcomer_that_cannot_apply_the_log_replaces_nobody(int version, string expected)
+    {
+        Action<CoreEngineBuilder> add = Add<Change>;
+        await using var cluster = new HostCluster(2, engine => add(engine)) { Peers = [1] };
+        await cluster.StartAsync(1);
+        _ = await HostCluster.CommitAsync<Change, string>(cluster.Group<MemoryAccount<Change>>(), new Withdrawal(1));
+        (add, version, cluster.Peers, cluster.Settings["Join"]) = (Add<OldChange>, 0, null, "true");
+        await cluster.StartAsync(2);
+
+        Engine first = cluster[1].GetRequiredService<Engine>();
+        Task<ReplicaChangeResult> change = first.ChangeReplicasAsync([cluster.PeerOf(2)], [1]);
+        string status = "";
+        await UntilAsync(() => change.IsCompleted
+            || (status = $"{first.PendingReplicaChange?.Status}").Contains("paused", StringComparison.Ordinal));
+        Assert.Matches(expected, change.IsCompleted ? (await change).Message : status);
+        Assert.Contains(first.Members, static member => member.Replica == 1);
+
+        void Add<T>(CoreEngineBuilder engine)
+            where T : IChange
+        {
+            engine.Services.AddKeyedSingleton("account", new MemoryAccount<T>(new(version)));
+            engine.AddGroup<MemoryAccount<T>>("account");
+        }
+    }
+
+    [Fact]
+    public async Task A_replica_that_ran_on_during_a_restore_can_be_restored_later()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("tally"));
+        await cluster.StartAllAsync();
+        _ = await HostCluster.CommitAsync(cluster.Group<Tally>(), new Add("a"));
+        await using (FileStream file = File.Create(cluster.Settings["RestoreFrom"] = Path.Combine(cluster.Root, "b")))
+        {
+            _ = await cluster[1].GetRequiredService<Engine>().BackupAsync(file);
+        }
+
+        _ = await HostCluster.CommitAsync(cluster.Group<Tally>(), new Add("a"));
+        await RestoreAsync(1, 2);
+        await UntilAsync(async () => (await cluster.Group<Tally>(3).Group.GetPeersAsync()).All(it => it.IsConnected));
+        await RestoreAsync(3);
+        Assert.Equal(2, (await HostCluster.CommitAsync(cluster.Group<Tally>(3), new Add("a"))).Reply.Value);
+
+        async Task RestoreAsync(params int[] replicas)
+        {
+            await Task.WhenAll(replicas.Select(cluster.StopAsync));
+            Array.ForEach(replicas, replica => Directory.Delete(cluster.DirectoryOf(replica), recursive: true));
+            await Task.WhenAll(replicas.Select(cluster.StartAsync));
+        }
+    }
+
+    private static async Task<Deployment> StartAsync(StateKind kind, Release release, bool isByzantine = false)
+    {
+        Deployment service = await Deployment.StartAsync<Change>(kind, isByzantine, release);
+        Assert.Equal(CommandStatus.Applied, (await service.SendAsync(1, new Deposit(10))).Status);
+        return service;
+    }
+
+    private static Task LeadAsync(Deployment service, uint replica) => UntilAsync(async () =>
+        (await service[replica].TransferLeadershipAsync(replica, TimeSpan.FromSeconds(5))).Refusal == default);
+
+    private static async Task EditAsync(Deployment service, uint replica)
+    {
+        await using var connection = new SqliteConnection($"Data Source={service.DatabaseOf(replica)};Pooling=False");
+        await connection.OpenAsync();
+        await using var edit = new SqliteCommand("UPDATE account SET balance = 99", connection);
+        Assert.Equal(1, await edit.ExecuteNonQueryAsync());
+    }
+}

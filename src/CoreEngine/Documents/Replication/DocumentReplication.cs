@@ -357,20 +357,12 @@ internal sealed class DocumentReplication : ISyncPort
 
     /// <summary>Any thread: waits until enough replicas, including this one, have a token's events on disk.</summary>
     /// <returns>How many had them when the wait ended; fewer than requested after a timeout.</returns>
-    internal async Task<int> HeldByAsync(DocumentToken token, int copies, CancellationToken cancellationToken)
-    {
-        DocumentWaits.Wait wait = _waits.ForCopies(token, copies);
-        _ = await wait.Done.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
-        return wait.Holders;
-    }
+    internal async Task<int> HeldByAsync(DocumentToken token, int copies, CancellationToken cancellationToken) =>
+        (await _waits.CopiesAsync(token, copies, cancellationToken).ConfigureAwait(false)).Holders;
 
     /// <summary>Any thread: waits until the local state satisfies a read.</summary>
-    internal async Task<Refusal> ReachAsync(DocumentRead read, CancellationToken cancellationToken)
-    {
-        DocumentWaits.Wait wait = _waits.ForState(read);
-        _ = await wait.Done.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
-        return wait.Refusal;
-    }
+    internal async Task<Refusal> ReachAsync(DocumentRead read, CancellationToken cancellationToken) =>
+        (await _waits.StateAsync(read, cancellationToken).ConfigureAwait(false)).Refusal;
 
     /// <summary>Any thread: runs a function between turns, or at once if the shard has stopped. Unlike a query, this
     /// works after the document has stopped.</summary>

@@ -5,6 +5,12 @@ using System.Net;
 using CoreEngine;
 using CoreEngine.Model;
 
+if (args is ["sql"])
+{
+    await SqlChecks.RunAsync();
+    return;
+}
+
 const int SegmentBytes = 1024 * 1024;
 (uint id, int count, int port) = (uint.Parse(args[1]), int.Parse(args[2]), int.Parse(args[3]));
 Console.Out.NewLine = "\n";

@@ -95,6 +95,12 @@ cluster() {
     echo "$platform, $1: all $(wc -l <acknowledged) acknowledged writes survived killing the leader, then all replicas"
 }
 
+sql() {
+    enter sql
+    TZ=JST-9 timeout 300 ../Replica sql >sql.log 2>&1 || fail "the SQLite checks"
+    echo "$platform: the SQLite checks passed"
+}
+
 # Wine implements FlushFileBuffers with fsync, which strace can fail.
 failed_flush() {
     enter flush
@@ -117,9 +123,11 @@ demo() {
 case $platform in
     aot)
         replica=("$out/aot/Replica")
+        sql
         cluster plaintext '+ RWF_DSYNC, native library'
         cluster tls 'TLS 1.3'
         ;;
+    readytorun | trimmed) sql ;;
     arm64)
         replica=(qemu-aarch64-static -L "$out/arm64-root" "$out/arm64/Replica")
         cluster tls ', native library.*TLS 1.3'

@@ -88,6 +88,14 @@ internal sealed record Release(uint BootId, int Version, ulong Build, byte[] Sha
 {
     internal const int ShapeBytesMax = 128 * 1024;
 
+    /// <summary>The upper half of <see cref="Build"/> after 0.3.0, which has a hash there. That release ignores an
+    /// announcement with another field, but keeps this one in its ledger and snapshots.</summary>
+    private const ulong EngineTag = 0xCE51_0004;
+
+    internal bool IsTagged => Build >> 32 == EngineTag;
+
+    internal static ulong Tag(ulong hash) => (EngineTag << 32) | (hash & uint.MaxValue);
+
     internal static Release Read(ref FieldReader reader) => new(
         (uint)reader.Number(uint.MaxValue),
         (int)reader.Number(int.MaxValue),

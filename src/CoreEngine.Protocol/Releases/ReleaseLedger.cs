@@ -56,6 +56,9 @@ internal sealed class ReleaseLedger
     /// <summary>In the order of their announcements.</summary>
     internal IReadOnlyList<LedgerMember> Members => _members;
 
+    /// <summary>No replica has announced itself yet, or the latest announcement of one is from 0.3.0.</summary>
+    internal bool MayHaveOldEngine => _members is [] || _members.Exists(static member => !member.Release.IsTagged);
+
     private bool CanOmitReplies => IsStrict && RepliesKeptAfter < ChangedAt;
 
     private bool CanSort => IsStrict && !IsSorted;

@@ -92,10 +92,12 @@ public sealed class SqlEffectSink : IEffectSink
                 await OpenAsync(connection, cancellationToken).ConfigureAwait(false);
                 DbTransaction transaction = await connection
                     .BeginTransactionAsync(IsolationLevel.ReadCommitted, cancellationToken).ConfigureAwait(false);
+                var guard = new RollbackGuard(connection, cancellationToken);
+                await using (guard.ConfigureAwait(false))
                 await using (transaction.ConfigureAwait(false))
                 {
-                    DeliveryResult result =
-                        await TransactAsync(batch, database, transaction, cancellationToken).ConfigureAwait(false);
+                    DeliveryResult result = await TransactAsync(batch, database, transaction, guard, cancellationToken)
+                        .ConfigureAwait(false);
                     return result with { Database = database };
                 }
             }
@@ -153,7 +155,8 @@ public sealed class SqlEffectSink : IEffectSink
     }
 
     private async Task<DeliveryResult> TransactAsync(
-        EffectBatch batch, string database, DbTransaction transaction, CancellationToken cancellationToken)
+        EffectBatch batch, string database, DbTransaction transaction, RollbackGuard guard,
+        CancellationToken cancellationToken)
     {
         var tables = new SinkTables(transaction, _source.ToString(), cancellationToken);
         SourceRow row = await tables.LockSourceAsync().ConfigureAwait(false);
@@ -194,11 +197,13 @@ public sealed class SqlEffectSink : IEffectSink
 
         (List<int> fresh, row) = await Deduplication.ClaimAsync(tables, row, batch).ConfigureAwait(false);
         row = row with { Fence = fence, Applied = row.Applied + fresh.Count };
-        return await ApplyAsync(batch, fresh, tables, row, cancellationToken).ConfigureAwait(false);
+        await guard.BeginAsync(transaction).ConfigureAwait(false);
+        return await ApplyAsync(batch, fresh, tables, row, guard, cancellationToken).ConfigureAwait(false);
     }
 
     private async Task<DeliveryResult> ApplyAsync(
-        EffectBatch batch, List<int> fresh, SinkTables tables, SourceRow row, CancellationToken cancellationToken)
+        EffectBatch batch, List<int> fresh, SinkTables tables, SourceRow row, RollbackGuard guard,
+        CancellationToken cancellationToken)
     {
         DbConnection connection = tables.Transaction.Connection!;
         int? current = null;
@@ -213,6 +218,7 @@ public sealed class SqlEffectSink : IEffectSink
             // Last, because it fails if a handler swallowed an error. PostgreSQL would turn COMMIT into ROLLBACK.
             current = null;
             await tables.UpdateSourceAsync(row).ConfigureAwait(false);
+            await guard.VerifyAsync(tables.Transaction).ConfigureAwait(false);
             await tables.Transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
             return DeliveryResult.Applied with { SinkCount = row.Applied };
         }

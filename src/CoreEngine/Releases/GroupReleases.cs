@@ -406,7 +406,10 @@ internal sealed class GroupReleases : IReleaseStage
     /// <summary>Passes the ledger's state on. No thread is inside the state machine.</summary>
     private void Publish()
     {
-        _machine.Rules = new ApplyRules(_ledger.IsStrict, _ledger.Version, _ledger.IsSorted);
+        _machine.Rules = new ApplyRules(_ledger.IsStrict, _ledger.Version, _ledger.IsSorted)
+        {
+            KeepsOldSql = _ledger.MayHaveOldEngine,
+        };
         _applier.Sessions.IsStrict = _ledger.IsStrict;
         _applier.Sessions.RepliesKeptAfter = _ledger.RepliesKeptAfter;
         _negotiation.LedgerChanged(_ledger);

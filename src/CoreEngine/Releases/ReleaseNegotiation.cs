@@ -116,7 +116,7 @@ internal sealed class ReleaseNegotiation(
         Type type = machine.GetType();
         byte[] build = Encoding.UTF8.GetBytes($"{type} {type.Module.ModuleVersionId} {machine.Version}");
         int version = int.Min(machine.Version, group.Options.MaxApplicationVersion ?? int.MaxValue);
-        return new(group.BootId, version, Digest.Of(build).First, shape);
+        return new(group.BootId, version, Release.Tag(Digest.Of(build).First), shape);
     }
 
     private void ReadMembers(ReleaseLedger ledger)

@@ -51,6 +51,9 @@ internal sealed class CommandRunner : IDisposable
     /// <summary>The settings with which each command starts.</summary>
     internal string[] Settings { get; set; }
 
+    /// <inheritdoc cref="Typed.ApplyRules.KeepsOldSql"/>
+    internal bool KeepsOldSql { get; set; }
+
     /// <summary>Whether other connections, and so a restart, no longer see what this one writes.</summary>
     internal bool IsDetached => _isDetached |= _hooks is { HasMoved: true };
 
@@ -169,6 +172,7 @@ internal sealed class CommandRunner : IDisposable
             }
 
             CheckResult();
+            CheckDates(scope);
             ExecutePrepared("RELEASE coreengine_command");
             return result;
         }
@@ -180,6 +184,9 @@ internal sealed class CommandRunner : IDisposable
             throw;
         }
     }
+
+    /// <summary>Keeps the next step of a version rise from drawing the same random numbers again.</summary>
+    internal void ContinueEntry() => _hooks?.Functions.ContinuesEntry = !KeepsOldSql;
 
     /// <summary>Whether SQLite rolled back the whole batch with the last rejection. True only once.</summary>
     internal bool TakeRollback() => Interlocked.Exchange(ref _isRolledBack, false);
@@ -227,10 +234,11 @@ internal sealed class CommandRunner : IDisposable
         "SELECT type, name FROM sqlite_temp_schema WHERE name NOT GLOB 'sqlite_*' ORDER BY rowid",
         static row => $"DROP {row.GetString(0)} IF EXISTS temp.{SqlText.Quote(row.GetString(1))}");
 
-    private void ReadStoredExpressions()
+    internal void ReadStoredExpressions()
     {
         ClearCache();
         _hooks?.IsDirty = false;
+        _hooks?.Dates.Load(Connection);
         _hooks?.Functions.StoredExpressions = [.. Connection
             .Column<string>("SELECT sql FROM sqlite_schema WHERE type IN ('table', 'index') AND sql NOT NULL")
             .SelectMany(SqlText.StoredExpressions)];
@@ -284,6 +292,15 @@ internal sealed class CommandRunner : IDisposable
 
         if ((_hooks.Violation ?? (_hooks.HasDeferredViolations ? "A deferred FOREIGN KEY constraint failed." : null))
             is { } violation)
+        {
+            throw new CommandRejectedException(violation);
+        }
+    }
+
+    private void CheckDates(SqlScope scope)
+    {
+        if (scope == SqlScope.Command && !KeepsOldSql
+            && _hooks?.Dates.FindViolation(Connection, _hooks.IsDirty) is { } violation)
         {
             throw new CommandRejectedException(violation);
         }

@@ -20,7 +20,7 @@ internal sealed unsafe class SqlFunctions : IDisposable
     private const int Row = 100, NoMemory = 7, TooBig = 18, MaxBlobBytes = 1_000_000_000;
     private const ulong LastStampOfYear9999 = 253_402_300_799_999UL << 16;
 
-    private static readonly Dictionary<string, int> ArgumentCounts = new()
+    private static readonly Dictionary<string, int> ArgumentCounts = new(StringComparer.OrdinalIgnoreCase)
     {
         ["random"] = 0,
         ["randomblob"] = 1,
@@ -39,6 +39,7 @@ internal sealed unsafe class SqlFunctions : IDisposable
 
     private readonly nint _db;
     private readonly nint _originals;
+    private readonly Func<bool> _isQuery;
     private readonly List<GCHandle> _registrations = [];
     private readonly Dictionary<(string Name, int Count), nint> _statements = [];
     private readonly List<(nint Value, string? Text)> _arguments = [];
@@ -48,7 +49,8 @@ internal sealed unsafe class SqlFunctions : IDisposable
 
     /// <param name="db">The connection.</param>
     /// <param name="builtIn">The functions that SQLite has and the application has not replaced.</param>
-    internal SqlFunctions(nint db, IEnumerable<string> builtIn)
+    /// <param name="isQuery">Whether a query of the application is running.</param>
+    internal SqlFunctions(nint db, IEnumerable<string> builtIn, Func<bool> isQuery)
     {
         nint originals;
         fixed (byte* path = ":memory:"u8)
@@ -56,7 +58,7 @@ internal sealed unsafe class SqlFunctions : IDisposable
             Check(Api.Open(path, &originals));
         }
 
-        (_db, _originals) = (db, originals);
+        (_db, _originals, _isQuery) = (db, originals, isQuery);
         foreach (string name in builtIn.Intersect(ArgumentCounts.Keys))
         {
             _registrations.Add(GCHandle.Alloc(Tuple.Create(this, name)));
@@ -73,8 +75,20 @@ internal sealed unsafe class SqlFunctions : IDisposable
     /// <summary>The SQL of indexes and generated columns, as <see cref="SqlText.Normalize"/> gives it.</summary>
     internal List<string> StoredExpressions { get; set; } = [];
 
-    internal void BeginCommand(CommandContext context, bool isUtc) =>
-        (_command, _commandRandom) = ((context, isUtc, Api.TotalChanges(_db)), null);
+    /// <summary>The date functions that were asked for the clock or the time zone since the command began.</summary>
+    internal HashSet<string> Impure { get; } = new(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>The next command belongs to the same log entry as the last, and continues its random numbers.</summary>
+    internal bool ContinuesEntry { get; set; }
+
+    internal static bool IsReplaced(string name) => ArgumentCounts.ContainsKey(name);
+
+    internal void BeginCommand(CommandContext context, bool isUtc)
+    {
+        _command = (context, isUtc, Api.TotalChanges(_db));
+        (_commandRandom, ContinuesEntry) = (ContinuesEntry ? _commandRandom : null, false);
+        Impure.Clear();
+    }
 
     internal void EndCommand() => _command = null;
 
@@ -116,6 +130,7 @@ internal sealed unsafe class SqlFunctions : IDisposable
                     Api.ResultInt64(call, unchecked(Api.TotalChanges(self._db) - (self._command?.Changes ?? 0)));
                     break;
                 default:
+                    self.RecordImpurity(name, new(values, count));
                     name = name == "current_timestamp" ? "datetime" : name.Split('_')[^1];
                     self.Date(call, name, new(values, count));
                     break;
@@ -154,21 +169,50 @@ internal sealed unsafe class SqlFunctions : IDisposable
     private static bool IsSubsecond(nint value) =>
         Ascii.EqualsIgnoreCase(Word(value), "subsec"u8) || Ascii.EqualsIgnoreCase(Word(value), "subsecond"u8);
 
+    private static bool IsNow(nint value) => Ascii.EqualsIgnoreCase(Word(value), "now"u8) || IsSubsecond(value);
+
+    /// <summary>The arguments that are times. Modifiers follow them.</summary>
+    private static (int First, int Last) TimesOf(string name) =>
+        name switch { "strftime" => (1, 1), "timediff" => (0, 1), _ => (0, 0) };
+
     private static bool IsZone(nint value) =>
         Ascii.EqualsIgnoreCase(Word(value), "localtime"u8) || Ascii.EqualsIgnoreCase(Word(value), "utc"u8);
 
     private string Now() => new CommandContext(0, 0, ulong.Min(_command!.Value.Context.Stamp, LastStampOfYear9999))
         .Time.ToString("yyyy-MM-dd HH:mm:ss.fff", CultureInfo.InvariantCulture);
 
+    private void RecordImpurity(string name, ReadOnlySpan<nint> values)
+    {
+        (int first, int last) = TimesOf(name);
+        bool isImpure = values.Length == first;
+        for (int i = first; i < values.Length; i++)
+        {
+            isImpure |= i <= last ? IsNow(values[i]) : IsZone(values[i]) && !IsStoredWithZone(name);
+        }
+
+        _ = isImpure && Impure.Add(name);
+    }
+
+    /// <summary>Commands store its results for UTC, so a query must use UTC too, with or without the index.</summary>
+    private bool IsStoredWithZone(string name) => StoredExpressions.Exists(sql =>
+        sql.Contains($" {name} (", StringComparison.OrdinalIgnoreCase)
+        && (sql.Contains("'localtime'", StringComparison.OrdinalIgnoreCase)
+            || sql.Contains("'utc'", StringComparison.OrdinalIgnoreCase)));
+
     private void Date(nint call, string name, ReadOnlySpan<nint> values)
     {
         _arguments.Clear();
         foreach (nint value in values)
         {
-            _arguments.Add((value, null));
+            bool isDropped = _arguments.Count > TimesOf(name).Last && IsZone(value)
+                && (_command?.IsUtc ?? (!_isQuery() || IsStoredWithZone(name)));
+            if (!isDropped)
+            {
+                _arguments.Add((value, null));
+            }
         }
 
-        if (_command is null || TrySubstitute(name, _command.Value.IsUtc))
+        if (_command is null || TrySubstitute(name))
         {
             CallOriginal(call, name);
             return;
@@ -180,17 +224,9 @@ internal sealed unsafe class SqlFunctions : IDisposable
         }
     }
 
-    private bool TrySubstitute(string name, bool isUtc)
+    private bool TrySubstitute(string name)
     {
-        (int first, int last) = name switch { "strftime" => (1, 1), "timediff" => (0, 1), _ => (0, 0) };
-        for (int i = _arguments.Count - 1; i > last && isUtc; i--)
-        {
-            if (IsZone(_arguments[i].Value))
-            {
-                _arguments.RemoveAt(i);
-            }
-        }
-
+        (int first, int last) = TimesOf(name);
         for (int i = first; i <= last && i <= _arguments.Count; i++)
         {
             nint value = i < _arguments.Count ? _arguments[i].Value : 0;
@@ -198,7 +234,7 @@ internal sealed unsafe class SqlFunctions : IDisposable
             {
                 _arguments.Add((0, Now()));
             }
-            else if (Ascii.EqualsIgnoreCase(Word(value), "now"u8) || IsSubsecond(value))
+            else if (IsNow(value))
             {
                 if (MayBeStored(name, isParameter: Api.ValueFrombind(value) != 0))
                 {

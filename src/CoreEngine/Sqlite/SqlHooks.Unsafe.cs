@@ -58,7 +58,8 @@ internal sealed unsafe class SqlHooks : IDisposable
         handle.DangerousAddRef(ref isHeld);
         (Handle, _db, _isStrict) = (handle, handle.DangerousGetHandle(), isStrict);
         _self = (nint)GCHandle.Alloc(this);
-        Functions = new(_db, builtInFunctions);
+        Functions = new(_db, builtInFunctions, () => Scope == SqlScope.Query);
+        Dates = new(Functions);
         _ = Api.SetAuthorizer(_db, (delegate* unmanaged<nint, int, nint, nint, nint, nint, int>)&OnPrepare, _self);
         _ = Api.CommitHook(_db, (delegate* unmanaged<nint, int>)&OnCommit, _self);
         _ = Api.UpdateHook(_db, (delegate* unmanaged<nint, int, nint, nint, long, void>)&OnRow, _self);
@@ -68,6 +69,8 @@ internal sealed unsafe class SqlHooks : IDisposable
     internal SafeHandle Handle { get; }
 
     internal SqlFunctions Functions { get; }
+
+    internal StoredDates Dates { get; }
 
     internal SqlScope Scope { get; set; }
 
@@ -119,6 +122,7 @@ internal sealed unsafe class SqlHooks : IDisposable
         (Scope, Denial, Violation, Rollback, TransactionError) = (scope, null, null, null, 0);
         _hasTransaction = false;
         DroppedTables.Clear();
+        Dates.BeginCommand();
         Api.SetLastInsertRowid(_db, 0);
         Functions.BeginCommand(context, isUtc: scope != SqlScope.Lenient);
     }
@@ -167,6 +171,7 @@ internal sealed unsafe class SqlHooks : IDisposable
     [UnmanagedCallersOnly]
     private static void OnRow(nint self, int action, nint database, nint table, long rowid)
     {
+        From(self).Dates.OnWritten(table, rowid);
         if (rowid == long.MaxValue && action != Delete && From(self) is { Scope: SqlScope.Command } hooks)
         {
             hooks.Violation = $"The rowid {rowid} in {Text(table)} would make SQLite choose later rowids at random.";

@@ -2,6 +2,7 @@ using System;
 using System.Data.Common;
 using System.Reflection;
 using System.Runtime.InteropServices;
+using System.Threading;
 
 namespace CoreEngine.Sqlite;
 
@@ -12,6 +13,7 @@ internal static unsafe class Sqlite3
 {
     private const string Driver = "Microsoft.Data.Sqlite.SqliteConnection, Microsoft.Data.Sqlite";
 
+    private static readonly Lock Adopting = new();
     private static nint _library;
 
     internal static bool IsMicrosoftDriver(DbConnection connection) =>
@@ -29,12 +31,11 @@ internal static unsafe class Sqlite3
     /// <summary>An open connection's sqlite3 pointer, or null if <see cref="Api"/> cannot be used with it.</summary>
     internal static SafeHandle? HandleOf(DbConnection connection)
     {
-        // A copy of the library that the driver does not use has allocated no memory.
         bool isLoaded = IsMicrosoftDriver(connection)
             && Type.GetType("SQLitePCL.raw, SQLitePCLRaw.core")?.GetMethod("GetNativeLibraryName")?.Invoke(null, null)
                 is string name
             && NativeLibrary.TryLoad(name, Type.GetType(Driver)!.Assembly, null, out nint library)
-            && ((delegate* unmanaged<long>)NativeLibrary.GetExport(_library = library, "sqlite3_memory_used"))() > 0;
+            && TryAdopt(library, connection);
         return isLoaded ? Type.GetType(Driver)!.GetProperty("Handle")!.GetValue(connection) as SafeHandle : null;
     }
 
@@ -43,6 +44,34 @@ internal static unsafe class Sqlite3
         MemoryMarshal.CreateReadOnlySpanFromNullTerminated((byte*)text);
 
     internal static string Text(nint text) => Marshal.PtrToStringUTF8(text) ?? "";
+
+    /// <summary>The driver may use another copy of the library. It uses this one if it sees a global setting change.
+    /// </summary>
+    /// <remarks>The soft heap limit is only advice, and is put back at once.</remarks>
+    private static bool TryAdopt(nint library, DbConnection connection)
+    {
+        lock (Adopting)
+        {
+            if (_library == 0)
+            {
+                var limit = (delegate* unmanaged<long, long>)NativeLibrary.GetExport(
+                    library, "sqlite3_soft_heap_limit64");
+                long before = limit(-1);
+                long probe = before > 1 ? before - 1 : long.MaxValue - 1;
+                try
+                {
+                    _ = limit(probe);
+                    _library = connection.Column<long>("PRAGMA soft_heap_limit").Contains(probe) ? library : 0;
+                }
+                finally
+                {
+                    _ = limit(before);
+                }
+            }
+
+            return _library == library;
+        }
+    }
 
     /// <summary>Each member calls the function of the same name: https://sqlite.org/c3ref/funclist.html.</summary>
     internal static class Api

@@ -135,6 +135,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         using CommandRunner.EngineScope scope = Runner.Enter();
         Runner.VerifyFile();
         PrepareConnection();
+        Runner.KeepsOldSql = Rules.KeepsOldSql;
         try
         {
             if (batch.Rise is { } rise)
@@ -324,6 +325,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
     private void Load()
     {
         RejectionDigest = unchecked((ulong)Connection.Column<long>("SELECT digest FROM coreengine_state")[0]);
+        Runner.ReadStoredExpressions();
         string[]? settings = SchemaRecord.RecordedSettings(Connection);
         (Runner.Settings, _isRecorded, _isReset) = (settings ?? Runner.FactorySettings, settings is not null, false);
         if (Runner.Settings.Except(Runner.FactorySettings).ToArray() is [_, ..] kept)
@@ -402,6 +404,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
                 _ = Runner.Run(SqlScope.Command, rise.Context, Connection, (db, _) => db.Execute(sql));
                 Record.Add(Connection, number);
                 CheckForeignKeys(checksKeys);
+                Runner.ContinueEntry();
             }
 
             // The batch has no commands, so this only calls OnVersionRaised.

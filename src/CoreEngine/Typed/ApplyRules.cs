@@ -5,7 +5,11 @@ namespace CoreEngine.Typed;
 /// snapshots must have the bytes that it writes.</param>
 /// <param name="Version">The group's application version.</param>
 /// <param name="NeedsEqualSnapshots">A quorum signs each snapshot, and the order of insertion has differed.</param>
-internal readonly record struct ApplyRules(bool IsStrict, int Version, bool NeedsEqualSnapshots);
+internal readonly record struct ApplyRules(bool IsStrict, int Version, bool NeedsEqualSnapshots)
+{
+    /// <summary>A member runs 0.3.0, so SQL must have the effect that it has there.</summary>
+    internal bool KeepsOldSql { get; init; }
+}
 
 /// <summary>A log entry that raises the group's application version to the one in its context.</summary>
 internal sealed record VersionRise(int PreviousVersion, CommandContext Context);

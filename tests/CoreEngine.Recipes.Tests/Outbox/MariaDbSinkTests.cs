@@ -1,3 +1,4 @@
+using System.Data.Common;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Outbox;
@@ -10,6 +11,42 @@ namespace CoreEngine.Recipes.Tests.Outbox;
 [Trait("Category", "MariaDB")]
 public class MariaDbSinkTests
 {
+    /// <summary>The server ends the transaction unknown to the driver: a deadlock rolls it back, and DDL commits it.
+    /// </summary>
+    [MariaDbTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Effects_are_applied_once_if_a_handler_outlives_its_transaction(bool commits)
+    {
+        await using var server = new MariaDbServer();
+        await server.StartAsync();
+        _ = await server.ExecuteAsync("CREATE TABLE mail (id SERIAL, text TEXT, fence BIGINT)");
+        var log = new LocalLog();
+        (DbTransaction? previous, bool hasEnded) = (null, false);
+        var sink = new SqlEffectSink(log.Source.Cluster, 1, () => server.Connect("owner"), async (effect, own, token) =>
+        {
+            if (own == previous && !hasEnded)
+            {
+                hasEnded = true;
+                await using DbCommand end = own.Connection!.CreateCommand();
+                end.Transaction = own;
+                end.CommandText = commits ? "CREATE TABLE other (n INT)" : "ROLLBACK";
+                _ = await end.ExecuteNonQueryAsync(token);
+            }
+
+            previous = own;
+            await MailDatabase.InsertAsync(effect, own, token);
+        });
+        string[] texts = [.. Enumerable.Range(0, 20).Select(i => $"a{i}")];
+        log.TakeOver();
+        log.Emit(texts);
+        await log.LeadUntilAsync(sink, Fast);
+
+        Assert.True(hasEnded);
+        Assert.Equal(
+            string.Join(',', texts), await server.ExecuteAsync("SELECT group_concat(text ORDER BY id) FROM mail"));
+    }
+
     /// <summary>Each batch goes to the database twice at once, so only the lock on the group's row prevents duplicates.
     /// The owner creates the tables, and a user without that right continues.</summary>
     [MariaDbTheory]

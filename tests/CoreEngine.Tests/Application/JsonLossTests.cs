@@ -50,6 +50,29 @@ public sealed partial class JsonLossTests
     }
 
     [Fact]
+    public async Task State_that_a_getter_hides_or_that_shares_bytes_is_refused()
+    {
+        static async Task AssertLostAsync<T>(T state, string text) => Assert.Contains(
+            text,
+            (await Assert.ThrowsAsync<InvalidDataException>(() => RestoreAsync(state))).Message,
+            StringComparison.Ordinal);
+        byte[] page = [1];
+
+        await AssertLostAsync(new Box<Rounded>(new(0.004m)), "Value.Amount does not return");
+        await AssertLostAsync(new Views { Positive = [1, -1] }, "Views.Positive does not return");
+        await AssertLostAsync<Box<byte[]>[]>([new(page), new(page)], "Value holds an array");
+    }
+
+    [Fact]
+    public async Task Getters_that_copy_convert_or_cache_are_carried()
+    {
+        Views copy = await RestoreAsync(new Views { Positive = [1, 2], Tags = ["b", "a"], Seconds = 3 });
+
+        Assert.Equal((3, 2, 3, "ab"), (copy.Sum, copy.Size, copy.Seconds, string.Concat(copy.Tags)));
+        Assert.Equal(0.25m, (await RestoreAsync(new Rounded(0.25m))).Amount);
+    }
+
+    [Fact]
     public async Task An_omitted_default_does_not_become_the_initializer() => Assert.All(
         await CopiesAsync(new Terse { Text = null, Number = 0 }),
         copy => Assert.Equal((null, 0), (copy.Text, copy.Number)));
@@ -183,6 +206,46 @@ public sealed partial class JsonLossTests
         public int Price { get; set; } = price + (price / 5);
     }
 
+    internal sealed class Rounded(decimal amount)
+    {
+        private readonly decimal _amount = amount;
+
+        public decimal Amount => Math.Round(_amount, 2);
+    }
+
+    internal sealed class Views
+    {
+        [JsonIgnore]
+        private readonly System.Threading.Lock _gate = new();
+        private readonly Lazy<int> _size;
+        private HashSet<string> _tags = [];
+        private TimeSpan _seconds;
+        private int? _sum;
+
+        public Views() => _size = new(() => Positive.Count);
+
+        public List<int> Positive { get => field.FindAll(static each => each > 0); set; } = [];
+
+        public List<int> Unused { get => field ?? []; set; }
+
+        public List<string> Tags { get => [.. _tags.Order(StringComparer.Ordinal)]; set => _tags = [.. value]; }
+
+        public int Seconds { get => (int)_seconds.TotalSeconds; set => _seconds = TimeSpan.FromSeconds(value); }
+
+        public int Size => _size.Value;
+
+        public int Sum
+        {
+            get
+            {
+                lock (_gate)
+                {
+                    return _sum ??= Positive.Sum();
+                }
+            }
+        }
+    }
+
     internal sealed class Terse
     {
         [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
@@ -192,6 +255,9 @@ public sealed partial class JsonLossTests
         public int Number { get; set; } = 5;
     }
 
+    [JsonSerializable(typeof(Views))]
+    [JsonSerializable(typeof(Box<Rounded>))]
+    [JsonSerializable(typeof(Box<byte[]>[]))]
     [JsonSerializable(typeof(Ledger))]
     [JsonSerializable(typeof(Summed))]
     [JsonSerializable(typeof(Counted))]

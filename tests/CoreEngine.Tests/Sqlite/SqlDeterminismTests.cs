@@ -104,6 +104,58 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Equal("1,1", replica.Rows("SELECT date('now') > '2020', CURRENT_DATE > '2020'"));
     }
 
+    [Theory]
+    [InlineData("(a, b); CREATE INDEX i ON t (date(a || '') DESC)", "now")]
+    [InlineData("(a, b); CREATE INDEX i ON t (b) WHERE DATE(a) > '2000'", "subsec")]
+    [InlineData("(a, b); CREATE INDEX i ON t (date(b, a))", "localtime")]
+    [InlineData("(a, b, c AS (strftime('%Y', a)) STORED)", "NOW")]
+    [InlineData("(a PRIMARY KEY, b) WITHOUT ROWID; CREATE INDEX i ON t (date(a))", "now")]
+    public async Task A_computed_value_cannot_put_the_clock_or_zone_in_an_index(string table, string word)
+    {
+        SqlReplica replica = await _replicas.OpenAsync($"CREATE TABLE t {table}");
+        string[] replies = await replica.BatchAsync(
+            "INSERT INTO t VALUES ('2020-01-01', date('now', 'localtime'))",
+            $"INSERT INTO t VALUES (trim(' {word}'), date('now'))",
+            $"UPDATE t SET a = trim(' {word}')",
+            "CREATE TABLE u (a); INSERT INTO u VALUES ('now'); CREATE INDEX late ON u (time(a))");
+
+        Assert.All(replies[1..], reply => Assert.StartsWith("!non-deterministic", reply, StringComparison.Ordinal));
+        Assert.Equal("2020-01-01,2001-09-09", replica.Rows("SELECT a, b FROM t"));
+    }
+
+    [Fact]
+    public async Task The_migrations_of_one_rise_draw_different_numbers()
+    {
+        const string Draw = "INSERT INTO t VALUES (random())";
+        SqlReplica replica =
+            await _replicas.OpenAsync("CREATE TABLE t (a)", migrations: new() { [1] = Draw, [2] = Draw });
+        await replica.RaiseAsync(0, 2);
+        Assert.Equal("2", replica.Rows("SELECT count(DISTINCT a) FROM t"));
+    }
+
+    [Fact]
+    public async Task Entries_of_an_older_engine_keep_their_effect()
+    {
+        const string Draw = "INSERT INTO t VALUES (random()), (trim('now'))";
+        SqlReplica replica = await _replicas.OpenAsync(
+            "CREATE TABLE t (a); CREATE INDEX i ON t (date(a))", migrations: new() { [1] = Draw, [2] = Draw });
+        var ledger = new Protocol.Releases.ReleaseLedger();
+        void Announce(uint member, ulong build)
+        {
+            ledger.Execute(new(default, member) { Release = new(1, 0, build, []) }, ++replica.Index);
+            replica.Rules = replica.Rules with { KeepsOldSql = ledger.MayHaveOldEngine };
+        }
+
+        Announce(1, 7);
+        Announce(2, Protocol.Releases.Release.Tag(7));
+        await replica.RaiseAsync(0, 2);
+        Assert.Equal("4,2", replica.Rows("SELECT count(*), count(DISTINCT a) FROM t"));
+
+        Announce(1, Protocol.Releases.Release.Tag(7));
+        Assert.StartsWith("!non-deterministic", await replica.SendAsync(Draw), StringComparison.Ordinal);
+        Assert.Equal("", await replica.SendAsync("INSERT INTO t VALUES (date('now'))"));
+    }
+
     /// <summary>Replicas of different releases must draw the same numbers and compute the same hash.</summary>
     [Fact]
     public async Task Random_numbers_and_the_hash_never_change()

@@ -13,6 +13,9 @@ namespace CoreEngine.Typed.Json;
 internal struct Inspector(
     JsonContract contract, bool checksText, Dictionary<(Type, string), KeyComparer>? comparers = null)
 {
+    private const string NeverShared = " holds an array or JSON node that another member holds too, and JSON would "
+        + "make two of it. Store a copy or an ID, or use a read-only type such as ReadOnlyMemory<byte>.";
+
     /// <summary>The objects seen so far, and whether each can be changed through the member that held it.</summary>
     private Dictionary<object, bool>? _seen;
     private (object? Value, bool IsMutable) _first;
@@ -42,7 +45,7 @@ internal struct Inspector(
 
         if (shape.Kind != Shape.Object && !shape.IsCollection)
         {
-            return VisitScalar(value, shape);
+            return shape.IsMutable && IsSeenAgain(value, shape) ? NeverShared : VisitScalar(value, shape);
         }
 
         RuntimeHelpers.EnsureSufficientExecutionStack();
@@ -54,20 +57,26 @@ internal struct Inspector(
 
         if (!isRoot && IsSeenAgain(value, actual))
         {
-            return contract.KeepsReferences || IsReply ? null
-                : " holds a mutable object that another member holds too, and JSON would make two of it. Store a copy "
-                + "or an ID, use read-only types, or set ReferenceHandler to Preserve in the JSON context.";
+            return VisitShared(value);
         }
 
         return VisitParts(value, actual);
     }
+
+    /// <summary>ReferenceHandler.Preserve does not cover arrays.</summary>
+    private readonly string? VisitShared(object value) =>
+        value is Array && contract.Use == JsonUse.State ? NeverShared
+        : contract.KeepsReferences || IsReply ? null
+        : " holds a mutable object that another member holds too, and JSON would make two of it. Store a copy "
+            + "or an ID, use read-only types, or set ReferenceHandler to Preserve in the JSON context.";
 
     /// <summary>The generated code writes deeper than it reads.</summary>
     private string? VisitParts(object value, Shape shape)
     {
         string? loss = ++_depth > contract.MaxDepth && !contract.KeepsReferences ? UnserializableException.TooDeep
             : shape.IsCollection ? CollectionFields.FindLoss(value, shape, contract) ?? VisitItems(value, shape)
-            : VisitMembers(value, shape);
+            : VisitMembers(value, shape)
+                ?? (shape.HasHiddenFields && comparers is null ? HiddenFields.FindLoss(value, shape, contract) : null);
         _depth--;
         return loss;
     }

@@ -268,7 +268,7 @@ internal sealed class JsonContract
                 || Attempt(() => JsonSerializer.Deserialize(shape.Kind == Shape.Map ? "{}" : "[]", contract)) is null;
         }
 
-        shape.Seal();
+        shape.Seal(Use);
         return shape;
     }
 

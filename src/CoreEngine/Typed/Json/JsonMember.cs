@@ -30,6 +30,8 @@ internal sealed class JsonMember
         if (!IsComputed)
         {
             FindStorage();
+            HiddenField = property.AttributeProvider is PropertyInfo { GetMethod: { } getter } source
+                && !getter.IsDefined(typeof(CompilerGeneratedAttribute)) ? FieldOf(source) : null;
             IsPlain &= !MayTransform(samples);
         }
     }
@@ -42,6 +44,9 @@ internal sealed class JsonMember
 
     /// <summary>Also reaches private and init-only setters, and the field of a get-only property.</summary>
     internal Action<object, object?>? Set { get; private set; }
+
+    /// <summary>The field of its name, if the application's own getter stands between that field and JSON.</summary>
+    internal FieldInfo? HiddenField { get; private set; }
 
     internal bool IsComputed { get; private set; }
 

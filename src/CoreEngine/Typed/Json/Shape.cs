@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 
 namespace CoreEngine.Typed.Json;
 
@@ -49,6 +50,8 @@ internal sealed class Shape(string kind, Type? declared = null)
     internal Shape Key { get => field ?? Any; set; }
 
     internal bool IsCollection => kind is Map or List or Set;
+
+    internal bool HasHiddenFields { get; private set; }
 
     internal bool IsMutable { get; private set; }
 
@@ -148,7 +151,7 @@ internal sealed class Shape(string kind, Type? declared = null)
         : this;
 
     /// <summary>Ends the description. Until then the shape counts as unsafe, which covers recursive types.</summary>
-    internal void Seal()
+    internal void Seal(JsonUse use)
     {
         Type type = Type!;
         bool isReadOnly = type.Name is "IEnumerable`1" || type.Name.Contains("ReadOnly", StringComparison.Ordinal)
@@ -158,6 +161,18 @@ internal sealed class Shape(string kind, Type? declared = null)
         IsSafe = kind == Object
             ? type.IsSealed && !IsMutable && Members.Values.All(static member => member.Shape.IsSafe)
             : !IsCollection && type != typeof(object);
+        if (use == JsonUse.State)
+        {
+            SealAsState();
+        }
+    }
+
+    /// <summary>Later commands also depend on a state's fields, and on which of its objects are shared.</summary>
+    private void SealAsState()
+    {
+        HasHiddenFields = Members.Values.Any(static member => member.Source!.HiddenField is not null);
+        IsMutable |= Type == typeof(byte[]) || Type == typeof(JsonObject) || Type == typeof(JsonArray);
+        IsSafe &= !IsMutable && !HasHiddenFields;
     }
 
     private void WriteParts(BinaryWriter writer, OrderedDictionary<Shape, int> all)

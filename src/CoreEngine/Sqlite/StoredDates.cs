@@ -57,7 +57,7 @@ internal sealed class StoredDates(SqlFunctions functions)
            select new Call(
                Encoding.UTF8.GetBytes(item.Table),
                call.Function,
-               $"SELECT count({call.Text}) FROM main.{SqlText.Quote(item.Table)} NOT INDEXED",
+               $"SELECT count({call.Text}) FROM (SELECT * FROM main.{SqlText.Quote(item.Table)}",
                SqlText.HasRowids(item.TableSql)),
     ];
 
@@ -68,7 +68,10 @@ internal sealed class StoredDates(SqlFunctions functions)
             ? $" WHERE _rowid_ IN ({string.Join(',', rows.Select(id => id.ToString(CultureInfo.InvariantCulture)))})"
             : "";
         functions.Impure.Clear();
-        _ = connection.Column<long>(call.Probe + filter);
+
+        // OFFSET keeps the subquery apart. SQLite would otherwise take the call's result from the index.
+        _ = connection.Column<long>(
+            $"{call.Probe}{filter} LIMIT -1 OFFSET 0) AS {SqlText.Quote(Encoding.UTF8.GetString(call.Table))}");
         return functions.Impure.Count > 0;
     }
 

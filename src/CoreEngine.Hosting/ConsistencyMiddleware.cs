@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using Microsoft.AspNetCore.Http;
@@ -18,6 +19,9 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger
 
     internal async Task InvokeAsync(HttpContext http)
     {
+        // A response cache reads the headers before OnStarting runs.
+        VaryByToken(http.Response.Headers);
+
         // An error handler runs the pipeline again, perhaps in a new scope that lacks the request's results.
         if (!http.Items.TryAdd(typeof(ConsistencyMiddleware), null))
         {
@@ -34,7 +38,7 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger
             if (context.IsUsed || given.Count > 0)
             {
                 http.Response.Headers[Header] = context.ToString();
-                http.Response.Headers.Append(HeaderNames.Vary, Header);
+                VaryByToken(http.Response.Headers);
             }
 
             return Task.CompletedTask;
@@ -55,6 +59,14 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger
         if (sentResults < context.Results && !Interlocked.Exchange(ref _hasWarned, true))
         {
             logger.TokenSentEarly(http.GetEndpoint()?.DisplayName);
+        }
+    }
+
+    private static void VaryByToken(IHeaderDictionary headers)
+    {
+        if (!headers.Vary.Contains(Header))
+        {
+            headers.Append(HeaderNames.Vary, Header);
         }
     }
 }

@@ -1,5 +1,6 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
+using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Yjs.Rooms;
@@ -59,7 +60,11 @@ public static class YjsExtensions
         ArgumentException.ThrowIfNullOrEmpty(room);
         if (!await engine.Documents.ExistsAsync(DocumentPrefix + room, cancellationToken).ConfigureAwait(false))
         {
-            return null;
+            // A slash that the client encoded stays encoded in the document's name.
+            string encoded = room.Replace("/", "%2F", StringComparison.Ordinal);
+            return encoded == room || Encoding.UTF8.GetByteCount(encoded) > RoomServer.NameBytesMax
+                ? null
+                : await engine.ReadYjsRoomAsync(encoded, cancellationToken).ConfigureAwait(false);
         }
 
         Document document = await engine.Documents.OpenAsync(DocumentPrefix + room, cancellationToken)

@@ -105,8 +105,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
                 value = value.Slice(command.Part * CacheCommand.PartBytes);
             }
 
-            command = command with { Sequence = writer.Next() };
-            return await CommitAsync(command, value, start, token).ConfigureAwait(false);
+            return await CommitAsync(command, value, writer, start, token).ConfigureAwait(false);
         }
         finally
         {
@@ -284,15 +283,23 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     }
 
     private async Task<long> CommitAsync(
-        CacheCommand command, ReadOnlySequence<byte> value, long start, CancellationToken token)
+        CacheCommand command, ReadOnlySequence<byte> value, Writer writer, long start, CancellationToken token)
     {
         Refusal cause = default;
+        bool mayBeLogged = false;
         while (true)
         {
+            if (!mayBeLogged)
+            {
+                long left = (long)(options.Timeout - Stopwatch.GetElapsedTime(start)).TotalMilliseconds;
+                command = command with { Sequence = writer.Next(machine.ExtrapolatedTime + left) };
+            }
+
             long sentAt = WallTime;
             ulong term = group.Status.Term;
             Task<Receipt> proposal = Propose(command, value);
             await WaitInTermAsync(proposal, term, start, token).ConfigureAwait(false);
+            bool isRefused = false;
             if (proposal.IsCompleted)
             {
                 Receipt receipt = await proposal.ConfigureAwait(false);
@@ -303,10 +310,17 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
                     return time;
                 }
 
-                cause = receipt.Refusal;
+                (cause, isRefused) = (receipt.Refusal, receipt.Outcome == Outcome.Refused);
             }
 
+            mayBeLogged |= !isRefused;
             await PauseAsync(cause, start, token).ConfigureAwait(false);
+            if (!mayBeLogged && cause.Code == RefusalCode.LinkFull && command.Operation != CacheOperation.Tick)
+            {
+                // The leader may have found it overdue because this replica's log time is old, as after a restart.
+                var tick = new CacheCommand(CacheOperation.Tick, "") { Writer = writer.Id };
+                await CommitAsync(tick, default, writer, start, token).ConfigureAwait(false);
+            }
         }
     }
 
@@ -347,5 +361,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         internal ulong Id { get; } = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
         internal ulong Next() => ++_sequence;
+
+        internal ulong Next(long deadline) => _sequence = ulong.Max(_sequence + 1, CacheCommand.SequenceAt(deadline));
     }
 }

@@ -24,6 +24,8 @@ internal readonly record struct CacheCommand(CacheOperation Operation, string Ke
 
     private const byte Version = 1;
     private const int HeaderBytes = 53;
+    private const ulong DeadlineFlag = 1UL << 63;
+    private const int CounterBits = 12;
 
     /// <summary>More milliseconds than any TimeSpan, and few enough that sums cannot overflow.</summary>
     private const long DurationMax = 1L << 50;
@@ -49,6 +51,16 @@ internal readonly record struct CacheCommand(CacheOperation Operation, string Ke
     internal long Sliding { get; init; }
 
     internal int ValueOffset => HeaderBytes + (Key.Length * sizeof(char));
+
+    /// <summary>The least sequence that carries a deadline in log time.</summary>
+    internal static ulong SequenceAt(long deadline) => DeadlineFlag | ((ulong)long.Max(deadline, 0) << CounterBits);
+
+    /// <summary>The log time at which the caller of a Set or Remove gives up, if the command says so.</summary>
+    internal static long? DeadlineOf(ReadOnlySpan<byte> bytes) =>
+        bytes is [Version, (byte)CacheOperation.Set or (byte)CacheOperation.Remove, ..] and { Length: >= HeaderBytes }
+        && ReadUInt64LittleEndian(bytes[13..]) is >= DeadlineFlag and var sequence
+            ? (long)((sequence - DeadlineFlag) >> CounterBits)
+            : null;
 
     internal static bool TryRead(ReadOnlySpan<byte> bytes, out CacheCommand command)
     {

@@ -5,6 +5,7 @@ using System.IO.Pipelines;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Raft;
 
 namespace CoreEngine.Hosting.Caching;
 
@@ -12,7 +13,7 @@ namespace CoreEngine.Hosting.Caching;
 internal readonly record struct CacheWriter(ulong Id, ulong Sequence, long Time);
 
 /// <summary>The cache's replicated state. It depends on the commands and their timestamps alone.</summary>
-internal sealed class CacheMachine : IStateMachine
+internal sealed class CacheMachine : IStateMachine, IDeadlineMachine
 {
     /// <summary>Writers and parts are kept at least this long, which is ten times the longest retry.</summary>
     private const long RetentionMs = 10 * 60 * 1000;
@@ -53,6 +54,8 @@ internal sealed class CacheMachine : IStateMachine
 
         Publish(hasAdvanced: _now != before);
     }
+
+    public bool IsOverdue(ReadOnlySpan<byte> command) => CacheCommand.DeadlineOf(command) <= ExtrapolatedTime;
 
     public ISnapshot Capture() => new CacheSnapshot(_now, [.. _writers.Values], Table.Capture());
 

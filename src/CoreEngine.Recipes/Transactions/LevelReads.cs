@@ -20,8 +20,10 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
         StoreKey key, Read level, CancellationToken cancellationToken = default)
     {
         Refusals.ThrowIf(Refusals.IfTooLarge(key));
-        return (await ReadAsync(key, level, null, TimeoutOf(key, level), cancellationToken).ConfigureAwait(false))
-            .Result;
+        (QueryResult<byte[]> result, ulong validFrom) =
+            await ReadAsync(key, level, null, TimeoutOf(key, level), cancellationToken).ConfigureAwait(false);
+        await client.RevealAsync(validFrom, cancellationToken).ConfigureAwait(false);
+        return result;
     }
 
     /// <remarks>The position is only compared. It never reaches a clock or a request.</remarks>
@@ -57,6 +59,7 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
                 key, level ?? Read.Local, hasPosition ? index : null, left, cancellationToken).ConfigureAwait(false);
         }
 
+        await client.RevealAsync(validFrom, cancellationToken).ConfigureAwait(false);
         Guarantee held = Observe(context, validFrom, result.Point.Guarantee);
         return result with { Point = result.Point with { Guarantee = held } };
     }

@@ -124,6 +124,7 @@ internal sealed class SingleKeyCall
             Return();
             client.Clock.ObserveGroup(read.Clock);
             client.Clock.Observe(read.ValidFrom);
+            await client.RevealAsync(read.ValidFrom, cancellationToken).ConfigureAwait(false);
             return read.Items is [var item] ? item.Value : null;
         }
 

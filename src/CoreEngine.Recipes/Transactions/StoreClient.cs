@@ -193,6 +193,16 @@ internal sealed class StoreClient
             ? result with { IsWaitedOut = true }
             : result;
 
+    /// <summary>Waits out a commit that a read is about to return, or a later snapshot could miss it.</summary>
+    /// <remarks>A timestamp beyond the bound costs snapshots their label instead.</remarks>
+    internal async ValueTask RevealAsync(ulong timestamp, CancellationToken cancellationToken)
+    {
+        if (CommitWait is { } wait && !wait.IsBeyondBound(timestamp))
+        {
+            _ = await wait.TryWaitOutAsync(timestamp, NewCall(cancellationToken)).ConfigureAwait(false);
+        }
+    }
+
     internal StoreSnapshot OpenSnapshot(ulong? timestamp = null) =>
         new(this, SnapshotTimestamp(timestamp), null, isOfNow: timestamp is null);
 

@@ -57,6 +57,7 @@ internal static class StoreReads
             if (reply is { Status: StoreStatus.Ok })
             {
                 client.Clock.Observe(reply.ValidFrom);
+                await client.RevealAsync(reply.ValidFrom, call.Cancellation).ConfigureAwait(false);
                 return PageOf(reply, part, keys);
             }
 

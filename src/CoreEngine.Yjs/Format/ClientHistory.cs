@@ -79,6 +79,18 @@ internal sealed class ClientHistory
         return changed;
     }
 
+    /// <summary>Cuts a run at the bounds of those held, and pairs each piece with the held version, if any.</summary>
+    internal IEnumerable<(Run Piece, Run? Held)> Align(Run run)
+    {
+        for (int start = run.Start, end; start < run.End; start = end)
+        {
+            Run? held = FirstIn(start, run.End);
+            bool overlaps = held?.Start <= start;
+            end = overlaps ? Math.Min(held!.End, run.End) : held?.Start ?? run.End;
+            yield return (run.Slice(start, end), overlaps ? held!.Slice(start, end) : null);
+        }
+    }
+
     /// <summary>Lists the runs from a clock on, in order, without the content of deleted clocks.</summary>
     internal IEnumerable<Run> From(int clock)
     {

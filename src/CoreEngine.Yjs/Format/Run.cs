@@ -87,6 +87,13 @@ internal sealed record Run(long Client, int Start, int End, Kind Kind)
         return Kind == Kind.String ? LeastText(other) : LeastValues(other);
     }
 
+    /// <summary>Returns true if this version would change the held one other than by deleting it.</summary>
+    internal bool Rewrites(Run? held)
+    {
+        Run? before = held?.WithoutContent(Kind == Kind.Deleted);
+        return Kind != Kind.Collected && !ReferenceEquals(before, before?.Resolve(this));
+    }
+
     private Run LeastText(Run other)
     {
         char[] least = Characters.ToArray();

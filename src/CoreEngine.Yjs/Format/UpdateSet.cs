@@ -42,6 +42,35 @@ internal sealed class UpdateSet
     /// <summary>Returns true if an update that passed validation would bring nothing new.</summary>
     internal bool Contains(ReadOnlySpan<byte> update) => !Merge(update, apply: false);
 
+    /// <summary>Keeps the first version of each clock, as Yjs does.</summary>
+    /// <returns>A valid update's new clocks and deletions, or null if it rewrites nothing.</returns>
+    internal byte[]? WithoutRewrites(ReadOnlySpan<byte> update)
+    {
+        List<Run> runs = [];
+        List<(long, int, int)> deletions = [];
+        _ = YjsUpdate.Read(update, runs, deletions);
+        if (!runs.SelectMany(Align).Any(static it => it.Piece.Rewrites(it.Held)))
+        {
+            return null;
+        }
+
+        UpdateSet rest = new();
+        foreach ((Run piece, _) in runs.SelectMany(Align).Where(static it => it.Held is null))
+        {
+            rest.HistoryOf(piece.Client, create: true)!.Merge(piece, apply: true);
+        }
+
+        foreach ((long client, int start, int end) in deletions)
+        {
+            rest.HistoryOf(client, create: true)!.Delete(start, end);
+        }
+
+        return rest.Encode();
+
+        IEnumerable<(Run Piece, Run? Held)> Align(Run run) =>
+            HistoryOf(run.Client, create: false)?.Align(run) ?? [(run, null)];
+    }
+
     /// <summary>Encodes each client's first missing clock.</summary>
     internal byte[] StateVector()
     {

@@ -217,6 +217,12 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         {
             if (access == YjsAccess.ReadWrite)
             {
+                if (room.Store.Read(content => content.WithoutRewrites(update)) is { } rest)
+                {
+                    room.Server.Telemetry.RewriteDropped(room.Name);
+                    update = rest;
+                }
+
                 await room.Store.AddAsync(update, room.Server.Options).ConfigureAwait(false);
             }
             else if (!room.Store.Read(content => content.Contains(update)))

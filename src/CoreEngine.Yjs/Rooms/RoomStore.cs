@@ -24,6 +24,7 @@ internal sealed class RoomStore(Document document)
     // An entry's key starts with its kind. That of a part continues with ".TIME.COUNT/INDEX".
     private const char UpdateKind = 'u';
     private const char UnionKind = 'm';
+    private const string NoEntry = "-";
     private const int TimeField = 1;
     private const int CountField = 2;
 
@@ -107,13 +108,15 @@ internal sealed class RoomStore(Document document)
     /// <summary>Stores a valid update unless it brings nothing new.</summary>
     internal Task AddAsync(byte[] update, YjsOptions options)
     {
+        int copies = int.Min(options.Copies, MemberCount);
+        if (Read(content => content.Contains(update)))
+        {
+            // An earlier write may still lack its copies. A change without effect waits for those of the whole state.
+            return copies > 1 ? CommitAsync(new DocumentChange().Remove(_fields, NoEntry), copies) : Task.CompletedTask;
+        }
+
         lock (_gate)
         {
-            if (_content.Contains(update))
-            {
-                return Task.CompletedTask;
-            }
-
             // An update that starts with zero only deletes, which must be possible in a full room.
             bool onlyDeletes = update[0] == 0;
             long limit = options.MaxRoomBytes * (onlyDeletes ? 2L : 1);
@@ -124,7 +127,7 @@ internal sealed class RoomStore(Document document)
             }
         }
 
-        return WriteAsync(UpdateKind + Hash(update), update, int.Min(options.Copies, MemberCount));
+        return WriteAsync(UpdateKind + Hash(update), update, copies);
     }
 
     /// <summary>Replaces the entries by their union if that saves a third, and removes abandoned parts.</summary>

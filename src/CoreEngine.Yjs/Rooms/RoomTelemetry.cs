@@ -64,6 +64,10 @@ internal sealed partial class RoomTelemetry : IDisposable
     [LoggerMessage(5203, LogLevel.Error, "Room '{Room}' cannot be opened, read or written.")]
     internal partial void RoomFailed(Exception error, string room);
 
+    [LoggerMessage(5205, LogLevel.Warning, "Dropped a second version of stored edits in room '{Room}'. "
+        + "Do not reuse a Yjs client ID for other content.")]
+    internal partial void RewriteDropped(string room);
+
     [LoggerMessage(EventId = 5200, Message = "Closed a connection to room '{Room}' ({Reason}): {Detail}")]
     private partial void LogClosed(LogLevel level, string room, CloseReason reason, string detail);
 

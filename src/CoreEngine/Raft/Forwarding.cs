@@ -118,6 +118,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         bool isFull = loop.Shard.IsLogFull && core.Status.Role == Role.Leader;
         ProposeResult result = isFull || group.IsClosing
             ? new ProposeResult(0, 0, 0, new Refusal(group.IsClosing ? RefusalCode.Closing : RefusalCode.LogFull))
+            : HasOverdue(body) ? new ProposeResult(0, 0, 0, new Refusal(RefusalCode.LinkFull))
             : core.Propose(new ProposalReader(body), group.Outputs);
         loop.Shard.Counters.Proposals += result.Accepted;
         AcknowledgeEarly(body, result);
@@ -130,6 +131,20 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
     private static bool IsAboutReleases(ReadOnlySpan<byte> batch) =>
         new ProposalReader(batch).TryRead(out Proposal first)
         && EntryIdentity.Read(first.Kind, first.Payload) == ReleaseEntry.Identity;
+
+    private bool HasOverdue(ReadOnlySpan<byte> batch)
+    {
+        var reader = new ProposalReader(batch);
+        while (group.Machine is IDeadlineMachine machine && reader.TryRead(out Proposal proposal))
+        {
+            if (machine.IsOverdue(proposal.Payload))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
 
     private bool TrySend(uint leader, ulong term, ReadOnlySpan<byte> batch)
     {

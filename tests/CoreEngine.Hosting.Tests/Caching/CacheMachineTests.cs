@@ -24,6 +24,21 @@ public class CacheMachineTests
     private ulong _sequence;
 
     [Fact]
+    public async Task A_deadline_keeps_a_write_out_of_the_log_but_does_not_change_how_it_applies()
+    {
+        Apply(Set("a"), 9000);
+        CacheMachine leader = await RestoreAsync(await BytesOfAsync(_machine.Capture()));
+        CacheCommand late = Set("b") with { Sequence = CacheCommand.SequenceAt(8000) };
+        Assert.True(leader.IsOverdue(Encode(late, [])));
+        Assert.True(leader.IsOverdue(Encode(late with { Operation = CacheOperation.Remove }, [])));
+        Assert.False(leader.IsOverdue(Encode(late with { Operation = CacheOperation.Tick }, [])));
+        Assert.False(leader.IsOverdue(Encode(late with { Sequence = CacheCommand.SequenceAt(9_000_000) }, [])));
+        Assert.False(leader.IsOverdue(Encode(Set("b"), [])));
+        Apply(late, 9000);
+        Assert.True(Has("b"));
+    }
+
+    [Fact]
     public async Task Version_1_of_commands_and_snapshots_has_these_bytes()
     {
         CacheCommand command = Set("k\ud800") with

@@ -60,16 +60,33 @@ public sealed class CommitWaitTests
         Assert.Equal(BalancesAfter(1), await BalancesAsync(reader.Store.OpenSnapshot()));
     });
 
-    [Fact]
-    public void What_one_snapshot_has_read_is_in_every_later_one() => Run(async bank =>
+    [Theory]
+    [InlineData("snapshot")]
+    [InlineData("timestamp")]
+    [InlineData("get")]
+    [InlineData("many")]
+    [InlineData("scan")]
+    [InlineData("transaction")]
+    public void What_any_read_has_returned_is_in_every_later_snapshot(string read) => Run(async bank =>
     {
         FakeUser writer = await UserAsync(bank, Bound, Bound);
         FakeUser early = await UserAsync(bank, Bound, Bound);
         FakeUser late = await UserAsync(bank, Bound, -Bound);
         Task put = writer.Store.PutAsync("a", Bytes(7)).AsTask();
         await bank.Cluster.DelayAsync(5);
-        Assert.Equal(7, Number(await early.Store.OpenSnapshot().GetAsync("a")));
-        Assert.Equal(7, Number(await late.Store.OpenSnapshot().GetAsync("a")));
+        byte[]? value = read switch
+        {
+            "snapshot" => await early.Store.OpenSnapshot().GetAsync("a"),
+            "timestamp" => await early.Store.OpenSnapshot(early.Store.Clock.Now).GetAsync("a"),
+            "get" => await early.Store.GetAsync("a"),
+            "many" => (await early.Store.GetManyAsync(["a", "t"]))[0],
+            "scan" => (await early.Store.ScanAsync(KeyRange.Of("a"), 1)).Items[0].Value,
+            _ => await early.Store.Begin().GetAsync("a"),
+        };
+        Assert.Equal(7, Number(value));
+        StoreSnapshot snapshot = late.Store.OpenSnapshot();
+        Assert.Equal(7, Number(await snapshot.GetAsync("a")));
+        Assert.True(IsRealTime(snapshot.Guarantee));
         await put;
     });
 

@@ -48,6 +48,7 @@ public sealed class RandomHistoryTests
             bool isReversed = labelled.Exists(first =>
                 labelled.Exists(next => first.End <= next.Start && first.Result.Timestamp >= next.Result.Timestamp));
             Assert.False(waits && isReversed, $"Seed {seed}: timestamps contradict real time.");
+            Assert.Equal(waits, !run.HasEarlyRead);
         }
     }
 
@@ -79,6 +80,8 @@ public sealed class RandomHistoryTests
         private static readonly string[] Keys = ["b", "c", "d", "i", "j", "l", "q", "r", "s"];
 
         private readonly List<(Transaction Transaction, TransactionStep[] Steps)> _unknown = [];
+        private readonly List<(long Element, ulong Slowest)> _reads = [];
+        private readonly Dictionary<long, ulong> _committedAt = [];
         private FakeBank _bank = null!;
         private int _processes;
         private int _element;
@@ -86,6 +89,10 @@ public sealed class RandomHistoryTests
         internal List<TransactionEvent> History { get; } = [];
 
         internal List<TimedResult> Commits { get; } = [];
+
+        /// <summary>Whether a read returned a commit that a snapshot on the slowest clock would then have missed.
+        /// </summary>
+        internal bool HasEarlyRead => _reads.Exists(it => _committedAt.GetValueOrDefault(it.Element) > it.Slowest);
 
         private FakeCluster Cluster => _bank.Cluster;
 
@@ -211,6 +218,7 @@ public sealed class RandomHistoryTests
                         2 => (await transaction.GetManyAsync([.. steps.Select(static it => (StoreKey)it.Key)]))[i],
                         _ => await transaction.GetAsync(key),
                     } ?? [];
+                    RecordRead(list, steps);
                     if (steps[i].Function == TransactionFunction.Read)
                     {
                         steps[i] = Read(key, list);
@@ -229,8 +237,16 @@ public sealed class RandomHistoryTests
             TransactionResult result = await transaction.CommitAsync();
             Visibility chosen = isolation == Isolation.Snapshot ? Visibility.Snapshot : Visibility.Serializable;
             Assert.Equal(result.IsCommitted ? chosen : Visibility.Fractured, result.Guarantee.Visibility);
+            Array.ForEach(steps, step => _committedAt[step.Element] = result.Timestamp);
             Commits.Add(new(start, _bank.Now, result));
             return result.Outcome;
+        }
+
+        private void RecordRead(byte[] list, TransactionStep[] own)
+        {
+            ulong slowest = HybridTime.Of(Cluster[1].Time.GetUtcNow().AddMilliseconds(-skewMs));
+            _reads.AddRange(Read("", list).List!.Except(own.Select(static it => it.Element))
+                .Select(element => (element, slowest)));
         }
 
         private TransactionStep RandomStep()

@@ -13,6 +13,32 @@ namespace CoreEngine.Yjs.Tests.Rooms;
 
 public sealed class StorageTests
 {
+    [Theory]
+    [InlineData("Agenda", "Minutes")]
+    [InlineData("Agenda: today", "Minutes today")]
+    public async Task A_reused_client_id_does_not_rewrite_stored_text(string second, string expected)
+    {
+        await using Site site = await Site.StartAsync(1);
+        Client client = await site.JoinAsync(1);
+        await client.UpdateAsync(Typing("Minutes"));
+        await client.SyncAsync();
+        await client.UpdateAsync(Typing(second));
+        await client.SyncAsync();
+        Assert.Equal(Typing(expected), await site.Engine(1).ReadYjsRoomAsync("room"));
+    }
+
+    [Fact]
+    public async Task A_name_with_an_encoded_slash_is_found_and_shares_no_room()
+    {
+        await using Site site = await Site.StartAsync(1);
+        Client client = await site.JoinAsync(1, "a%2Fb");
+        await client.UpdateAsync(Typing("plan"));
+        await client.SyncAsync();
+        Assert.Equal(Typing("plan"), await site.Engine(1).ReadYjsRoomAsync("a/b"));
+        Assert.Equal(Typing("plan"), await site.Engine(1).ReadYjsRoomAsync("a%2Fb"));
+        Assert.Equal(400, (await site.ConnectAsync(1, "a%252Fb")).Status);
+    }
+
     [Fact]
     public async Task An_update_is_relayed_everywhere_and_stored_once()
     {
@@ -224,6 +250,10 @@ public sealed class StorageTests
         Assert.Equal(1013, await client.ClosedAsync());
         Client reader = await site.JoinAsync(2);
         await UntilAsync(() => reader.Has(Typing("two copies")));
+
+        Client returned = await site.JoinAsync(1);
+        await returned.UpdateAsync([0, 0]);
+        Assert.Equal(1013, await returned.ClosedAsync());
     }
 
     [NeedsFact(Need.Mount)]

@@ -30,7 +30,7 @@ internal sealed class Farm : IAsyncDisposable
     {
         Hosts = new HostCluster(size, engine =>
         {
-            engine.AddGroup<Tally>("tally").AddDocument("likes").Services.AddCors()
+            engine.AddGroup<Tally>("tally").AddDocument("likes").Services.AddCors().AddResponseCaching()
                 .AddSingleton<Microsoft.Extensions.Logging.ILoggerProvider>(Warnings);
             if (memory is not null)
             {
@@ -77,7 +77,13 @@ internal sealed class Farm : IAsyncDisposable
     {
         app.UseExceptionHandler("/error", createScopeForErrors: true);
         app.UseCors(static policy => policy.WithOrigins(Origin).WithHeaders(Header).WithExposedHeaders(Header));
+        app.UseResponseCaching();
         app.UseCoreEngineConsistency();
+        app.MapGet("/cached", static (HttpContext http) =>
+        {
+            http.Response.Headers.CacheControl = "public, max-age=600";
+            return $"for {http.Request.Headers[Header]}";
+        });
         app.Map("/error", static () => "failed");
         app.MapGet("/plain", static () => "plain");
         app.MapPost("/group/{name}", WriteAsync);

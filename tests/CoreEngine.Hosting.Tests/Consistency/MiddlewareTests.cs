@@ -18,6 +18,17 @@ namespace CoreEngine.Hosting.Tests.Consistency;
 public sealed class MiddlewareTests(ITestOutputHelper output)
 {
     [Fact]
+    public async Task The_response_cache_does_not_answer_a_token_with_an_older_page()
+    {
+        await using var farm = new Farm(1);
+        await farm.StartAsync();
+        Assert.Equal("for ", (await farm.GetAsync("/cached")).Body);
+        string? token = (await farm.PostAsync("/group/a")).Token;
+        Assert.NotNull(token);
+        Assert.Equal($"for {token}", (await farm.GetAsync("/cached", token)).Body);
+    }
+
+    [Fact]
     public async Task A_cut_off_instance_is_stale_without_the_header_and_never_with_it()
     {
         await using var memory = await InMemoryCluster.StartAsync(

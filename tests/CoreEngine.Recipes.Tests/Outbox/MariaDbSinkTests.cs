@@ -30,7 +30,12 @@ public class MariaDbSinkTests
                 hasEnded = true;
                 await using DbCommand end = own.Connection!.CreateCommand();
                 end.Transaction = own;
-                end.CommandText = commits ? "CREATE TABLE other (n INT)" : "ROLLBACK";
+                end.CommandText = "ROLLBACK";
+                if (commits)
+                {
+                    end.CommandText = "CREATE TABLE other (n INT)";
+                }
+
                 _ = await end.ExecuteNonQueryAsync(token);
             }
 

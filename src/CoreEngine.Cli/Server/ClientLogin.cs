@@ -88,23 +88,28 @@ internal sealed class ClientLogin : IDisposable
     internal void SetName(ReadOnlySpan<byte> name) =>
         Name = name.IsEmpty ? null : name[..int.Min(name.Length, NameBytesMax)].ToArray();
 
+    internal void Reset() => (Access, Name) = (_server.Security.Anonymous, null);
+
     internal Task CloseTlsAsync() => _tls?.ShutdownAsync() ?? Task.CompletedTask;
 
     /// <returns>The error reply if the connection may not run the command, or else null.</returns>
     internal string? Deny(CommandEntry? entry) => Access switch
     {
-        Access.None when entry?.Code is not (CommandCode.Auth or CommandCode.Hello or CommandCode.Quit) => Required,
+        Access.None when entry?.Code is not
+            (CommandCode.Auth or CommandCode.Hello or CommandCode.Quit or CommandCode.Reset) => Required,
         Access.Data when entry?.Code == CommandCode.Admin =>
             "NOPERM CE.ADMIN needs the administration password; send AUTH, or use --password-file",
         _ => null,
     };
 
     /// <returns>The error reply, or null on success. A failure leaves the permissions as they were.</returns>
-    internal string? Authenticate(ReadOnlySpan<byte> user, ReadOnlySpan<byte> password)
+    /// <remarks>As in Redis, a default user without a password accepts any, if the client names that user.</remarks>
+    internal string? Authenticate(ReadOnlySpan<byte> user, ReadOnlySpan<byte> password, bool isNamed = true)
     {
         if (_server.Security.Anonymous == Access.Admin)
         {
-            return "ERR AUTH called without any password configured; see clientPasswordFile and adminPasswordFile";
+            return isNamed && user.SequenceEqual("default"u8) ? null
+                : "ERR AUTH called without any password configured; see clientPasswordFile and adminPasswordFile";
         }
 
         Access access = _server.Security.AccessOf(password);

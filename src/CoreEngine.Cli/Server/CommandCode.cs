@@ -71,6 +71,7 @@ internal enum CommandCode : byte
     Multi,
     Exec,
     Discard,
+    Reset,
     Watch,
     Unwatch,
 }

@@ -37,7 +37,8 @@ internal sealed record CommandEntry(CommandCode Code, CommandKind Kind, string N
 
     /// <summary>Whether the command runs at once even after MULTI.</summary>
     internal bool BypassesQueue =>
-        Code == CommandCode.Quit || (Kind == CommandKind.Transaction && Code != CommandCode.Unwatch);
+        Code is CommandCode.Quit or CommandCode.Reset
+        || (Kind == CommandKind.Transaction && Code != CommandCode.Unwatch);
 
     internal bool Takes(int count) => count >= Least && (Most == 0 || count <= Most) && (!HasPairs || count % 2 == 1);
 }
@@ -115,6 +116,7 @@ internal static class CommandTable
         new(CommandCode.Multi, CommandKind.Transaction, "multi", 1, 1),
         new(CommandCode.Exec, CommandKind.Transaction, "exec", 1, 1),
         new(CommandCode.Discard, CommandKind.Transaction, "discard", 1, 1),
+        new(CommandCode.Reset, CommandKind.Local, "reset", 1, 1),
         new(CommandCode.Watch, CommandKind.Transaction, "watch", 2, 0),
         new(CommandCode.Unwatch, CommandKind.Transaction, "unwatch", 1, 1),
     ];

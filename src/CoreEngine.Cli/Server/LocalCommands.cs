@@ -64,7 +64,7 @@ internal static class LocalCommands
     private static void AnswerAuth(RespReader reader, RespWriter output, ClientLogin login)
     {
         ReadOnlySpan<byte> user = reader.Count == 3 ? reader.Argument(1) : "default"u8;
-        if (login.Authenticate(user, reader.Argument(reader.Count - 1)) is { } problem)
+        if (login.Authenticate(user, reader.Argument(reader.Count - 1), reader.Count == 3) is { } problem)
         {
             output.Error(Encoding.UTF8.GetBytes(problem));
             return;

@@ -359,6 +359,13 @@ internal sealed class RespSession : IDisposable
             case CommandKind.DocumentWrite:
                 _documents.Commit(entry.Code, _server.Documents!.Document!);
                 return true;
+            case CommandKind.Local when entry.Code == CommandCode.Reset:
+                _transaction.Reset();
+                _connection.Reset();
+                _login.Reset();
+                _replies = _replies with { IsResp3 = false };
+                _replies.SimpleString("RESET"u8);
+                return true;
             case CommandKind.Local:
                 _isEnding = !LocalCommands.Answer(entry.Code, _reader, ref _replies, _server, _login);
                 return true;

@@ -177,6 +177,19 @@ public sealed class RespServerTests
     }
 
     [Fact]
+    public async Task Reset_leaves_a_block_and_a_named_default_user_needs_no_password()
+    {
+        await using ServedReplica replica = await ServedReplica.StartAsync();
+        using RespWire wire = replica.Connect();
+        Assert.Equal("+OK", wire.Call("AUTH", "default", "any"));
+        Assert.Equal("+OK", wire.Call("MULTI"));
+        Assert.Equal("+QUEUED", wire.Call("SET", "a", "1"));
+        Assert.Equal("+RESET", wire.Call("RESET"));
+        Assert.Equal("-ERR EXEC without MULTI", wire.Call("EXEC"));
+        Assert.Equal(":0", wire.Call("EXISTS", "a"));
+    }
+
+    [Fact]
     public async Task A_command_typed_as_a_line_is_taken()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();

@@ -5,8 +5,8 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>This replica's periodic backups, read from <c>CoreEngine:Backups</c>. Set either <see cref="Directory"/>
-/// or <see cref="Upload"/>.</summary>
+/// <summary>This replica's periodic backups, read from <c>CoreEngine:Backups</c>. Set one of <see cref="Directory"/>,
+/// <see cref="UploadAs"/> and <see cref="Upload"/>.</summary>
 public sealed record BackupSchedule
 {
     /// <summary>Where the files go. Replicas may share it: each counts and deletes only its own files.</summary>
@@ -15,6 +15,10 @@ public sealed record BackupSchedule
     /// <summary>Stores one backup elsewhere. It opens a stream, awaits its first argument with it, and commits the
     /// stream only if that did not throw. The backup counts as good once this function has returned.</summary>
     public Func<Func<Stream, Task<BackupSummary>>, CancellationToken, Task>? Upload { get; init; }
+
+    /// <summary>Like <see cref="Upload"/>, and is first given a file name to store the backup under. The name has the
+    /// time and the data directory's incarnation, so a replica that lost its disk overwrites no backup.</summary>
+    public Func<string, Func<Stream, Task<BackupSummary>>, CancellationToken, Task>? UploadAs { get; init; }
 
     /// <summary>The time from the start of one backup to the next, from one second to 30 days. The default is one
     /// hour. Health is Degraded while the last good backup is older than two intervals.</summary>

@@ -5,6 +5,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.Peers;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Locks;
 using Microsoft.AspNetCore.Routing;
@@ -16,7 +17,7 @@ namespace CoreEngine.Hosting;
 
 /// <summary>Ties the engine to the host's lifetime.</summary>
 /// <remarks>The engine and groups open when they are first resolved, so that any constructor can take them. That blocks
-/// on the local disk, once, and never on another replica.</remarks>
+/// on the local disk, once, and for a moment before a lone replica bootstraps.</remarks>
 internal sealed class EngineService(IServiceProvider services) : IHostedLifecycleService
 {
     private readonly ConcurrentDictionary<string, bool> _creating = new();
@@ -104,8 +105,10 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         if (settings.Test is { } test)
         {
             await test.RestoreAsync(options).ConfigureAwait(false);
+            return await Engine.OpenAsync(options).ConfigureAwait(false);
         }
-        else if (!IsFormatted(options.Directory))
+
+        if (!IsFormatted(options.Directory))
         {
             await InitializeAsync(settings, options, logger).ConfigureAwait(false);
         }
@@ -114,7 +117,25 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
             logger.RestoreSkipped(backup, options.Directory);
         }
 
-        return await Engine.OpenAsync(options).ConfigureAwait(false);
+        Engine engine = await Engine.OpenAsync(options).ConfigureAwait(false);
+        if (!settings.BootstrapsAlone || engine.Host.Roster.HasGroups
+            || !await LoneStart.HasClusterAsync(options, engine.Host.Loop.Peers, settings.LoneStartWait)
+                .ConfigureAwait(false))
+        {
+            return engine;
+        }
+
+        await engine.DisposeAsync().ConfigureAwait(false);
+        if (settings.RestoreFrom is not null)
+        {
+            throw new EngineOpenException(
+                $"Replica {options.Replica} was restored while a member of its former cluster is running. Stop all "
+                + $"old replicas first. To rejoin them instead, remove RestoreFrom and empty {options.Directory}.");
+        }
+
+        LoneStart.RememberCluster(options);
+        logger.JoinsInstead(options.Replica);
+        return await Engine.OpenAsync(options with { Join = true }).ConfigureAwait(false);
     }).GetAwaiter().GetResult();
 
     /// <summary>Unlike File.Exists, this throws if the directory cannot be read.</summary>

@@ -26,6 +26,10 @@ internal static partial class HostingLog
         + "restore it, stop every replica and move its directory away. Otherwise remove RestoreFrom.")]
     internal static partial void RestoreSkipped(this ILogger logger, string backup, string directory);
 
+    [LoggerMessage(5005, LogLevel.Warning, "Replica {Replica} starts no new cluster, because a running one has it as a "
+        + "member with an earlier data directory. Add the members to Peers, and run 'coreengine admin replace' at one.")]
+    internal static partial void JoinsInstead(this ILogger logger, uint replica);
+
     [LoggerMessage(5010, LogLevel.Warning, "{Endpoint} observed a result after its response had started, so the "
         + "client's CoreEngine-Token lacks it. Observe results before writing the body. This is logged once.")]
     internal static partial void TokenSentEarly(this ILogger logger, string? endpoint);
@@ -41,6 +45,10 @@ internal static partial class HostingLog
 
     [LoggerMessage(5023, LogLevel.Information, "Saved the scheduled backup {Backup} of {Bytes} bytes.")]
     internal static partial void BackedUp(this ILogger logger, string backup, long bytes);
+
+    [LoggerMessage(5024, LogLevel.Error, "MapCoreEngineAdmin refuses all requests, because its authorization admits "
+        + "every signed-in user. Give RequireAuthorization a policy for operators, or set {Section}:AdminTokenFile.")]
+    internal static partial void AdminOpenToAll(this ILogger logger, string section);
 
     [LoggerMessage(EventId = 5030, Message = "'{Name}' is stored on this replica, but this release does not add it. "
         + "Its data is kept and is not backed up. To bring it back, add it again. To delete it for good, list its name "

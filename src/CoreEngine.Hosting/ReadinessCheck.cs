@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Feed;
+using CoreEngine.Hosting.Configuration;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Locks;
 using CoreEngine.Recipes.Outbox;
@@ -47,7 +48,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
                 && rollout.Excuse(it.Owner) is { } why ? new(it.Owner, true, $"{it.Cause} ({why})") : it);
         }
 
-        return Summarize(engine, findings);
+        return Summarize(engine, [.. findings, .. CheckFounder(engine)]);
     }
 
     internal static string MapOf(ShardedStore store) => $"{store.Name}@map";
@@ -83,6 +84,22 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
                 : causes.Length > 0 ? HealthStatus.Degraded : HealthStatus.Healthy,
             string.Join("; ", causes),
             data: new Dictionary<string, object> { ["peers"] = peers, ["faultTolerance"] = tolerance ?? -1 });
+    }
+
+    private IEnumerable<Finding> CheckFounder(Engine engine)
+    {
+        HostSettings settings = services.GetRequiredService<HostSettings>();
+        uint knownBy = engine.Host.Loop.Peers.KnownBy;
+        if (settings.BootstrapsAlone && engine.Members.Count > 1)
+        {
+            yield return new("", true, "after a lost disk, this replica would start a new cluster unless a member "
+                + $"reaches it. Add the other members to {settings.Path}:Peers");
+        }
+        else if (settings.BootstrapsAlone && knownBy != 0)
+        {
+            yield return new("", true, $"replica {knownBy} has this replica as a member with an earlier data "
+                + "directory. Stop whichever of the two is obsolete");
+        }
     }
 
     private async Task<Finding> CheckAsync(string owner, Group group, CancellationToken timeout)

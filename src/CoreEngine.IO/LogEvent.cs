@@ -47,6 +47,7 @@ internal enum LogEvent
     RepairPending = 2202,
     RetentionShortened = 2203,
     DiskStalled = 2204,
+    DataExposed = 2205,
     BackupInconsistent = 2210,
     LogLinesDropped = 2300,
     ShutdownIncomplete = 2301,

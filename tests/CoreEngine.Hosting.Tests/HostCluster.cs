@@ -29,6 +29,7 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
     {
         ["Cluster"] = Guid.NewGuid().ToString(),
         ["FormatIfEmpty"] = "true",
+        ["LoneStartWait"] = size == 1 ? "0" : null,
         ["SegmentBytes"] = "1048576",
         ["ProposalTimeout"] = "1m",
         ["DiskStall"] = "1d",

@@ -9,6 +9,7 @@ using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
 using CoreEngine.Hosting.Configuration;
 using Microsoft.AspNetCore.Authorization;
+using Microsoft.AspNetCore.Authorization.Infrastructure;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
@@ -25,6 +26,7 @@ internal sealed class AdminEndpoint(IServiceProvider services)
 {
     private const int BodyBytesMax = 16 * 1024;
     private const int RunningMax = 4;
+    private const string Scheme = "Bearer ";
 
     private readonly ILogger _logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
     private int _running;
@@ -47,6 +49,12 @@ internal sealed class AdminEndpoint(IServiceProvider services)
             throw new InvalidOperationException(
                 $"MapCoreEngineAdmin is not protected: {problem}. Set {Settings.Path}:AdminTokenFile to a file with a "
                 + "random token, or call RequireAuthorization on its result with a policy for operators.");
+        }
+
+        if (Settings.AdminTokenFile is null && !endpoint.Metadata.Any(SelectsUsers))
+        {
+            _logger.AdminOpenToAll(Settings.Path);
+            endpoint.Metadata.Add(new OpenToAll());
         }
 
         if (!hasPolicy)
@@ -75,13 +83,27 @@ internal sealed class AdminEndpoint(IServiceProvider services)
         }
     }
 
+    /// <summary>Whether metadata asks for more than a login. The default policy is the customers'.</summary>
+    private static bool SelectsUsers(object metadata) => metadata switch
+    {
+        IAuthorizationRequirementData => true,
+        IAuthorizeData data => !string.IsNullOrWhiteSpace(data.Policy + data.Roles),
+        AuthorizationPolicy policy => policy.AuthenticationSchemes.Count > 0
+            || policy.Requirements.Any(static it => it is not DenyAnonymousAuthorizationRequirement),
+        _ => false,
+    };
+
     /// <returns>Whether the command does more than show something.</returns>
     private bool Admit(HttpRequest request, string name)
     {
         // A page can neither remove nor forge these headers, whatever the application's CORS policy allows.
         bool isBrowser = request.Headers.ContainsKey("Origin") || request.Headers.ContainsKey("Sec-Fetch-Site");
         Require(!isBrowser, 403, "browsers cannot use this endpoint; use 'coreengine admin'");
-        Require(HasToken(request), 401, "the token is missing or wrong; pass --token-file or set COREENGINE_TOKEN");
+        bool isOpenToAll = request.HttpContext.GetEndpoint()?.Metadata.GetMetadata<OpenToAll>() is not null;
+        Require(!isOpenToAll, 403, "this endpoint needs a policy for operators, or AdminTokenFile");
+        bool hasToken = HasToken(request);
+        request.HttpContext.Response.Headers.WWWAuthenticate = hasToken ? null : Scheme.Trim();
+        Require(hasToken, 401, "the token is missing or wrong; pass --token-file or set COREENGINE_TOKEN");
         bool isPost = name is not ("STATUS" or "MEMBERS");
         Require(isPost == HttpMethods.IsPost(request.Method), 405, "use GET for status and members, and else POST");
         Require(!request.QueryString.HasValue, 400, "arguments go into the body, not into the query");
@@ -92,11 +114,13 @@ internal sealed class AdminEndpoint(IServiceProvider services)
     /// <summary>Reads the file each time, so that a token can be revoked. Hashing hides the tokens' lengths.</summary>
     private bool HasToken(HttpRequest request)
     {
-        byte[] given = Hash($"{request.Headers.Authorization}");
+        string header = $"{request.Headers.Authorization}";
+        bool isBearer = header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase);
+        byte[] given = Hash(isBearer ? header[Scheme.Length..] : "");
         try
         {
             return Settings.AdminTokenFile is not { } file || HostSettings.ReadTokens(file)
-                .Any(token => CryptographicOperations.FixedTimeEquals(Hash($"Bearer {token}"), given));
+                .Any(token => CryptographicOperations.FixedTimeEquals(Hash(token), given));
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -139,4 +163,7 @@ internal sealed class AdminEndpoint(IServiceProvider services)
             throw new FormatException("the body must be a JSON array of strings", error);
         }
     }
+
+    /// <summary>Marks an endpoint whose authorization admits every signed-in user.</summary>
+    private sealed class OpenToAll;
 }

@@ -16,8 +16,11 @@ internal sealed class BackupFolder(Engine engine, string path)
 {
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
 
-    private readonly string _suffix = $"-r{engine.Replica}-{engine.Incarnation:x16}.backup";
+    private readonly string _suffix = SuffixOf(engine);
     private readonly HashSet<string> _damaged = [];
+
+    internal static string NameOf(Engine engine, DateTimeOffset time) =>
+        time.ToString(TimeFormat, CultureInfo.InvariantCulture) + SuffixOf(engine);
 
     /// <summary>The time of the newest intact backup. A file from the future says nothing about the present.</summary>
     internal async Task<DateTimeOffset?> FindGoodAsync(DateTimeOffset now, Action<string> warn, CancellationToken stop)
@@ -59,8 +62,9 @@ internal sealed class BackupFolder(Engine engine, string path)
     private static void Delete(IEnumerable<(string Path, DateTimeOffset)> files) =>
         files.ToList().ForEach(static file => File.Delete(file.Path));
 
-    private string PathOf(DateTimeOffset time) =>
-        Path.Combine(path, time.ToString(TimeFormat, CultureInfo.InvariantCulture) + _suffix);
+    private static string SuffixOf(Engine engine) => $"-r{engine.Replica}-{engine.Incarnation:x16}.backup";
+
+    private string PathOf(DateTimeOffset time) => Path.Combine(path, NameOf(engine, time));
 
     private IEnumerable<(string Path, DateTimeOffset Time)> Find(string suffix)
     {

@@ -107,7 +107,7 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
             _cause = "the current one has not finished";
             (TimeSpan began, DateTimeOffset now) = (Uptime, time.GetUtcNow());
             BackupSummary summary = await (_folder?.WriteAsync(now, stop.Token)
-                ?? UploadAsync(engine, schedule, stop.Token)).ConfigureAwait(false);
+                ?? UploadAsync(engine, schedule, now, stop.Token)).ConfigureAwait(false);
             Volatile.Write(ref _goodTicks, began.Ticks);
             isGood = true;
             _logger.BackedUp(summary.Id, summary.Bytes);
@@ -125,12 +125,15 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
         return isGood;
     }
 
-    private static async Task<BackupSummary> UploadAsync(Engine engine, BackupSchedule schedule, CancellationToken stop)
+    private static async Task<BackupSummary> UploadAsync(
+        Engine engine, BackupSchedule schedule, DateTimeOffset now, CancellationToken stop)
     {
         BackupSummary? summary = null;
-        await schedule.Upload!(
-            async stream => summary = await engine.BackupAsync(stream, null, false, stop).ConfigureAwait(false),
-            stop).ConfigureAwait(false);
+        async Task<BackupSummary> WriteAsync(Stream stream) =>
+            summary = await engine.BackupAsync(stream, null, false, stop).ConfigureAwait(false);
+
+        await (schedule.UploadAs?.Invoke(BackupFolder.NameOf(engine, now), WriteAsync, stop)
+            ?? schedule.Upload!(WriteAsync, stop)).ConfigureAwait(false);
         return summary ?? throw new InvalidOperationException("Upload returned without a complete backup.");
     }
 }

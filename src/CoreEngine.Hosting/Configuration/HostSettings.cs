@@ -30,6 +30,9 @@ internal sealed class HostSettings
         FormatIfEmpty = binder.Get<bool>(section.GetSection(nameof(FormatIfEmpty)));
         RestoreFrom = ReadPath(section.GetSection(nameof(RestoreFrom)));
         RestoreFromCluster = binder.Get<ClusterId?>(section.GetSection(nameof(RestoreFromCluster)));
+        LoneStartWait = binder.Get<TimeSpan?>(section.GetSection(nameof(LoneStartWait)))
+            ?? Peers.LoneStart.DefaultWait(DurationLimits.Apply(engine));
+        binder.Require(LoneStartWait.TotalDays is >= 0 and <= 7, section, nameof(LoneStartWait), "must be 0 to 7d");
         AdminTokenFile = ReadPath(section.GetSection(nameof(AdminTokenFile)));
         Delete = [.. binder.Children(section.GetSection(nameof(Delete))).Select(binder.Get<string>).OfType<string>()];
         IConfigurationSection cluster = section.GetSection(nameof(engine.Cluster));
@@ -55,6 +58,12 @@ internal sealed class HostSettings
     internal string? RestoreFrom { get; }
 
     internal ClusterId? RestoreFromCluster { get; }
+
+    /// <summary>On an empty disk, this replica would start a cluster without asking another.</summary>
+    internal bool BootstrapsAlone =>
+        (FormatIfEmpty || RestoreFrom is not null) && Engine is { Peers: [], Join: false } && Test is null;
+
+    internal TimeSpan LoneStartWait { get; }
 
     internal string? AdminTokenFile { get; }
 
@@ -84,7 +93,7 @@ internal sealed class HostSettings
         string[] ownKeys =
         [
             nameof(FormatIfEmpty), nameof(RestoreFrom), nameof(RestoreFromCluster), nameof(AdminTokenFile),
-            nameof(Backups), nameof(Delete), nameof(Groups), nameof(Documents),
+            nameof(Backups), nameof(Delete), nameof(Groups), nameof(Documents), nameof(LoneStartWait),
         ];
         var reader = new EngineSettings(binder, section);
         EngineOptions engine = test is null ? reader.Read(configure, ownKeys) : reader.Read(test, configure, ownKeys);
@@ -221,15 +230,16 @@ internal sealed class HostSettings
         BackupSchedule schedule = _binder.Bind(section, new BackupSchedule());
         schedule = configure?.Invoke(schedule) ?? schedule;
         string? directory = _binder.FullPath(schedule.Directory ?? "") is { Length: > 0 } path ? path : null;
-        bool isOn = directory is not null || schedule.Upload is not null;
+        int targets = new object?[] { directory, schedule.Upload, schedule.UploadAs }.OfType<object>().Count();
+        bool isOn = targets > 0;
 
         // An empty Directory turns backups off for one replica of several that share their settings.
         bool isWanted = section["Directory"] is null && (SettingsBinder.IsSet(section) || configure is not null);
         _binder.Require(
-            isOn ? directory is null || schedule.Upload is null : !isWanted,
+            isOn ? targets == 1 : !isWanted,
             section,
             nameof(schedule.Directory),
-            "is required, unless Upload is set in code; do not set both");
+            "is required, unless Upload or UploadAs is set in code; set only one of them");
         _binder.Require(
             schedule.Interval.TotalSeconds is >= 1 and <= 30 * 86_400, section, "Interval", "must be from 1s to 30d");
         _binder.Require(schedule.Keep > 0, section, nameof(schedule.Keep), "must be 1 or more");

@@ -54,7 +54,7 @@ internal readonly record struct DataVolume(string? VolatileKind, bool IsCopyOnWr
     internal static void CreateDirectory(string directory)
     {
         RingDirectory.RequirePlatform();
-        string path = Directory.CreateDirectory(directory).FullName;
+        string path = PrivateFiles.CreateDirectory(directory).FullName;
 
         // Ancestors that already exist are included: the caller may have created them a moment ago.
         for (string? parent = Path.GetDirectoryName(path); parent is not null; parent = Path.GetDirectoryName(parent))

@@ -43,6 +43,7 @@ internal sealed class DirectoryLock : IDisposable
     {
         try
         {
+            PrivateFiles.CreateIfMissing(path);
             return File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

@@ -5,6 +5,15 @@ namespace CoreEngine.IO.Ring;
 /// <summary>Makes a file that was written with ordinary streams durable, and checks every step.</summary>
 internal static class DurableFile
 {
+    /// <summary>Creates or replaces a small text file in one step. Blocks.</summary>
+    internal static void Write(string directory, string name, string text)
+    {
+        string temporary = Path.Combine(directory, name + ".new");
+        PrivateFiles.CreateIfMissing(temporary);
+        File.WriteAllText(temporary, text);
+        Publish(directory, name + ".new", name);
+    }
+
     /// <summary>Fsyncs a closed file, renames it and fsyncs its directory. Blocks.</summary>
     /// <exception cref="IOException">A step failed.</exception>
     internal static void Publish(string directory, string temporary, string name)

@@ -12,7 +12,7 @@ namespace CoreEngine.IO.Ring;
 internal sealed class IoExecutor(int directory, bool isReadOnly) : IDisposable
 {
     private const int ZeroChunkBytes = 256 * 1024;
-    internal const uint FileMode = 0x1A4;
+    internal const uint FileMode = (uint)PrivateFiles.Mode;
     private const string ProbeFile = "probe.tmp";
 
     private readonly int _directory = directory;
@@ -70,7 +70,9 @@ internal sealed class IoExecutor(int directory, bool isReadOnly) : IDisposable
         Method = (_hasDirect ? "O_DIRECT" : "buffered, O_DIRECT refused by the file system")
             + (_hasWriteSync ? " + RWF_DSYNC" : " + fdatasync, RWF_DSYNC not supported")
             + (NativeMethods.HasNative ? ", native library" : $", libc ({NativeMethods.NativeReason})");
-        result = result < 0 ? result : removed;
+
+        // Replicas that share a backup directory probe it at the same time.
+        result = result < 0 ? result : removed == -Errno.NoEntry ? 0 : removed;
         return file < 0 || Errno.IsOutOfSpace(-result) ? 0 : result;
     }
 

@@ -81,6 +81,10 @@ internal sealed class ManagedDirectory : IBlockingDirectory
         bool isReadOnly = _directory is null || (flags & IoFlags.ReadOnly) != 0;
         FileMode mode = (flags & IoFlags.Create) != 0 && !isReadOnly ? FileMode.OpenOrCreate : FileMode.Open;
         FileAccess access = isReadOnly ? FileAccess.Read : FileAccess.ReadWrite;
+        if (mode == FileMode.OpenOrCreate)
+        {
+            PrivateFiles.CreateIfMissing(path);
+        }
 
         // The log renames and deletes files that are open.
         var file = new OpenFile(File.OpenHandle(path, mode, access, FileShare.ReadWrite | FileShare.Delete))

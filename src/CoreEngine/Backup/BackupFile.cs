@@ -14,16 +14,10 @@ internal static class BackupFile
     internal static async Task<BackupSummary> WriteAsync(
         string path, string temporary, Func<Stream, Task> write, CancellationToken stop)
     {
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
         try
         {
             BackupSummary summary;
-            using (var file = new FileStream(temporary, options))
+            using (FileStream file = PrivateFiles.Create(temporary))
             {
                 await write(file).ConfigureAwait(false);
                 file.Position = 0;

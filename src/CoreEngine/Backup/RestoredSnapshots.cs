@@ -31,11 +31,9 @@ internal sealed class RestoredSnapshots(string directory, ulong backup, ulong in
     {
         Publish();
         _home = ShardStorage.DirectoryOf(directory, item.Shard);
-        _ = Directory.CreateDirectory(_home);
-        _file = new FileStream(Path.Combine(_home, SnapshotFormat.TemporaryOf(item.Id)), FileMode.CreateNew)
-        {
-            Position = SnapshotFormat.FirstChunk,
-        };
+        _ = PrivateFiles.CreateDirectory(_home);
+        _file = PrivateFiles.Create(Path.Combine(_home, SnapshotFormat.TemporaryOf(item.Id)));
+        _file.Position = SnapshotFormat.FirstChunk;
         ulong contract = IsForTest && item.Kind == ItemKind.HotStuff ? Contract.Raft.Fingerprint() : item.Contract;
         var commit = new CommitCertificate(
             contract, item.Id, Configuration.FirstEpoch, item.Term, item.Index, Voters: 1, item.Stamp);

@@ -126,7 +126,7 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
 
         if (shard.Now >= _nextCallNs)
         {
-            _nextCallNs = shard.Now + (2 * shard.LeaderlessTimeoutNs);
+            _nextCallNs = shard.Now + (shard.LeaderlessTimeoutNs / 2);
             Call();
         }
     }

@@ -55,6 +55,12 @@ internal sealed class PeerIncarnations
     /// <summary>The shard has, or may have had, a configuration that names a peer.</summary>
     internal bool HasFormed { get; set; }
 
+    /// <summary>Any thread: some replica has tried to connect.</summary>
+    internal bool HasSeenAny => !_seen.IsEmpty;
+
+    /// <summary>Any thread: a replica that knows this one under another incarnation, or 0.</summary>
+    internal uint KnownBy { get; set; }
+
     /// <summary>Any thread: whether a replica may connect.</summary>
     internal bool Admits(uint replica, ulong incarnation) => CheckAndRecord(replica, incarnation) || _queriesRefused;
 

@@ -79,6 +79,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             if (NeedsNoWitness(replica, incarnation))
             {
                 Readmit(replica, incarnation);
+                continue;
             }
 
             if (queriesRefused && loop.Peers.IsLinked(replica))
@@ -155,7 +156,9 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             return ReceiveResult.Malformed;
         }
 
-        if (isRequest && body.Replica == loop.Shard.Replica && header.Group != 0
+        bool isAboutSelf = isRequest && body.Replica == loop.Shard.Replica;
+        loop.Peers.KnownBy = isAboutSelf ? header.From : loop.Peers.KnownBy;
+        if (isAboutSelf && header.Group != 0
             && loop.Find(header.Group) is { Configuration.Members: [var sole] } && sole.Replica == loop.Shard.Replica)
         {
             loop.Shard.Roster?.Fence(header.From);

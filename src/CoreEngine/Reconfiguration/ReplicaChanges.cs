@@ -238,8 +238,8 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     {
         if (host.Options.Memory is null && plan is not null)
         {
-            File.WriteAllText(FilePath + ".new", JsonSerializer.Serialize(plan, ChangeJson.Default.ChangePlan));
-            DurableFile.Publish(host.Options.Directory, FileName + ".new", FileName);
+            string text = JsonSerializer.Serialize(plan, ChangeJson.Default.ChangePlan);
+            DurableFile.Write(host.Options.Directory, FileName, text);
         }
         else if (host.Options.Memory is null)
         {

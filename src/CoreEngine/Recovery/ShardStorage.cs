@@ -93,7 +93,7 @@ internal sealed class ShardStorage : IDisposable
         for (int shard = shards - 1; shard >= 0; shard--)
         {
             string home = DirectoryOf(directory, shard);
-            Directory.CreateDirectory(home);
+            _ = PrivateFiles.CreateDirectory(home);
             _ = DataVolume.Prepare(home);
             using PortableIoRing ring = PortableIoRing.Open(home);
             ulong seed = identity.Incarnation + (uint)shard;
@@ -123,6 +123,11 @@ internal sealed class ShardStorage : IDisposable
             throw new EngineOpenException(
                 $"replica {options.Replica} cannot open {options.Directory}: the directory of shard {shard}, {home}, "
                 + "is missing. Mount it, or remove this replica from its groups and add it with an empty directory");
+        }
+
+        if (shard == 0 && PrivateFiles.FindExposure(Path.Combine(home, LogFormat.SuperblockFile)) is { } exposure)
+        {
+            options.Report(LogEvent.DataExposed, $"disk: {exposure}");
         }
 
         DataVolume volume = DataVolume.Prepare(home);

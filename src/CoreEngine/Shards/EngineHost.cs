@@ -344,8 +344,7 @@ internal sealed class EngineHost : IEngineHost
         Array.ForEach(_shards, shard => shard.Loop.Post(() => shard.Loop.Stop(new EngineFault(reason, null))));
         if (Options.Memory is null && Interlocked.Exchange(ref _fenced, 1) == 0)
         {
-            File.WriteAllText(Path.Combine(Options.Directory, FenceFile + ".new"), reason);
-            DurableFile.Publish(Options.Directory, FenceFile + ".new", FenceFile);
+            DurableFile.Write(Options.Directory, FenceFile, reason);
         }
     }
 

@@ -1,7 +1,9 @@
 using System;
 using System.Data;
 using System.Data.Common;
+using System.IO;
 using System.Text.RegularExpressions;
+using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Sqlite;
 
@@ -40,6 +42,28 @@ internal static partial class SqlConnections
         }
 
         return connection;
+    }
+
+    /// <summary>Checks SQLite's version, and makes a new database and its journals private.</summary>
+    /// <returns>A warning if other users can read an existing database.</returns>
+    internal static string? Prepare(DbConnection writer, bool isNew)
+    {
+        string version = writer.Column<string>("SELECT sqlite_version()")[0];
+        if (Version.Parse(version) < new Version(3, 37))
+        {
+            throw new NotSupportedException($"Snapshots need SQLite 3.37 or later. Upgrade it from {version}.");
+        }
+
+        string path = writer.Column<string>("SELECT file FROM pragma_database_list WHERE name = 'main'")[0];
+        foreach (string file in (string[])[path, $"{path}-wal", $"{path}-shm"])
+        {
+            if (isNew && path is not "" && File.Exists(file) && !OperatingSystem.IsWindows())
+            {
+                File.SetUnixFileMode(file, PrivateFiles.Mode);
+            }
+        }
+
+        return path is "" ? null : PrivateFiles.FindExposure(path);
     }
 
     [GeneratedRegex("""(?<=\bcache\s*=\s*["']?)shared""", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]

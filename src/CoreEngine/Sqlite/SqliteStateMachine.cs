@@ -100,6 +100,11 @@ public abstract class SqliteStateMachine<TCommand, TReply>
                 + "with commands.");
         }
 
+        if (SqlConnections.Prepare(Connection, isNew) is { } exposure)
+        {
+            LogWarning(exposure);
+        }
+
         if (Connection.Column<string>("PRAGMA journal_mode = WAL") is not ["wal"])
         {
             throw new NotSupportedException("Snapshots need SQLite's WAL mode. Use a file on a local disk.");

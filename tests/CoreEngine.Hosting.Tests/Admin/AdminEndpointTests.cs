@@ -152,6 +152,45 @@ public sealed class AdminEndpointTests : IDisposable
         Assert.Equal(hasMiddleware, HasSnapshot(cluster));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_login_alone_admits_nobody(bool isBare)
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("tally").Services
+            .AddAuthorization().AddAuthentication().AddCookie())
+        {
+            Map = app =>
+            {
+                app.Use(static (context, next) =>
+                {
+                    context.User = new(new ClaimsIdentity([], "ambient"));
+                    return next(context);
+                });
+                app.UseRouting().UseAuthorization();
+                _ = isBare
+                    ? app.MapGroup("").RequireAuthorization().MapCoreEngineAdmin()
+                    : app.MapCoreEngineAdmin().RequireAuthorization(static it => it.RequireAuthenticatedUser());
+            },
+        };
+        await cluster.StartAllAsync();
+        Assert.Equal(403, (await SendAsync(cluster, "backup", "[]")).Status);
+        Assert.Equal(403, (await SendAsync(cluster, "status", null)).Status);
+    }
+
+    [Fact]
+    public async Task The_token_scheme_is_named_and_ignores_case()
+    {
+        await using HostCluster cluster = WithToken(1, static engine => engine.AddGroup<Tally>("tally"));
+        await cluster.StartAllAsync();
+        using var http = new HttpClient();
+        var status = new Uri(cluster.UrlOf(1), "/coreengine/admin/status");
+        using HttpResponseMessage refused = await http.GetAsync(status);
+        Assert.Equal("Bearer", $"{refused.Headers.WwwAuthenticate}");
+        http.DefaultRequestHeaders.Authorization = new("bearer", Token);
+        Assert.Contains("tally", await http.GetStringAsync(status), StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task A_refused_backup_is_an_error_and_clients_that_leave_free_their_slots()
     {

@@ -21,7 +21,9 @@ public sealed class SecondClusterTests
         await GrowAsync(cluster);
         await cluster.StopAsync([1], losesDisks: true);
         Assert.Equal(2, await cluster.CountAsync(2, "a"));
+        await cluster.StopAsync([2, 3]);
         await cluster.StartAsync([1], [1]);
+        await cluster.StartAsync([2, 3], [1, 2, 3]);
 
         await Polling.UntilAsync(() => cluster.Tally(1, "a").Group.Fault is not null);
         await Polling.UntilAsync(() => cluster.Log.Count(
@@ -40,6 +42,30 @@ public sealed class SecondClusterTests
 
         await cluster.StopAsync([1], losesDisks: true);
         await cluster.StartAsync([1], [1, 2, 3], joins: true);
+        await Polling.UntilAsync(async () => (await cluster.TryChangeAsync(2, [1], [1])).Outcome == Outcome.Committed);
+        Assert.Equal(3, await cluster.CountAsync(1, "a"));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_first_machine_that_lost_its_disk_waits_to_be_replaced(bool hasQuorum)
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
+        await GrowAsync(cluster);
+        await Polling.UntilAsync(async () => await cluster.CheckAsync(1, "ready") is
+        { Status: HealthStatus.Degraded, Description: { } text } && text.Contains(":Peers", StringComparison.Ordinal));
+
+        // Without Join, and with links that the founder has dialed.
+        await cluster.StopAsync([2, 3]);
+        await cluster.StartAsync(hasQuorum ? [2, 3] : [2], [1, 2, 3]);
+        Assert.Equal(2, await cluster.CountAsync(2, "a"));
+        await cluster.StopAsync([1], losesDisks: true);
+        await cluster.StartAsync([1], [1]);
+        Assert.Equal(HealthStatus.Unhealthy, (await cluster.CheckAsync(1, "ready")).Status);
+        Assert.Equal(0UL, cluster.Tally(1, "a").Group.Frontiers.Committed);
+
+        await cluster.StartAsync(hasQuorum ? [] : [3], [1, 2, 3]);
         await Polling.UntilAsync(async () => (await cluster.TryChangeAsync(2, [1], [1])).Outcome == Outcome.Committed);
         Assert.Equal(3, await cluster.CountAsync(1, "a"));
     }

@@ -1,0 +1,40 @@
+using System;
+using System.Diagnostics;
+using System.IO;
+using System.Threading.Tasks;
+using CoreEngine.IO.Ring;
+
+namespace CoreEngine.Peers;
+
+/// <summary>Keeps a grown cluster's founder, whose settings name no peer, from starting again on an empty disk.
+/// </summary>
+/// <remarks>It listens before it opens a group. Members dial it, and ask about its new incarnation.</remarks>
+internal static class LoneStart
+{
+    /// <summary>A member asks its other peers first, and then dials again.</summary>
+    private const int WaitsForQuestion = 3;
+    private const string JoinFile = "joins.txt";
+
+    /// <summary>Members begin to dial within two election timeouts, and then pause for at most a second.</summary>
+    internal static TimeSpan DefaultWait(EngineOptions options) => (2 * options.ElectionMax) + TimeSpan.FromSeconds(1);
+
+    /// <summary>Whether a member knows this replica under an earlier incarnation, now or at an earlier start.</summary>
+    internal static async Task<bool> HasClusterAsync(EngineOptions options, PeerIncarnations peers, TimeSpan wait)
+    {
+        bool isRemembered = File.Exists(Path.Combine(options.Directory, JoinFile));
+        long start = Stopwatch.GetTimestamp();
+        while (!isRemembered && MustListen(peers, wait, Stopwatch.GetElapsedTime(start)))
+        {
+            await Task.Delay(options.Heartbeat).ConfigureAwait(false);
+        }
+
+        return isRemembered || peers.KnownBy != 0;
+    }
+
+    internal static void RememberCluster(EngineOptions options) =>
+        DurableFile.Write(options.Directory, JoinFile, "This replica belongs to a cluster, and starts no new one.");
+
+    /// <summary>Whether a member may yet say that it knows this replica. A caller may also be a newcomer.</summary>
+    internal static bool MustListen(PeerIncarnations peers, TimeSpan wait, TimeSpan uptime) =>
+        peers.KnownBy == 0 && uptime < wait * (peers.HasSeenAny ? WaitsForQuestion : 1);
+}

@@ -117,13 +117,13 @@ internal sealed class RestoreSimulation(Site site)
         Server lost = _random.Pick(_members);
         site.Reach("wipe");
         Lose(lost);
-        if (lost.Configured.Length > 1)
-        {
-            Server empty = StartEmpty(lost.Id, lost.Configured, lost.Options.Join);
-            RunUnderFaults(3 * Second);
-            Unplug(empty);
-        }
 
+        // A founder without peers can learn of its cluster only if that reaches it.
+        Action eachTick = lost.Configured is [_] ? site.Heal : () => DrawFault(null);
+        Run(_random.Between(1, 2 * Second), eachTick);
+        Server empty = StartEmpty(lost.Id, lost.Configured, lost.Options.Join);
+        Run(3 * Second, eachTick);
+        Unplug(empty);
         Remove(lost);
         Add(lost.Id);
     }

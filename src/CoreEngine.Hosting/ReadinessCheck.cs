@@ -19,6 +19,9 @@ namespace CoreEngine.Hosting;
 /// <remarks>The read proves at once that there is a leader with a quorum and that this replica has caught up.</remarks>
 internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
 {
+    private const string NotMember = "this replica is not a member. Run 'coreengine admin add', or 'admin replace' if "
+        + "its data was lost (Engine.ChangeReplicasAsync)";
+
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context, CancellationToken cancellationToken)
     {
@@ -48,7 +51,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
                 && rollout.Excuse(it.Owner) is { } why ? new(it.Owner, true, $"{it.Cause} ({why})") : it);
         }
 
-        return Summarize(engine, [.. findings, .. CheckFounder(engine)]);
+        return Summarize(engine, [.. findings, .. CheckIdentity(engine, findings.Any(static it => it.Serves))]);
     }
 
     internal static string MapOf(ShardedStore store) => $"{store.Name}@map";
@@ -86,11 +89,17 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
             data: new Dictionary<string, object> { ["peers"] = peers, ["faultTolerance"] = tolerance ?? -1 });
     }
 
-    private IEnumerable<Finding> CheckFounder(Engine engine)
+    /// <summary>Also covers named documents, which open on first use and have no finding of their own.</summary>
+    private IEnumerable<Finding> CheckIdentity(Engine engine, bool servesAny)
     {
         HostSettings settings = services.GetRequiredService<HostSettings>();
         uint knownBy = engine.Host.Loop.Peers.KnownBy;
-        if (settings.BootstrapsAlone && engine.Members.Count > 1)
+        bool isOutside = !servesAny && !engine.Host.Roster.HasGroups && (knownBy != 0 || engine.Host.Roster.IsJoining);
+        if (isOutside || engine.Host.Documents.IsExcluded)
+        {
+            yield return new("", false, NotMember);
+        }
+        else if (settings.BootstrapsAlone && engine.Members.Count > 1)
         {
             yield return new("", true, "after a lost disk, this replica would start a new cluster unless a member "
                 + $"reaches it. Add the other members to {settings.Path}:Peers");
@@ -106,9 +115,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
     {
         if (group.Members.IsRemoved)
         {
-            const string Cause = "this replica is not a member. Run 'coreengine admin add', or 'admin replace' if its "
-                + "data was lost (Engine.ChangeReplicasAsync)";
-            return new(owner, false, $"{group.Name}: {Cause}");
+            return new(owner, false, $"{group.Name}: {NotMember}");
         }
 
         string? refusal;

@@ -1,6 +1,6 @@
 using System;
-using System.Buffers.Binary;
 using System.Collections.Generic;
+using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
@@ -12,6 +12,7 @@ using CoreEngine.Model;
 using CoreEngine.Model.Modes;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol.Log;
+using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Reads;
 
@@ -192,10 +193,14 @@ public sealed partial class Group
         options ??= new SessionOptions();
         OptionsCheck.Verify(options);
         cancellationToken.ThrowIfCancellationRequested();
-        var open = EntryIdentity.OfControl(SessionControl.Open, options.Pinned ? 1UL : 0, options.TimeoutMs);
+        bool namesHistory = _runtime.KnowHistories(Members.Members.Select(static member => member.Replica));
+        ulong flags = (options.Pinned ? 1UL : 0) | (namesHistory ? SessionNumber.OpenFlag : 0);
+        var open = EntryIdentity.OfControl(SessionControl.Open, flags, options.TimeoutMs);
         Receipt receipt = await _runtime.Inbox.ProposeMemoryAsync(
             new ProposalTerms(open), default, default, cancellationToken).ConfigureAwait(false);
-        return new Session(_runtime, options, receipt, receipt.Coordinate.Index, next: 1);
+        ulong index = receipt.Coordinate.Index;
+        ulong number = namesHistory && index != 0 ? SessionNumber.Of(index, receipt.Coordinate.LeaderEpoch) : index;
+        return new Session(_runtime, options, receipt, number, next: 1);
     }
 
     /// <summary>Resumes a session after a client restart or on another replica.</summary>
@@ -204,7 +209,7 @@ public sealed partial class Group
     /// seen.</param>
     /// <param name="options">The options, or null for the defaults. The original timeout still applies.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
-    /// <returns>The session, which is not open if it has expired.</returns>
+    /// <returns>The session, which is not open if it has expired or its history is lost.</returns>
     /// <exception cref="ArgumentException">The number or sequence is 0, the sequence is above
     /// <see cref="long.MaxValue"/>, or the options are invalid.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
@@ -220,13 +225,8 @@ public sealed partial class Group
         options ??= new SessionOptions();
         OptionsCheck.Verify(options);
         cancellationToken.ThrowIfCancellationRequested();
-        byte[] highest = new byte[sizeof(ulong)];
-        var alive = EntryIdentity.OfControl(SessionControl.KeepAlive, number, 0);
-        Receipt receipt = await _runtime.Inbox.ProposeMemoryAsync(
-            new ProposalTerms(alive, IsRetried: true), default, highest, cancellationToken).ConfigureAwait(false);
-        ulong used = ulong.Min(BinaryPrimitives.ReadUInt64LittleEndian(highest), Session.SequenceLimit - 1);
-        ulong next = ulong.Max(nextSequence, used + 1);
-        return new Session(_runtime, options, receipt, number, next);
+        return await Session.ResumeAsync(_runtime, options, number, nextSequence, cancellationToken)
+            .ConfigureAwait(false);
     }
 
     /// <summary>Queues a proposal without allocating. Get its receipt from <see cref="TryTake"/> or

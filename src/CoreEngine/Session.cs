@@ -1,10 +1,12 @@
 using System;
+using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
+using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine;
@@ -44,6 +46,7 @@ public sealed class Session : IAsyncDisposable
     private readonly SequenceState[] _states = new SequenceState[Window];
     private readonly Lock _lock = new();
     private readonly Timer? _keepAliveTimer;
+    private readonly ulong _index;
     private ulong _next;
     private bool _expired;
     private bool _disposed;
@@ -54,6 +57,7 @@ public sealed class Session : IAsyncDisposable
         _runtime = runtime;
         Opening = opening;
         Number = number;
+        _index = SessionNumber.IndexOf(number, opening.Coordinate.Index);
         _next = next;
         _expired = opening.Outcome != Outcome.Committed;
         if (options.KeepAlive && IsOpen)
@@ -133,7 +137,7 @@ public sealed class Session : IAsyncDisposable
         }
 
         _proposedSinceKept = 1;
-        var terms = new ProposalTerms(EntryIdentity.OfSession(Number, sequence), IsRetried: true, this);
+        var terms = new ProposalTerms(EntryIdentity.OfSession(_index, sequence), IsRetried: true, this);
         ValueTask<Receipt> result = _runtime.Inbox.ProposeAsync(
             command, reply, terms, out bool isQueued, cancellationToken);
         if (!isQueued)
@@ -165,7 +169,7 @@ public sealed class Session : IAsyncDisposable
     {
         Verify(sequence);
         Receipt receipt = await SubmitAsync(
-            EntryIdentity.OfSession(Number, sequence), command, reply, cancellationToken).ConfigureAwait(false);
+            EntryIdentity.OfSession(_index, sequence), command, reply, cancellationToken).ConfigureAwait(false);
         return RecordOutcome(sequence, receipt);
     }
 
@@ -181,7 +185,7 @@ public sealed class Session : IAsyncDisposable
         ulong sequence, Memory<byte> reply = default, CancellationToken cancellationToken = default)
     {
         Verify(sequence);
-        var settle = EntryIdentity.OfControl(SessionControl.Settle, Number, sequence);
+        var settle = EntryIdentity.OfControl(SessionControl.Settle, _index, sequence);
         Receipt receipt = await SubmitAsync(settle, default, reply, cancellationToken).ConfigureAwait(false);
         return RecordOutcome(sequence, receipt);
     }
@@ -190,7 +194,7 @@ public sealed class Session : IAsyncDisposable
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<Receipt> KeepAliveAsync(CancellationToken cancellationToken = default)
     {
-        var alive = EntryIdentity.OfControl(SessionControl.KeepAlive, Number, 0);
+        var alive = EntryIdentity.OfControl(SessionControl.KeepAlive, _index, 0);
         Receipt receipt = await SubmitAsync(alive, default, default, cancellationToken).ConfigureAwait(false);
         RecordExpiry(receipt);
         return receipt;
@@ -208,7 +212,7 @@ public sealed class Session : IAsyncDisposable
 
         if (wasOpen)
         {
-            var close = new ProposalTerms(EntryIdentity.OfControl(SessionControl.Close, Number, 0), IsRetried: false);
+            var close = new ProposalTerms(EntryIdentity.OfControl(SessionControl.Close, _index, 0), IsRetried: false);
             _ = await _runtime.Inbox.ProposeMemoryAsync(close, default, default, default).ConfigureAwait(false);
         }
     }
@@ -220,6 +224,26 @@ public sealed class Session : IAsyncDisposable
         Volatile.Write(ref _disposed, true);
         _keepAliveTimer?.Dispose();
         return NextSequence;
+    }
+
+    internal static async ValueTask<Session> ResumeAsync(
+        GroupRuntime runtime, SessionOptions options, ulong number, ulong next, CancellationToken cancellationToken)
+    {
+        byte[] reply = new byte[2 * sizeof(ulong)];
+        ulong index = SessionNumber.IndexOf(number, runtime.View.Read().Frontiers.Appended);
+        var alive = EntryIdentity.OfControl(SessionControl.KeepAlive, index, 1);
+        Receipt receipt = await runtime.Inbox.ProposeMemoryAsync(
+            new ProposalTerms(alive, IsRetried: true), default, reply, cancellationToken).ConfigureAwait(false);
+
+        // After a restore, another client's session may have the same index.
+        if (receipt.Outcome == Outcome.Committed
+            && BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(sizeof(ulong))) != number)
+        {
+            return new(runtime, options, Receipts.Refused(new(RefusalCode.SessionExpired, number)), number, next);
+        }
+
+        ulong used = ulong.Min(BinaryPrimitives.ReadUInt64LittleEndian(reply), SequenceLimit - 1);
+        return new(runtime, options, receipt, number, ulong.Max(next, used + 1));
     }
 
     internal bool BelongsTo(Group group) => _runtime == group.Runtime;

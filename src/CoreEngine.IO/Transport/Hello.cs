@@ -148,8 +148,12 @@ internal readonly record struct Hello(
     /// <summary>Feature bit: this socket continues the established lane of the same session.</summary>
     internal const ulong Continues = 1 << 1;
 
+    /// <summary>Feature bit: the sender knows the histories of sessions and of formatted HotStuff groups.</summary>
+    internal const ulong KnowsHistories = 1 << 2;
+
     /// <summary>This side's feature bits. Only TLS connections need to move.</summary>
-    internal static ulong FeaturesOf(TransportOptions options) => options.Credentials is null ? 0 : CanMove;
+    internal static ulong FeaturesOf(TransportOptions options) =>
+        KnowsHistories | (options.Credentials is null ? 0 : CanMove);
 
     /// <summary>Writes the whole frame.</summary>
     /// <param name="frame">At least <see cref="FrameBytes"/> bytes.</param>
@@ -253,6 +257,7 @@ internal readonly record struct Hello(
             return HelloRefusal.Shards;
         }
 
+        options.OnFeatures?.Invoke(Replica, Features);
         if (!options.Admits(Replica, Incarnation))
         {
             return HelloRefusal.Forgotten;

@@ -42,6 +42,9 @@ internal sealed record TransportOptions
     /// </summary>
     public Func<uint, ulong, bool> Admits { get; init; } = static (_, _) => true;
 
+    /// <summary>Is given a replica's ID and the feature bits of its hello, on any thread.</summary>
+    public Action<uint, ulong>? OnFeatures { get; init; }
+
     /// <summary>Whether replicas missing from <see cref="Peers"/> may connect, up to the member limit.</summary>
     public bool AcceptsUnknown { get; init; }
 

@@ -134,6 +134,9 @@ internal sealed class SessionTable
         return taken.Sequence != 0 && !taken.IsVoid && ring.Holds(position);
     }
 
+    internal ulong NumberOf(ulong id) =>
+        _sessions.TryGetValue(id, out ClientSession? session) ? SessionNumber.Of(session) : 0;
+
     /// <summary>The log time, in Unix milliseconds, from which the session may expire.</summary>
     internal static ulong IdleAt(ClientSession session) =>
         HybridClock.MillisecondsOf(session.LastStamp) + session.TimeoutMs;
@@ -326,8 +329,13 @@ internal sealed class SessionTable
         {
             LastStamp = entry.Stamp,
             Signer = entry.Signer,
-            IsPinned = entry.Signer != 0 && entry.Identity.First != 0,
+            IsPinned = entry.Signer != 0 && (entry.Identity.First & ~SessionNumber.OpenFlag) != 0,
         };
+        if ((entry.Identity.First & SessionNumber.OpenFlag) != 0)
+        {
+            session.Restore(0, SessionNumber.FirstReplyPosition(entry.Term));
+        }
+
         Invariant.Holds(_ordered.Count == 0 || _ordered[^1].Id < entry.Index);
         _sessions.Add(session.Id, session);
         _ordered.Add(session);

@@ -24,4 +24,8 @@ internal static class HybridTime
     internal static long MillisecondsOf(ulong timestamp) => (long)(timestamp >> CounterBits);
 
     internal static ulong Before(ulong timestamp, TimeSpan duration) => timestamp - ulong.Min(timestamp, Of(duration));
+
+    /// <summary>When a history began. Its ID counts steps of 8 ms since 2020.</summary>
+    internal static ulong StartOf(ulong history) =>
+        Of(new DateTimeOffset(2020, 1, 1, 0, 0, 0, default).AddMilliseconds(8.0 * history));
 }

@@ -17,6 +17,9 @@ internal sealed class ClientClock(TimeProvider time)
     /// <summary>The highest clock that a group has reported. It is not below <see cref="Observed"/>.</summary>
     internal ulong Groups => Volatile.Read(ref _groups);
 
+    /// <summary>The wall clock when this client was created.</summary>
+    internal ulong Start { get; } = HybridTime.Of(time.GetUtcNow());
+
     internal ulong Wall => HybridTime.Of(time.GetUtcNow());
 
     internal ulong Now => ulong.Max(Wall, Groups);

@@ -108,7 +108,7 @@ internal sealed class Coordinator
 
     private async ValueTask<TransactionResult> CommitAsync(GroupReply? first)
     {
-        if (_isInDoubt && await _call.HasLeftAsync(_history).ConfigureAwait(false))
+        if (_isInDoubt && await _call.HasLeftAsync(Id).ConfigureAwait(false))
         {
             return (await AbortAsync(Refusals.HistoryChanged).ConfigureAwait(false)).InOtherHistory();
         }

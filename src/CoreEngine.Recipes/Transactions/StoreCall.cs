@@ -37,8 +37,16 @@ internal sealed class StoreCall(
     /// <summary>How long a call may take. The margin lets one that has run out of time settle its outcome.</summary>
     internal static TimeSpan LimitOf(TimeSpan timeout) => timeout + (timeout / 20);
 
-    internal ValueTask<bool> HasLeftAsync(ulong history) => EndInTimeAsync(
-        router.HasLeftAsync(history, cancellationToken), late: router.History != 0 && router.History != history);
+    /// <summary>Whether an ID is of another history. One that names none is if it predates this client and history.
+    /// </summary>
+    internal async ValueTask<bool> HasLeftAsync(TransactionId id)
+    {
+        bool isUnnamed = id.History == 0 && id.Value.Timestamp < clock.Start;
+        ulong history = isUnnamed ? ulong.MaxValue : id.History;
+        bool late = router.History != 0 && router.History != history;
+        return await EndInTimeAsync(router.HasLeftAsync(history, cancellationToken), late).ConfigureAwait(false)
+            && (!isUnnamed || id.Value.Timestamp < HybridTime.StartOf(router.History));
+    }
 
     /// <summary>The reason for giving up after a reply, or after none.</summary>
     internal StoreRefusal RefusalOf(StoreReply? reply) => reply?.Status switch

@@ -183,7 +183,7 @@ internal sealed class StoreClient
             ? TransactionResult.Unknown(id, call.RefusalOf(reply))
             : TransactionResult.Of(id, decision, isSerializable: false);
         result = await AcknowledgeAsync(result, call).ConfigureAwait(false);
-        return await call.HasLeftAsync(id.History).ConfigureAwait(false) ? result.InOtherHistory() : result;
+        return await call.HasLeftAsync(id).ConfigureAwait(false) ? result.InOtherHistory() : result;
     }
 
     /// <summary>Waits a commit out, if the store is externally consistent.</summary>

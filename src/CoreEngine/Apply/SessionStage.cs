@@ -281,8 +281,15 @@ internal sealed class SessionStage
         ulong index = result.Entry.Index;
         if (result.Decision.Verdict == SessionVerdict.Done)
         {
-            BinaryPrimitives.WriteUInt64LittleEndian(
-                _kept.Reserve(index, ControlReplyBytes), result.Decision.Highest);
+            // A resuming client's keep-alive has an argument, and also learns the session's whole number.
+            bool isResume = result.Entry.Identity is { Control: SessionControl.KeepAlive, Second: not 0 };
+            Span<byte> reply = _kept.Reserve(index, (isResume ? 2 : 1) * ControlReplyBytes);
+            BinaryPrimitives.WriteUInt64LittleEndian(reply, result.Decision.Highest);
+            if (isResume)
+            {
+                ulong number = Table.NumberOf(result.Decision.Session);
+                BinaryPrimitives.WriteUInt64LittleEndian(reply[ControlReplyBytes..], number);
+            }
         }
         else if (result.Decision.Verdict == SessionVerdict.Repeat)
         {

@@ -40,6 +40,9 @@ internal sealed class DocumentOpenings
 
     internal DocumentCatalog Catalog { get; }
 
+    /// <summary>The control group is open, and this replica is no member of it.</summary>
+    internal bool IsExcluded => _control is { IsCompletedSuccessfully: true, Result.Group.Members.IsRemoved: true };
+
     /// <summary>Returns the control group, which all documents share. The first call opens it.</summary>
     /// <exception cref="EngineOpenException">It cannot be opened. The next call tries again.</exception>
     internal Task<ControlGroup> ControlAsync(CancellationToken cancellationToken)

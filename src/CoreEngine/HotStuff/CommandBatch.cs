@@ -14,12 +14,17 @@ internal ref struct CommandBatch
 {
     internal const int CommandBytesMax = 256 * 1024;
 
+    /// <summary>Set in the number by an origin that knows of no committed batch and of no older member.</summary>
+    internal const ulong NewHistoryFlag = 1UL << 62;
+
     private const int CommandHeaderBytes = 4;
     private const int FlagsShift = 24;
     private const uint LengthMask = (1 << FlagsShift) - 1;
 
     /// <summary>The origin's approval of a new membership, or empty.</summary>
     internal ReadOnlySpan<byte> Approval { get; private set; }
+
+    internal bool AsksForHistory { get; private init; }
 
     /// <summary>The commands that have not been read yet.</summary>
     internal ReadOnlySpan<byte> Commands { get; private set; }
@@ -43,9 +48,10 @@ internal ref struct CommandBatch
     {
         var reader = new ByteReader(body);
         ReadOnlySpan<byte> approval = default;
-        bool isValid = reader.TryVarint(out _) && reader.TryVarint(out _)
+        ulong number = 0;
+        bool isValid = reader.TryVarint(out _) && reader.TryVarint(out number)
             && reader.TryBytes(Roster.BytesMax + Varint.BytesMax, out approval);
-        batch = new CommandBatch { Approval = approval, Commands = reader.Rest };
+        batch = new() { Approval = approval, Commands = reader.Rest, AsksForHistory = (number & NewHistoryFlag) != 0 };
         return isValid;
     }
 

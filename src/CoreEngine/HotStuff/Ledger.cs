@@ -18,6 +18,10 @@ internal sealed class Ledger(GroupContext group, LogWrites writes, LedgerState s
     private const int UnwrittenBytesMax = 4 * 1024 * 1024;
     private const int CacheBytesMin = 20 * 1024 * 1024;
 
+    /// <summary>Empty blocks may precede the first batch. Later, only a newcomer would take the group for new.
+    /// </summary>
+    private const ulong NewGroupEntriesMax = 64;
+
     private readonly ulong _contract = group.Contract.Fingerprint();
     private readonly ByteBuffer _encodedState = new();
     private readonly ByteBuffer _marker = new();
@@ -37,7 +41,9 @@ internal sealed class Ledger(GroupContext group, LogWrites writes, LedgerState s
         LogSuffix log = group.Suffix;
         log.EnsureCapacity(CacheBytesMin);
         ulong first = log.LastIndex + 1;
-        ulong term = ulong.Max(log.LastTerm, State.TermOf(block.Term, block.TimestampNs));
+        bool isFormatted = first <= NewGroupEntriesMax && State.TermOffset == 0 && block.Batches is [var head, ..]
+            && CommandBatch.TryOpen(block.Encoded.Slice(head.Offset, head.Length), out var it) && it.AsksForHistory;
+        ulong term = ulong.Max(log.LastTerm, State.TermOf(block.Term, block.TimestampNs, isFormatted));
         ulong stamp = new HybridClock(State.Stamp).Next(block.TimestampNs);
         Roster? next = null;
         foreach (BatchRange range in block.Batches)

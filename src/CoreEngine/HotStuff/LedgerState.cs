@@ -117,10 +117,11 @@ internal sealed class LedgerState(Roster roster)
         }
     }
 
-    /// <summary>The log term of the next block. The first one after a restore chooses the history, because its
+    /// <summary>The log term of the next block. The first after a restore or format chooses the history, because its
     /// timestamp is the first thing on which the replicas agree and two restores differ.</summary>
-    internal ulong TermOf(ulong blockTerm, long timestampNs)
+    internal ulong TermOf(ulong blockTerm, long timestampNs, bool isFormatted)
     {
+        _beginsHistory |= isFormatted;
         TermOffset = _beginsHistory ? HistoryTerms.FirstTerm(timestampNs, TermOffset, (ulong)timestampNs) : TermOffset;
         _beginsHistory = false;
         return TermOffset + blockTerm;

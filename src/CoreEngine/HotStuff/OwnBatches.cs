@@ -30,6 +30,9 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     private int _submitted;
     private long _latencyNs;
 
+    /// <summary>No batch of any member is known to have committed.</summary>
+    private bool _isGroupNew = group.Suffix.LastIndex == 0;
+
     /// <summary>What can commit in a quarter of the timeout, at the rate that the last batch showed.</summary>
     private double _limitBytes = LimitBytesMin;
 
@@ -90,7 +93,8 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
         OwnBatch batch = _free.TryPop(out OwnBatch? free) ? free : new OwnBatch();
         (batch.Number, batch.Deadline, batch.CreatedNs) = (++LastCreated, group.Proposals.HeadDeadline, loop.Shard.Now);
         batch.Body.Clear();
-        CommandBatch.WriteHeader(batch.Body, group.Context.BootId, batch.Number, approval);
+        ulong flag = _isGroupNew && !loop.Peers.HasOlderPeer ? CommandBatch.NewHistoryFlag : 0;
+        CommandBatch.WriteHeader(batch.Body, group.Context.BootId, batch.Number | flag, approval);
         Func<ReadOnlySpan<byte>, bool>? validator = group.Options.Byzantine!.ValidateCommand;
         var reader = new ProposalReader(proposals);
         while (reader.TryRead(out Proposal proposal))
@@ -141,6 +145,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     /// <summary>If the batch is one of these, hands its proposals to the applier.</summary>
     internal void Committed(BatchRange range, ReadOnlySpan<byte> body, ulong index, ulong term)
     {
+        _isGroupNew = false;
         if (range.Origin == loop.Shard.Replica && range.Sequence == _withdrawal?.Sequence)
         {
             SignAgain();

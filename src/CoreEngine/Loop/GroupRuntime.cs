@@ -67,6 +67,11 @@ internal sealed class GroupRuntime : IGroupControl
         Snapshots.Transfer = Checkpoints?.SnapshotTransfer ?? Driver.SnapshotTransfer!;
     }
 
+    /// <summary>Any thread: whether the members, or before bootstrap the peers, all know sessions' histories.</summary>
+    internal bool KnowHistories(IEnumerable<uint> members) =>
+        (members.ToArray() is [_, ..] known ? known : _loop.Shard.Options.Peers.Select(static peer => peer.Replica))
+        .All(replica => replica == _loop.Shard.Replica || _loop.Peers.KnowsHistories(replica));
+
     internal GroupContext Context { get; }
 
     /// <summary>Any thread. The entry point for the application's calls.</summary>

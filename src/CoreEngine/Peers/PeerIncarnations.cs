@@ -31,6 +31,7 @@ internal sealed class PeerIncarnations
     private readonly ConcurrentDictionary<uint, ulong> _accepted = new();
     private readonly ConcurrentDictionary<uint, ulong> _seen = new();
     private readonly ConcurrentDictionary<uint, ulong> _refused = new();
+    private readonly ConcurrentDictionary<uint, bool> _knowsHistories = new();
     private readonly Dictionary<uint, ulong> _linked = [];
     private readonly Dictionary<uint, ulong> _removed = [];
     private readonly HashSet<uint> _silenced = [];
@@ -60,6 +61,17 @@ internal sealed class PeerIncarnations
 
     /// <summary>Any thread: a replica that knows this one under another incarnation, or 0.</summary>
     internal uint KnownBy { get; set; }
+
+    /// <summary>Any thread: a peer last came without <see cref="Hello.KnowsHistories"/>.</summary>
+    internal bool HasOlderPeer => _knowsHistories.Values.Contains(false);
+
+    /// <summary>The peers are other processes, so one that has not connected yet may run any release.</summary>
+    internal bool AreRemote { get; set; }
+
+    internal bool KnowsHistories(uint replica) => _knowsHistories.GetValueOrDefault(replica, !AreRemote);
+
+    internal void RecordFeatures(uint replica, ulong features) =>
+        _knowsHistories[replica] = (features & Hello.KnowsHistories) != 0;
 
     /// <summary>Any thread: whether a replica may connect.</summary>
     internal bool Admits(uint replica, ulong incarnation) => CheckAndRecord(replica, incarnation) || _queriesRefused;
@@ -125,7 +137,11 @@ internal sealed class PeerIncarnations
 
     /// <summary>Keeps a removed incarnation from being the default for a new member, except while it is connected.
     /// </summary>
-    internal void Forget(uint replica, ulong incarnation) => _removed[replica] = incarnation;
+    internal void Forget(uint replica, ulong incarnation)
+    {
+        _removed[replica] = incarnation;
+        _ = _knowsHistories.TryRemove(replica, out _);
+    }
 
     /// <summary>Makes this the replica's accepted incarnation, because a configuration contains it.</summary>
     internal void Readmit(uint replica, ulong incarnation)

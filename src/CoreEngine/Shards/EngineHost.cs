@@ -260,6 +260,7 @@ internal sealed class EngineHost : IEngineHost
         for (int shard = 0; shard < storages.Length; shard++)
         {
             storages[shard] = undo.Push(ShardStorage.Open(options, shard, ShardBuilder.Recoveries));
+            storages[shard].Recovery.Peers.AreRemote = true;
             VerifyIncarnation(options, storages[0], storages[shard]);
             RecordGroups(placement, storages[shard]);
         }
@@ -404,6 +405,7 @@ internal sealed class EngineHost : IEngineHost
             Incarnation = storage.Log.Identity.Incarnation,
             Cluster = storage.Log.Identity.Cluster,
             Admits = storage.Recovery.Peers.Admits,
+            OnFeatures = storage.Recovery.Peers.RecordFeatures,
             AcceptsUnknown = true,
             DialsAll = options.Join,
             Listen = options.Listen,

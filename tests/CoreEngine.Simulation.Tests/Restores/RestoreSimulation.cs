@@ -121,7 +121,7 @@ internal sealed class RestoreSimulation(Site site)
         // A founder without peers can learn of its cluster only if that reaches it.
         Action eachTick = lost.Configured is [_] ? site.Heal : () => DrawFault(null);
         Run(_random.Between(1, 2 * Second), eachTick);
-        Server empty = StartEmpty(lost.Id, lost.Configured, lost.Options.Join);
+        Server empty = StartEmpty(lost.Id, lost.Configured, lost.Options.Join, listens: lost.Configured is [_]);
         Run(3 * Second, eachTick);
         Unplug(empty);
         Remove(lost);
@@ -173,11 +173,16 @@ internal sealed class RestoreSimulation(Site site)
     private uint DrawFreeId() => (uint)_random.Pick(
         [.. Enumerable.Range(1, Site.ServersMax).Except(site.Servers.Select(static server => (int)server.Id))]);
 
-    private Server StartEmpty(uint id, uint[] configured, bool joins)
+    private Server StartEmpty(uint id, uint[] configured, bool joins, bool listens = false)
     {
         var server = new Server(site, id, configured, joins);
         site.Servers.Add(server);
         server.Format();
+        if (listens)
+        {
+            server.Listen();
+        }
+
         server.Heal();
         return server;
     }

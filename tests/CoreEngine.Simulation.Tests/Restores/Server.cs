@@ -7,6 +7,7 @@ using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Peers;
 using CoreEngine.Recovery;
 using CoreEngine.Shards;
 using CoreEngine.Simulation.Documents;
@@ -26,6 +27,7 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
     private InlineWorkers _workers = new();
     private SimulatedTransport? _transport;
     private long _deadline;
+    private bool _hasCluster;
 
     internal uint Id => id;
 
@@ -65,7 +67,7 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
         Directory = "simulated",
         Listen = AddressOf(id),
         Peers = [.. configured.Except([id]).Select(static peer => new Peer(peer, AddressOf(peer)))],
-        Join = joins,
+        Join = joins || _hasCluster,
         SegmentBytes = SegmentBytes,
         ProposalTimeout = TimeSpan.FromTicks(TimeoutNs / 100),
         ScrubBytesPerSecond = 0,
@@ -103,6 +105,20 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
         _ = SegmentedLog.Format(ring, Identity, CreateLogOptions());
     }
 
+    /// <summary>Runs without groups, as a host without peers does before its first start.</summary>
+    internal void Listen()
+    {
+        _ = StartLoop();
+        long start = site.Now;
+        while (LoneStart.MustListen(Loop.Peers, LoneStart.DefaultWait(Options), new((site.Now - start) / 100)))
+        {
+            site.RunFor(Site.Second / 20);
+        }
+
+        _hasCluster = Loop.Peers.KnownBy != 0;
+        Dispose();
+    }
+
     /// <summary>Ends the faults of its disk, and starts it if it is down.</summary>
     internal void Heal()
     {
@@ -127,8 +143,13 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
         }
 
         bool isBusy = Loop.Turn(site.Now, site.WallNs) | _workers.RunAll();
-        Part.Turn();
+        Part?.Turn();
         _deadline = isBusy ? 0 : Loop.NextDeadline();
+        if (Part is null)
+        {
+            return;
+        }
+
         site.Trace.Add(site.Now, TraceKind.Turned, id, Journal.Runtime.Frontiers.Committed, 0);
         EngineFault? fault = Loop.Fault ?? Journal.Fault ?? Control.Fault ?? Part.Log.Fault;
         if (IsFenced || fault is not null)
@@ -146,7 +167,7 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
         : IsObsolete && fault.Reason.Contains("contradicts", StringComparison.Ordinal) ? "old disk stopped"
         : throw new ScenarioException($"replica {id} stopped on an intact disk: {fault.Reason} {fault.Cause}");
 
-    private void Start()
+    private GroupRecovery StartLoop()
     {
         (Ring, _workers, _deadline) = (OpenRing(), new InlineWorkers(), 0);
         var recovery = new GroupRecovery(ShardBuilder.Recoveries, 32 * 1024);
@@ -164,6 +185,12 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
             Recovery = recovery,
         });
         Loop.Shard.Roster = new Roster(Options, [.. recovery.StoredVoters.Distinct()]) { Fence = _ => IsFenced = true };
+        return recovery;
+    }
+
+    private void Start()
+    {
+        GroupRecovery recovery = StartLoop();
         Journal = Open(recovery, "journal", new JournalMachine(), GroupOptions.Raft());
         Control = Open(recovery, ControlGroup.Name, new ControlMachine(), ControlGroup.Options);
         Loop.Service<DocumentTurns>().Serve(Control.Runtime);

@@ -14,6 +14,12 @@ internal readonly struct DocumentWrite(
     /// <param name="operations">Copied before the call returns.</param>
     internal ValueTask<DocumentReceipt> StartAsync(ReadOnlySpan<byte> operations)
     {
+        if (document.Control.Context.HasLeft)
+        {
+            call.Return();
+            return new(new DocumentReceipt { Outcome = Outcome.Refused, Refusal = document.Control.Context.Removal });
+        }
+
         DocumentLog.WriteOperations(call.Command, operations, document.WallTimestamp());
         return document.Rights.Allows(operations) ? ProposeAsync() : RenewLeaseAsync();
     }
@@ -26,6 +32,11 @@ internal readonly struct DocumentWrite(
         // The lease may have ended while the process or its disk was paused.
         bool isPromised = document.Rights.AllowedUntilNow(DocumentLog.OperationsOf(call.Command.Written));
         call.Return();
+        if (document.Control.Context.HasLeft && made.Outcome == Outcome.Acknowledged)
+        {
+            return new(made with { Outcome = Outcome.Unknown, Refusal = document.Control.Context.Removal });
+        }
+
         if (!isPromised && made.Outcome == Outcome.Acknowledged)
         {
             return new(made with { Outcome = Outcome.Unknown, Refusal = new Refusal(RefusalCode.RightsExpired) });

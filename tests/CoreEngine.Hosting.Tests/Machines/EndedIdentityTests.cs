@@ -1,0 +1,91 @@
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Recipes.Sharding;
+using CoreEngine.Recipes.Transactions;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Machines;
+
+/// <summary>What was issued by a lost history, or runs on a former member, must not be acknowledged.</summary>
+public sealed class EndedIdentityTests
+{
+    [Fact]
+    public async Task Wiped_and_retired_replicas_with_only_named_documents_are_not_ready()
+    {
+        await using var cluster = new HostCluster(3, static _ => { });
+        await cluster.StartAllAsync();
+        Document[] documents = await Task.WhenAll(OpenAsync(1), OpenAsync(2), OpenAsync(3));
+        _ = await cluster.ChangeAsync(1, [], [3]);
+        await Polling.UntilAsync(() => documents[2].Control.HasLeft);
+        DocumentReceipt receipt = await documents[2].Counter("n").AddAsync(1);
+        Assert.Equal((Outcome.Refused, RefusalCode.Removed), (receipt.Outcome, receipt.Refusal.Code));
+        Assert.Equal(HealthStatus.Unhealthy, (await cluster.CheckAsync(3, "ready")).Status);
+
+        await cluster.StopAsync([2, 3], losesDisks: true);
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(2, "ready", HealthStatus.Unhealthy);
+
+        async Task<Document> OpenAsync(int id) => await cluster.Engine(id).Documents.OpenAsync("notes");
+    }
+
+    [Fact]
+    public async Task A_session_of_a_lost_history_is_not_the_new_one_at_its_index()
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        ulong[] lost = await OpenAsync();
+        await cluster.StopAsync([1], losesDisks: true);
+        await cluster.StartAllAsync();
+        ulong[] current = await OpenAsync();
+
+        await using Session refused = await cluster.Tally(1, "a").Group.ResumeSessionAsync(lost[5], 1);
+        await using Session resumed = await cluster.Tally(1, "a").Group.ResumeSessionAsync(current[5], 1);
+        Assert.Equal((RefusalCode.SessionExpired, true), (refused.Opening.Refusal.Code, resumed.IsOpen));
+
+        async Task<ulong[]> OpenAsync()
+        {
+            ulong[] numbers = new ulong[10];
+            for (int i = 0; i < numbers.Length; i++)
+            {
+                await using Session session = await cluster.Tally(1, "a").Group.OpenSessionAsync();
+                (numbers[i], _) = (session.Number, session.Detach());
+            }
+
+            return numbers;
+        }
+    }
+
+    [Fact]
+    public async Task A_transaction_ID_from_before_the_map_was_read_is_unknown_after_a_new_format()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddShardedStore());
+        await cluster.StartAsync(1);
+        TransactionId id = cluster.Store(1).NewTransactionId("a");
+        await cluster.StopAsync([1], losesDisks: true);
+        await cluster.StartAllAsync();
+
+        TransactionResult result = await cluster.Store(1).ResolveAsync(id);
+        Assert.Equal((Outcome.Unknown, StoreRefusalCode.HistoryChanged), (result.Outcome, result.Refusal.Code));
+    }
+
+    [Fact]
+    public async Task A_HotStuff_group_that_is_formatted_again_has_a_new_history()
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.PrepareHotStuffAsync("a");
+        await cluster.StartAllAsync();
+        Receipt lost = (await HostCluster.CommitAsync(cluster.Tally(1, "a"), new Add("n"))).Receipt;
+        await cluster.StopAsync([1, 2, 3, 4], losesDisks: true);
+        for (int id = 1; id <= 4; id++)
+        {
+            Engine.Format(cluster.DirectoryOf(id), new ClusterId(4, 4), (uint)id, 1 << 20);
+        }
+
+        await cluster.StartAllAsync();
+        Receipt next = (await HostCluster.CommitAsync(cluster.Tally(1, "a"), new Add("n"))).Receipt;
+        Assert.True(next.Coordinate.History > lost.Coordinate.History);
+        ReadResult read = await cluster.Tally(1, "a").Group.ReadAsync(Read.AtLeast(lost.Token));
+        Assert.Equal(RefusalCode.NoHistory, read.Refusal.Code);
+    }
+}

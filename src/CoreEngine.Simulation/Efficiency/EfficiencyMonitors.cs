@@ -15,9 +15,10 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
     /// <summary>The first finding of each monitor, by the monitor's name.</summary>
     internal SortedDictionary<string, string> Findings { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>The terms of all groups, added up.</summary>
+    /// <summary>The terms of all groups, added up. HotStuff's first block adds its history, which is no election.
+    /// </summary>
     internal long Terms => cluster.Raft is null
-        ? (long)cluster.Term
+        ? (long)(cluster.Term & ushort.MaxValue)
         : cluster.Running.Max(id => cluster.Raft[id].Loop!.Groups.ToArray()
             .Sum(static group => group.Options.IsLocal ? 0 : (long)group.View.Read().Status.Term));
 

@@ -53,18 +53,11 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     internal bool HasWaiters => _open.Exists(static batch => batch.Waiters.Count > 0);
 
     /// <summary>How long a proposal may wait for a batch and still commit within its timeout.</summary>
-    internal long PatienceNs
-    {
-        get
-        {
-            long timeoutNs = loop.Shard.ProposalTimeoutNs;
-            long latencyNs = _open.Count == 0 ? 0 : long.Max(_latencyNs, loop.Shard.Now - _open[0].CreatedNs);
-
-            // A queue no larger than the open batches will commit no slower than they do, and needs half the margin.
-            bool isShort = group.Queue.Bytes <= OpenBytes + LargeQueueBytes;
-            return AdmissionWindow.PatienceFor(timeoutNs, latencyNs - (isShort ? timeoutNs / 6 : 0));
-        }
-    }
+    internal long PatienceNs => AdmissionWindow.PatienceFor(
+        loop.Shard.ProposalTimeoutNs,
+        _open.Count == 0 ? 0 : long.Max(_latencyNs, loop.Shard.Now - _open[0].CreatedNs),
+        group.Queue.Bytes,
+        OpenBytes);
 
     /// <summary>On a full link the rest stays in the queue, where it can still be refused.</summary>
     internal bool HasCapacity => OpenBytes < _limitBytes

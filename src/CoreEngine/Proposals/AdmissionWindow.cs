@@ -40,7 +40,7 @@ internal sealed class AdmissionWindow(GroupProposals group)
     }
 
     /// <summary>How long a proposal may wait for room and still commit well within its timeout.</summary>
-    internal long PatienceNs => PatienceFor(TimeoutNs, _latencyNs);
+    internal long PatienceNs => PatienceFor(TimeoutNs, _latencyNs, group.Queue.Bytes, Outstanding);
 
     private long TimeoutNs => group.Shard.ProposalTimeoutNs;
 
@@ -48,8 +48,12 @@ internal sealed class AdmissionWindow(GroupProposals group)
 
     private Batch Oldest => _older is { Count: > 0 } ? _older.Peek() : _newest;
 
-    internal static long PatienceFor(long timeoutNs, long latencyNs) =>
-        long.Clamp((timeoutNs / 3 * 2) - latencyNs, timeoutNs / 8, timeoutNs / 2);
+    internal static long PatienceFor(long timeoutNs, long latencyNs, long queuedBytes, long openBytes)
+    {
+        // A queue of a turn or two is no overload that could slow commits further, and needs half the margin.
+        long marginNs = timeoutNs / (queuedBytes <= (2 * openBytes) + ShareBytes ? 6 : 3);
+        return long.Clamp(timeoutNs - marginNs - latencyNs, timeoutNs / 8, timeoutNs / 2);
+    }
 
     /// <summary>Batches of an earlier term may be lost, and must not keep the next leader waiting.</summary>
     internal void Follow(ulong term)

@@ -49,7 +49,7 @@ public sealed class LyingMemberTests
     public void Bft_T8_AMemberCannotUseOrCloseAPinnedSession()
     {
         using ByzantineWorld world = Bft.Start(4);
-        ulong session = world.OpenSession(2, new SessionOptions { Pinned = true }).Number;
+        ulong session = world.OpenSession(2, new SessionOptions { Pinned = true }).Opening.Coordinate.Index;
         byte[] command = Forger.Words(Bft.Invented);
         world.Order(4, Forger.BatchBody(EntryIdentity.OfSession(session, 1), command));
         world.Order(4, Forger.BatchBody(EntryIdentity.OfSession(session, 1_000_000), command));
@@ -92,7 +92,10 @@ public sealed class LyingMemberTests
         byte[] collision = Forger.Words(value ^ (Polynomial << 31));
         Assert.Equal(Crc32C.Compute(Forger.Words(value)), Crc32C.Compute(collision));
         EntryIdentity[] identities =
-            [EntryIdentity.OfSession(world.OpenSession(2).Number, 1), EntryIdentity.OfKey(1, 1, 60, 0, sweeps: true)];
+        [
+            EntryIdentity.OfSession(world.OpenSession(2).Opening.Coordinate.Index, 1),
+            EntryIdentity.OfKey(1, 1, 60, 0, sweeps: true),
+        ];
         foreach (EntryIdentity identity in identities)
         {
             world.Order(4, Forger.BatchBody(identity, collision));
@@ -104,7 +107,7 @@ public sealed class LyingMemberTests
     public void Bft_T9_ALeaderCannotMoveTimeAhead()
     {
         using ByzantineWorld world = Bft.Start(1);
-        ulong session = world.OpenSession(2).Number;
+        ulong session = world.OpenSession(2).Opening.Coordinate.Index;
 
         // Its engine now stamps blocks an hour ahead, and proposes to expire the session.
         world[1].WallOffsetNs = 3600 * Bft.Second;

@@ -114,7 +114,7 @@ public sealed class ReplicaFaultTests : IDisposable
     [Fact]
     public void Bft_D04_RetriesOverTwoLeadersExecuteOnce()
     {
-        ulong session = _world.OpenSession(2).Number;
+        ulong session = _world.OpenSession(2).Opening.Coordinate.Index;
         ulong[] values = [_world.Clients.NextValue(), _world.Clients.NextValue()];
         Task<Receipt> Send(uint replica, uint sequence) =>
             _world.Clients.WriteAsync(

@@ -43,13 +43,14 @@ internal sealed class UpdateSet
     internal bool Contains(ReadOnlySpan<byte> update) => !Merge(update, apply: false);
 
     /// <summary>Keeps the first version of each clock, as Yjs does.</summary>
-    /// <returns>A valid update's new clocks and deletions, or null if it rewrites nothing.</returns>
+    /// <returns>A valid update's new clocks and deletions, or null if it contradicts nothing.</returns>
     internal byte[]? WithoutRewrites(ReadOnlySpan<byte> update)
     {
         List<Run> runs = [];
         List<(long, int, int)> deletions = [];
         _ = YjsUpdate.Read(update, runs, deletions);
-        if (!runs.SelectMany(Align).Any(static it => it.Piece.Rewrites(it.Held)))
+        if (!runs.SelectMany(Align)
+            .Any(static it => it.Piece.Rewrites(it.Held) || it.Held?.Rewrites(it.Piece) == true))
         {
             return null;
         }

@@ -189,7 +189,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         UpdateSet merged = new();
         foreach (byte[] update in _batch)
         {
-            _ = merged.Add(update);
+            _ = merged.Add(room.Store.KeepFirst(merged, update));
         }
 
         return merged.Encode();
@@ -217,12 +217,6 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         {
             if (access == YjsAccess.ReadWrite)
             {
-                if (room.Store.Read(content => content.WithoutRewrites(update)) is { } rest)
-                {
-                    room.Server.Telemetry.RewriteDropped(room.Name);
-                    update = rest;
-                }
-
                 await room.Store.AddAsync(update, room.Server.Options).ConfigureAwait(false);
             }
             else if (!room.Store.Read(content => content.Contains(update)))

@@ -24,7 +24,7 @@ internal sealed class Room
         Server = server;
         Name = name;
         _clients = [first];
-        Store = new RoomStore(document);
+        Store = new RoomStore(document, () => server.Telemetry.RewriteDropped(name));
         Presence = new Presence(Broadcast, server.Options.Timeouts.Renewal);
         Exchange = new PresenceExchange(server.Engine, name, Presence, server.Options.Timeouts.Peer);
         _ = Task.Run(() => RunAsync(

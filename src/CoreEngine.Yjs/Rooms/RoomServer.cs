@@ -7,7 +7,6 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
@@ -104,14 +103,6 @@ internal sealed class RoomServer : IDisposable
         if (Encoding.UTF8.GetByteCount(name) is 0 or > NameBytesMax || !IsPrintable(name))
         {
             return (400, $"A room name has 1 to {NameBytesMax} bytes of UTF-8 and no control characters.");
-        }
-
-        // ASP.NET Core decodes "%25" but not "%2F", so two names would share a room.
-        string path = context.Features.Get<IHttpRequestFeature>()?.RawTarget?.Split('?')[0] ?? "";
-        if (name.Contains("%2F", StringComparison.OrdinalIgnoreCase)
-            && Uri.UnescapeDataString(path).Contains("%2F", StringComparison.OrdinalIgnoreCase))
-        {
-            return (400, "The room name has a slash that is encoded twice. Send %2F instead of %252F.");
         }
 
         // Behind a proxy that ends TLS, a page of the same origin has https while its request has http.

@@ -14,7 +14,7 @@ using CoreEngine.Yjs.Format;
 namespace CoreEngine.Yjs.Rooms;
 
 /// <summary>A room's updates in its document, and their union in memory (docs/internals/yjs.md). Thread-safe.</summary>
-internal sealed class RoomStore(Document document)
+internal sealed class RoomStore(Document document, Action? onConflict = null)
 {
     private const int PartBytes = 192 << 10;
     private const int RemovalsMax = 1024;
@@ -35,7 +35,7 @@ internal sealed class RoomStore(Document document)
     private readonly DocumentFields _fields = document.Fields("updates");
 
     /// <summary>Holds only what is stored: an update that it contains need not be stored again.</summary>
-    private readonly UpdateSet _content = new();
+    private UpdateSet _content = new();
 
     /// <summary>The stored entries that <see cref="_content"/> includes, with their sizes.</summary>
     private readonly Dictionary<string, int> _entries = [];
@@ -46,13 +46,16 @@ internal sealed class RoomStore(Document document)
     /// <summary>The content's size when it was last encoded, and the bytes added and ticks passed since.</summary>
     private (long Size, long Added, long Ticks) _encoded;
     private long _storedBytes;
+
+    /// <summary>Entries have two versions of a clock, so the content depends on the order of their arrival.</summary>
+    private bool _hasConflict;
     private Action<byte[]>? _relay;
 
     private static long Now => DateTimeOffset.UtcNow.ToUnixTimeSeconds();
 
     private int MemberCount => document.Control.Members.Members.Count;
 
-    private bool IsWasteful => _storedBytes > (_encoded.Size * 3 / 2) + (2 * EntryOverheadBytes);
+    private bool IsWasteful => _hasConflict || _storedBytes > (_encoded.Size * 3 / 2) + (2 * EntryOverheadBytes);
 
     internal T Read<T>(Func<UpdateSet, T> reader)
     {
@@ -62,17 +65,25 @@ internal sealed class RoomStore(Document document)
         }
     }
 
+    /// <summary>Returns the update, or reports a conflict and returns only what the content lacks.</summary>
+    internal byte[] KeepFirst(UpdateSet content, byte[] update)
+    {
+        if (content.WithoutRewrites(update) is not { } rest)
+        {
+            return update;
+        }
+
+        onConflict?.Invoke();
+        return rest;
+    }
+
     /// <summary>Adds all stored entries.</summary>
     internal async Task<IReadOnlyDictionary<string, byte[]>> LoadAsync(DocumentRead read, CancellationToken token)
     {
         IReadOnlyDictionary<string, byte[]> all = Granted(await _fields.ReadAsync(read, token).ConfigureAwait(false))!;
         lock (_gate)
         {
-            foreach ((string key, byte[] value) in all)
-            {
-                Apply(key, value);
-            }
-
+            ApplyInOrder(all);
             return all;
         }
     }
@@ -99,6 +110,11 @@ internal sealed class RoomStore(Document document)
             {
                 Apply(key, Granted(await _fields.ReadAsync(key, default, token).ConfigureAwait(false)));
             }
+
+            if (Volatile.Read(ref _hasConflict))
+            {
+                Rebuild(await LoadAsync(default, token).ConfigureAwait(false));
+            }
         }
 
         _ = Granted(await _fields.CountAsync(default, token).ConfigureAwait(false));
@@ -109,6 +125,7 @@ internal sealed class RoomStore(Document document)
     internal Task AddAsync(byte[] update, YjsOptions options)
     {
         int copies = int.Min(options.Copies, MemberCount);
+        update = Read(content => KeepFirst(content, update));
         if (Read(content => content.Contains(update)))
         {
             // An earlier write may still lack its copies. A change without effect waits for those of the whole state.
@@ -261,6 +278,29 @@ internal sealed class RoomStore(Document document)
         }
     }
 
+    /// <summary>Starts again from the stored entries, so that all replicas keep the same version of a clock.</summary>
+    /// <remarks>An entry that was written since they were read comes back with its notice.</remarks>
+    private void Rebuild(IReadOnlyDictionary<string, byte[]> all)
+    {
+        lock (_gate)
+        {
+            Action<byte[]>? relay = _relay;
+            (_relay, _content, _encoded, _storedBytes, _hasConflict) = (null, new(), default, 0, false);
+            _entries.Clear();
+            _parts.Clear();
+            ApplyInOrder(all);
+            _relay = relay;
+        }
+    }
+
+    private void ApplyInOrder(IReadOnlyDictionary<string, byte[]> all)
+    {
+        foreach (string key in all.Keys.Order(StringComparer.Ordinal))
+        {
+            Apply(key, all[key]);
+        }
+    }
+
     /// <summary>Records that an entry is stored, or with null that it was removed. Repeating it is harmless.</summary>
     private void Apply(string key, byte[]? value)
     {
@@ -308,6 +348,11 @@ internal sealed class RoomStore(Document document)
         if (!YjsUpdate.TryValidate(update, out string? error))
         {
             throw new IOException($"Entry '{parts.Keys[0]}' of document '{document.Name}' is no Yjs update: {error}.");
+        }
+
+        if (KeepFirst(_content, update) is var rest && rest != update)
+        {
+            (update, _hasConflict) = (rest, true);
         }
 
         byte[]? before = _relay is not null && parts.Keys[0][0] == UnionKind ? _content.StateVector() : null;

@@ -3,6 +3,8 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Security.Cryptography;
+using System.Text;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Tests.Support;
 using CoreEngine.Yjs.Rooms;
@@ -27,8 +29,57 @@ public sealed class StorageTests
         Assert.Equal(Typing(expected), await site.Engine(1).ReadYjsRoomAsync("room"));
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public async Task Templates_sent_at_once_to_one_replica_do_not_mix(int second)
+    {
+        await using Site site = await Site.StartAsync(1);
+        Client[] clients = [await site.JoinAsync(1), await site.JoinAsync(1)];
+        for (int id = 1; id <= 20; id++)
+        {
+            await clients[0].UpdateAsync(Typing("az", id));
+            await clients[second].UpdateAsync(Typing("za", id));
+        }
+
+        await Task.WhenAll(clients.Select(static client => client.SyncAsync()));
+        string stored = Encoding.Latin1.GetString((await site.Engine(1).ReadYjsRoomAsync("room"))!);
+        Assert.Equal(20, stored.AsSpan().Count("az") + stored.AsSpan().Count("za"));
+    }
+
+    [Theory]
+    [InlineData("Meeting notes", "Agenda: today")]
+    [InlineData("aa", "zz")]
+    public async Task Replicas_that_stored_different_templates_agree_on_one(string left, string right)
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(2);
+        RoomStore[] stores = await Task.WhenAll(new uint[] { 1, 2 }.Select(
+            async id => new RoomStore(await cluster[id].Documents.OpenAsync("yjs/room"))));
+        using var stop = new CancellationTokenSource();
+        Task following = Task.WhenAll(stores.Select(store => store.FollowAsync(new(), static _ => { }, stop.Token)));
+        cluster.Partition(1);
+        await stores[0].AddAsync(Typing(left), new());
+        await stores[1].AddAsync(Typing(right), new());
+        cluster.Heal();
+
+        byte[] ContentOf(int store) => stores[store].Read(static content => content.Encode());
+        await UntilAsync(() => ContentOf(0).SequenceEqual(ContentOf(1)));
+        byte[] agreed = ContentOf(0);
+        Assert.Contains(agreed, (byte[][])[Typing(left), Typing(right)]);
+        DocumentFields fields = (await cluster[2].Documents.OpenAsync("yjs/room")).Fields("updates");
+        await UntilAsync(async () =>
+        {
+            await stores[0].CompactAsync(isLast: false);
+            return (await fields.ReadAsync()).Value!.Keys.ToArray() is [['m', ..]];
+        });
+        Assert.Equal(agreed, await cluster[2].ReadYjsRoomAsync("room"));
+        await stop.CancelAsync();
+        await following.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+    }
+
     [Fact]
-    public async Task A_name_with_an_encoded_slash_is_found_and_shares_no_room()
+    public async Task A_name_with_an_encoded_slash_is_found_in_each_spelling()
     {
         await using Site site = await Site.StartAsync(1);
         Client client = await site.JoinAsync(1, "a%2Fb");
@@ -36,7 +87,7 @@ public sealed class StorageTests
         await client.SyncAsync();
         Assert.Equal(Typing("plan"), await site.Engine(1).ReadYjsRoomAsync("a/b"));
         Assert.Equal(Typing("plan"), await site.Engine(1).ReadYjsRoomAsync("a%2Fb"));
-        Assert.Equal(400, (await site.ConnectAsync(1, "a%252Fb")).Status);
+        Assert.True((await site.JoinAsync(1, "a%252Fb")).Has(Typing("plan")));
     }
 
     [Fact]

@@ -1,7 +1,10 @@
+using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -19,9 +22,6 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger
 
     internal async Task InvokeAsync(HttpContext http)
     {
-        // A response cache reads the headers before OnStarting runs.
-        VaryByToken(http.Response.Headers);
-
         // An error handler runs the pipeline again, perhaps in a new scope that lacks the request's results.
         if (!http.Items.TryAdd(typeof(ConsistencyMiddleware), null))
         {
@@ -38,7 +38,6 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger
             if (context.IsUsed || given.Count > 0)
             {
                 http.Response.Headers[Header] = context.ToString();
-                VaryByToken(http.Response.Headers);
             }
 
             return Task.CompletedTask;
@@ -62,11 +61,33 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger
         }
     }
 
-    private static void VaryByToken(IHeaderDictionary headers)
+    /// <summary>Keeps caches from answering a token with an older page.</summary>
+    /// <remarks>It runs before all other middleware, because the response cache may precede ours, and stores the Vary
+    /// header as the handler left it.</remarks>
+    internal sealed class CacheGuard : IStartupFilter
     {
-        if (!headers.Vary.Contains(Header))
+        internal bool IsEnabled { get; set; }
+
+        public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
+            app => next(app.Use(rest => IsEnabled ? http => GuardAsync(http, rest) : rest));
+
+        private static Task GuardAsync(HttpContext http, RequestDelegate rest)
         {
-            headers.Append(HeaderNames.Vary, Header);
+            if (http.Request.Headers.ContainsKey(Header))
+            {
+                http.Request.Headers.Append(HeaderNames.CacheControl, CacheControlHeaderValue.NoCacheString);
+            }
+
+            http.Response.OnStarting(() =>
+            {
+                if (!http.Response.Headers.Vary.Contains(Header))
+                {
+                    http.Response.Headers.Append(HeaderNames.Vary, Header);
+                }
+
+                return Task.CompletedTask;
+            });
+            return rest(http);
         }
     }
 }

@@ -57,6 +57,8 @@ public static class CoreEngineExtensions
                 new BackupService(provider, provider.GetService<TimeProvider>() ?? TimeProvider.System))
             .AddHostedService(static provider => provider.GetRequiredService<BackupService>())
             .AddScoped(static provider => new ConsistencyContext(provider.GetRequiredService<Engine>().Cluster))
+            .AddSingleton<ConsistencyMiddleware.CacheGuard>(static _ => new())
+            .AddSingleton<IStartupFilter>(static all => all.GetRequiredService<ConsistencyMiddleware.CacheGuard>())
             .AddHealthChecks()
             .Add(new("coreengine-live", static provider => new LivenessCheck(provider), null, ["live"]))
             .Add(new("coreengine-ready", static provider => new ReadinessCheck(provider), null, ["ready"]));
@@ -101,6 +103,7 @@ public static class CoreEngineExtensions
         _ = app.ApplicationServices.GetService<EngineService>()
             ?? throw new InvalidOperationException("Call services.AddCoreEngine before UseCoreEngineConsistency.");
         ILogger logger = app.ApplicationServices.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
+        app.ApplicationServices.GetRequiredService<ConsistencyMiddleware.CacheGuard>().IsEnabled = true;
         return app.Use(next => new ConsistencyMiddleware(next, logger).InvokeAsync);
     }
 

@@ -82,6 +82,7 @@ internal sealed class Farm : IAsyncDisposable
         app.MapGet("/cached", static (HttpContext http) =>
         {
             http.Response.Headers.CacheControl = "public, max-age=600";
+            http.Response.Headers.Vary = "Accept-Language";
             return $"for {http.Request.Headers[Header]}";
         });
         app.Map("/error", static () => "failed");

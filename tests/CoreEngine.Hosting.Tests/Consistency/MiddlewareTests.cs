@@ -26,6 +26,10 @@ public sealed class MiddlewareTests(ITestOutputHelper output)
         string? token = (await farm.PostAsync("/group/a")).Token;
         Assert.NotNull(token);
         Assert.Equal($"for {token}", (await farm.GetAsync("/cached", token)).Body);
+
+        using var page = await farm.Http.GetAsync(new Uri(farm.Hosts.UrlOf(1), "/cached"));
+        Assert.NotNull(page.Headers.Age);
+        Assert.Equal(["Accept-Language", Farm.Header], page.Headers.Vary);
     }
 
     [Fact]

@@ -23,6 +23,8 @@ internal static class SqlChecks
 
             await CheckAsync("SELECT total_changes()", "0");
             await CheckAsync("INSERT INTO t VALUES (1, '2020-01-01') RETURNING id", "1");
+
+            // The driver runs the last statement in the reader's Dispose, and discards its error.
             await CheckAsync("INSERT INTO t VALUES (2, 0); SELECT 1; INSERT INTO t VALUES (1, 0)", "Rejected");
             await CheckAsync("INSERT OR ROLLBACK INTO t VALUES (1, 0)", "Rejected");
             await CheckAsync("INSERT INTO t VALUES (3, trim('now'))", "Rejected");

@@ -12,7 +12,7 @@ internal sealed class LocalLog : IOutboxLog
     private readonly Lock _gate = new();
     private ulong _index;
 
-    public EffectSource Source { get; } = new(new ClusterId(1, 2), 1);
+    public EffectSource Source { get; set; } = new(new ClusterId(1, 2), 1);
 
     internal EffectBacklog Backlog { get; private set; } = new();
 

@@ -42,6 +42,32 @@ public class SinkHistoryTests
         Assert.Equal(emitted.Concat(["a1", "b1", "a2", "c2"]).Order(), database.Texts.Order());
     }
 
+    /// <summary>The backup has delivered effects, and pending ones of which the old cluster then applies a part.
+    /// </summary>
+    [Fact]
+    public async Task A_new_cluster_id_that_takes_over_the_rows_repeats_no_effect()
+    {
+        using var database = new MailDatabase();
+        var log = new LocalLog { Term = First };
+        log.Emit("a1", "b1");
+        await log.LeadUntilAsync(database.CreateSink(log.Source.Cluster), Compacting);
+        log.Emit("a2");
+        byte[] continued = log.Backlog.ToBytes();
+        log.Emit("a3", "c3");
+        byte[] backup = log.Backlog.ToBytes();
+        log.TakeOver(continued);
+        await log.LeadUntilAsync(database.CreateSink(log.Source.Cluster), Fast);
+
+        EffectSource old = log.Source;
+        log.TakeOver(backup);
+        (log.Term, log.Source) = (First + Step, new(new(7, 7), 1));
+        string rename = $"SET source_id = replace(source_id, '{old.Cluster}', '{log.Source.Cluster}')";
+        _ = database.Column($"UPDATE coreengine_outbox_sources {rename}; UPDATE coreengine_outbox_keys {rename}");
+        log.Emit("d4");
+        await log.LeadUntilAsync(database.CreateSink(log.Source.Cluster), Compacting);
+        database.AssertApplied("a1", "a2", "a3", "b1", "c3", "d4");
+    }
+
     /// <summary>The database goes back with the cluster. A third history then applies more effects than it lacks.
     /// </summary>
     [Theory]

@@ -105,6 +105,12 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
                 value = value.Slice(command.Part * CacheCommand.PartBytes);
             }
 
+            // After a start, this replica's log time is old, and the deadline would leave no time for repeats.
+            if (command.HasDeadline && LogTime - machine.EarliestTime(WallTime) > options.Timeout.TotalMilliseconds / 4)
+            {
+                await TickAsync(writer, start, token).ConfigureAwait(false);
+            }
+
             return await CommitAsync(command, value, writer, start, token).ConfigureAwait(false);
         }
         finally
@@ -267,9 +273,9 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             cause = Array.FindLast(receipts, static it => it is { Outcome: not Outcome.Committed })?.Refusal ?? cause;
             await PauseAsync(cause, start, token).ConfigureAwait(false);
         }
-
-        static Receipt? ReceiptOf(Task<Receipt> proposal) => proposal.IsCompleted ? proposal.Result : null;
     }
+
+    private static Receipt? ReceiptOf(Task<Receipt> proposal) => proposal.IsCompleted ? proposal.Result : null;
 
     /// <summary>A proposal that was sent to a failed leader can stay undecided for longer than the timeout.</summary>
     private async Task WaitInTermAsync(Task proposal, ulong term, long start, CancellationToken token)
@@ -286,20 +292,21 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         CacheCommand command, ReadOnlySequence<byte> value, Writer writer, long start, CancellationToken token)
     {
         Refusal cause = default;
-        bool mayBeLogged = false;
+
+        // While an attempt may be in the log, repeats keep its sequence, and so its deadline.
+        List<Task<Receipt>>? open = null;
         while (true)
         {
-            if (!mayBeLogged)
+            if (open is null or [])
             {
                 long left = (long)(options.Timeout - Stopwatch.GetElapsedTime(start)).TotalMilliseconds;
-                command = command with { Sequence = writer.Next(machine.ExtrapolatedTime + left) };
+                command = command with { Sequence = writer.Next(machine.EarliestTime(WallTime) + left) };
             }
 
             long sentAt = WallTime;
             ulong term = group.Status.Term;
             Task<Receipt> proposal = Propose(command, value);
             await WaitInTermAsync(proposal, term, start, token).ConfigureAwait(false);
-            bool isRefused = false;
             if (proposal.IsCompleted)
             {
                 Receipt receipt = await proposal.ConfigureAwait(false);
@@ -310,19 +317,24 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
                     return time;
                 }
 
-                (cause, isRefused) = (receipt.Refusal, receipt.Outcome == Outcome.Refused);
+                // HotStuff's members reject an overdue command in the same way as an invalid one.
+                bool isOverdue = receipt.Refusal.Code == RefusalCode.InvalidCommand && command.HasDeadline;
+                cause = isOverdue ? new(RefusalCode.LinkFull, group.Status.Leader) : receipt.Refusal;
             }
 
-            mayBeLogged |= !isRefused;
+            (open ??= []).Add(proposal);
             await PauseAsync(cause, start, token).ConfigureAwait(false);
-            if (!mayBeLogged && cause.Code == RefusalCode.LinkFull && command.Operation != CacheOperation.Tick)
+            open.RemoveAll(static attempt => ReceiptOf(attempt)?.Outcome == Outcome.Refused);
+            if ((open.Count, cause.Code, command.HasDeadline) is (0, RefusalCode.LinkFull, true))
             {
-                // The leader may have found it overdue because this replica's log time is old, as after a restart.
-                var tick = new CacheCommand(CacheOperation.Tick, "") { Writer = writer.Id };
-                await CommitAsync(tick, default, writer, start, token).ConfigureAwait(false);
+                // It may have been overdue only because this replica's log time is old.
+                await TickAsync(writer, start, token).ConfigureAwait(false);
             }
         }
     }
+
+    private Task<long> TickAsync(Writer writer, long start, CancellationToken token) =>
+        CommitAsync(new(CacheOperation.Tick, "") { Writer = writer.Id }, default, writer, start, token);
 
     private Task<Receipt> Propose(in CacheCommand command, in ReadOnlySequence<byte> value)
     {

@@ -50,6 +50,8 @@ internal readonly record struct CacheCommand(CacheOperation Operation, string Ke
     /// <summary>Milliseconds, or 0.</summary>
     internal long Sliding { get; init; }
 
+    internal bool HasDeadline => Operation is CacheOperation.Set or CacheOperation.Remove;
+
     internal int ValueOffset => HeaderBytes + (Key.Length * sizeof(char));
 
     /// <summary>The least sequence that carries a deadline in log time.</summary>

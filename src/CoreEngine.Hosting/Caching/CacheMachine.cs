@@ -5,7 +5,7 @@ using System.IO.Pipelines;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Raft;
+using CoreEngine.Proposals;
 
 namespace CoreEngine.Hosting.Caching;
 
@@ -66,6 +66,10 @@ internal sealed class CacheMachine : IStateMachine, IDeadlineMachine
         _now = await CacheSnapshot.ReadAsync(reader, _writers, Table, cancellationToken).ConfigureAwait(false);
         Publish(hasAdvanced: true);
     }
+
+    /// <summary>A low estimate of log time, which may stall while it is ahead of the wall clock. Any thread.</summary>
+    internal long EarliestTime(long wallTime) =>
+        long.Max(Volatile.Read(ref _now), long.Min(wallTime, ExtrapolatedTime));
 
     internal CacheEntry? Find(CacheKey key) => Table.Find(key) is { } entry && entry.Deadline > _now ? entry : null;
 

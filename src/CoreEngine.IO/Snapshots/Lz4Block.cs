@@ -16,4 +16,8 @@ internal static class Lz4Block
     /// <paramref name="raw"/>.</returns>
     internal static bool TryRestore(ReadOnlySpan<byte> stored, Span<byte> raw) =>
         !raw.IsEmpty && LZ4Codec.Decode(stored, raw) == raw.Length;
+
+    /// <summary>Decompresses only as much of a block as fills <paramref name="prefix"/>.</summary>
+    internal static bool TryRestorePrefix(ReadOnlySpan<byte> stored, Span<byte> prefix) =>
+        LZ4Codec.PartialDecode(stored, prefix) == prefix.Length;
 }

@@ -6,6 +6,7 @@ using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model.Signing;
+using CoreEngine.Proposals;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
 using CoreEngine.Protocol.Wire;
@@ -21,30 +22,25 @@ internal sealed class RejectedCommands(
     private const string Remedy = "ValidateCommand may differ between members; propose a new kind of command only "
         + "after all of them accept it";
 
+    private readonly Func<ReadOnlySpan<byte>, bool>? _isTimely =
+        group.Machine is IDeadlineMachine machine ? command => !machine.IsOverdue(command) : null;
+
+    private readonly ByteBuffer _rejection = new();
     private long _nextLogNs;
 
-    /// <summary>Passes a batch to the core, and tells its origin if the validator has rejected commands.</summary>
+    /// <summary>Passes a batch to the core, and tells its origin which commands are overdue or invalid.</summary>
+    /// <remarks>Deadlines do not apply to relayed batches or to blocks, so they cannot depose a leader.</remarks>
     internal DropReason ReceiveBatch(in FrameHeader header, ReadOnlySpan<byte> body)
     {
+        if (_isTimely is not null && TryReject(header, body, _isTimely))
+        {
+            return DropReason.Stale;
+        }
+
         DropReason reason = consensus.Receive(header, body);
-        if (reason != DropReason.Malformed || group.Options.Byzantine!.ValidateCommand is not { } validator
-            || body.Length < BatchHeader.Bytes || new BatchHeader(body).Origin != consensus.Ring.IndexOf(header.From)
-            || !CommandBatch.TryOpen(body[BatchHeader.Bytes..], out CommandBatch batch))
+        if (reason == DropReason.Malformed && group.Options.Byzantine!.ValidateCommand is { } validator
+            && TryReject(header, body, validator))
         {
-            return reason;
-        }
-
-        var rejection = new ByteBuffer();
-        BinaryPrimitives.WriteUInt64LittleEndian(rejection.Take(sizeof(ulong)), header.Term);
-        while (batch.TryRead(out EntryFlags kind, out ReadOnlySpan<byte> payload))
-        {
-            rejection.Take(1)[0] = CommandBatch.IsAccepted(validator, kind, payload) ? (byte)0 : (byte)1;
-        }
-
-        if (rejection.Written[sizeof(ulong)..].Contains((byte)1))
-        {
-            _ = links.Send(
-                header.From, MessageType.HotStuffRejection, new BatchHeader(body).Sequence, rejection.Written);
             Log($"this replica rejects a command from replica {header.From}");
         }
 
@@ -94,6 +90,27 @@ internal sealed class RejectedCommands(
         }
     }
 
+    private bool TryReject(in FrameHeader header, ReadOnlySpan<byte> body, Func<ReadOnlySpan<byte>, bool> validator)
+    {
+        if (body.Length < BatchHeader.Bytes || new BatchHeader(body).Origin != consensus.Ring.IndexOf(header.From)
+            || !CommandBatch.TryOpen(body[BatchHeader.Bytes..], out CommandBatch batch))
+        {
+            return false;
+        }
+
+        _rejection.Clear();
+        BinaryPrimitives.WriteUInt64LittleEndian(_rejection.Take(sizeof(ulong)), header.Term);
+        while (batch.TryRead(out EntryFlags kind, out ReadOnlySpan<byte> payload))
+        {
+            _rejection.Take(1)[0] = CommandBatch.IsAccepted(validator, kind, payload) ? (byte)0 : (byte)1;
+        }
+
+        bool isRejected = _rejection.Written[sizeof(ulong)..].Contains((byte)1);
+        _ = isRejected && links.Send(
+            header.From, MessageType.HotStuffRejection, new BatchHeader(body).Sequence, _rejection.Written);
+        return isRejected;
+    }
+
     /// <summary>A batch holds up earlier ones too, because a leader that accepts it puts them into one block.</summary>
     private OwnBatch? FindObstacle(Blockade cause)
     {
@@ -118,7 +135,8 @@ internal sealed class RejectedCommands(
         if (shard.Now >= _nextLogNs)
         {
             _nextLogNs = shard.Now + shard.ProposalTimeoutNs;
-            group.Context.Report(LogEvent.ValidatorsDisagree, $"{what}: {Remedy}");
+            string cause = _isTimely is null ? Remedy : $"a write has passed its deadline, or {Remedy}";
+            group.Context.Report(LogEvent.ValidatorsDisagree, $"{what}: {cause}");
         }
     }
 }

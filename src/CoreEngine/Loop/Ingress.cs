@@ -64,6 +64,12 @@ internal static class Ingress
                 return true;
             }
 
+            if (group.Machine is IDeadlineMachine machine && machine.HasOverdue(batch))
+            {
+                group.QueueHeldSince = 0;
+                return TryRefuse(group, batch.Length, new Refusal(RefusalCode.LinkFull, group.Core.Status.Leader));
+            }
+
             int taken = Submit(group, window, batch, out Refusal refusal);
             if (taken == 0)
             {

@@ -118,7 +118,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         bool isFull = loop.Shard.IsLogFull && core.Status.Role == Role.Leader;
         ProposeResult result = isFull || group.IsClosing
             ? new ProposeResult(0, 0, 0, new Refusal(group.IsClosing ? RefusalCode.Closing : RefusalCode.LogFull))
-            : HasOverdue(body) ? new ProposeResult(0, 0, 0, new Refusal(RefusalCode.LinkFull))
+            : HasOverdue(body) ? new ProposeResult(0, 0, 0, new Refusal(RefusalCode.LinkFull, loop.Shard.Replica))
             : core.Propose(new ProposalReader(body), group.Outputs);
         loop.Shard.Counters.Proposals += result.Accepted;
         AcknowledgeEarly(body, result);
@@ -132,19 +132,8 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         new ProposalReader(batch).TryRead(out Proposal first)
         && EntryIdentity.Read(first.Kind, first.Payload) == ReleaseEntry.Identity;
 
-    private bool HasOverdue(ReadOnlySpan<byte> batch)
-    {
-        var reader = new ProposalReader(batch);
-        while (group.Machine is IDeadlineMachine machine && reader.TryRead(out Proposal proposal))
-        {
-            if (machine.IsOverdue(proposal.Payload))
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
+    private bool HasOverdue(ReadOnlySpan<byte> batch) =>
+        group.Machine is IDeadlineMachine machine && machine.HasOverdue(batch);
 
     private bool TrySend(uint leader, ulong term, ReadOnlySpan<byte> batch)
     {

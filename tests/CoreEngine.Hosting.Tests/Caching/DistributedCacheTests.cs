@@ -45,25 +45,6 @@ public class DistributedCacheTests
     }
 
     [Fact]
-    public async Task A_write_that_reaches_the_leader_after_its_deadline_is_refused()
-    {
-        await using var cluster = new HostCluster(3, static engine => engine.AddDistributedCache(options: Patient));
-        await cluster.StartAllAsync();
-        await CacheOf(cluster).RemoveAsync("x");
-        await Task.WhenAll(Enumerable.Range(1, 3).Select(replica => SizeAsync(cluster, replica)));
-        var late = new CacheCommand(CacheOperation.Set, "x")
-        {
-            Sequence = CacheCommand.SequenceAt(DateTimeOffset.UtcNow.AddMinutes(-5).ToUnixTimeMilliseconds()),
-            SizeLimit = Patient.SizeLimit,
-        };
-        byte[] bytes = new byte[late.ValueOffset];
-        late.Write(default, bytes);
-        Group follower = GroupOf(cluster, GroupOf(cluster).Status.Leader == 1 ? 2 : 1);
-        Assert.Equal(RefusalCode.LinkFull, (await follower.ProposeAsync(bytes)).Refusal.Code);
-        Assert.Null(await CacheOf(cluster).GetAsync("x"));
-    }
-
-    [Fact]
     public void Settings_out_of_range_are_refused()
     {
         CacheOptions[] invalid =

@@ -226,6 +226,15 @@ public sealed class Session : IAsyncDisposable
         return NextSequence;
     }
 
+    /// <summary>Uses up a sequence without a command, for a client that counts them.</summary>
+    internal void Skip()
+    {
+        if (TryTake(out ulong sequence, out _))
+        {
+            _ = RecordOutcome(sequence, Receipts.Refused(new(RefusalCode.SequenceSettled)));
+        }
+    }
+
     internal static async ValueTask<Session> ResumeAsync(
         GroupRuntime runtime, SessionOptions options, ulong number, ulong next, CancellationToken cancellationToken)
     {

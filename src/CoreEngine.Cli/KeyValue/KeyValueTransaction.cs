@@ -43,18 +43,22 @@ internal static class KeyValueTransaction
     }
 
     /// <summary>Applies what <see cref="TryRead"/> returned, and returns the length of the reply.</summary>
-    internal static int Apply(KeyValueStore store, KeyValueParts parts, int spareBytes, Span<byte> reply)
+    /// <param name="wallMs">For reads outside the log, whose time stands still while the group is idle.</param>
+    internal static int Apply(
+        KeyValueStore store, KeyValueParts parts, int spareBytes, Span<byte> reply, long wallMs = 0)
     {
         reply[0] = (byte)KeyValueOperation.Transaction;
         int written = 1;
         while (parts.TryRead(out ReadOnlySpan<byte> part))
         {
             Span<byte> target = reply[(written + KeyValueParts.LengthBytesMax)..];
-            int length = IsRead(part) ? Read(store, part, ref spareBytes).Write(target) : store.Apply(part, target);
+            int length = IsRead(part)
+                ? Read(store, part, long.Max(wallMs, store.NowMs), ref spareBytes).Write(target)
+                : store.Apply(part, target);
             written += KeyValueCommandWriter.Frame(reply[written..], length);
         }
 
-        Invariant.Holds(written <= Limits.ReplyBytesMax);
+        Invariant.Holds(written <= reply.Length - KeyValueParts.LengthBytesMax);
         return written;
     }
 
@@ -97,7 +101,8 @@ internal static class KeyValueTransaction
             store.TryGet(key, out ReadOnlySpan<byte> value) ? value.Length : 0,
             lengths.GetValueOrDefault(KeyValueHash.Of(key)));
 
-    private static KeyValueReply Read(KeyValueStore store, ReadOnlySpan<byte> part, scoped ref int spareBytes)
+    private static KeyValueReply Read(
+        KeyValueStore store, ReadOnlySpan<byte> part, long nowMs, scoped ref int spareBytes)
     {
         bool isPresent = store.TryGet(part[1..], out ReadOnlySpan<byte> value);
         switch ((KeyValueOperation)part[0])
@@ -106,7 +111,8 @@ internal static class KeyValueTransaction
                 return KeyValueReply.Number(store.LiveCount);
             case KeyValueOperation.TimeToLive:
                 long dueMs = store.Deadlines.Of(part[1..]);
-                return KeyValueReply.Number(!isPresent ? -2 : dueMs == Deadlines.Never ? -1 : dueMs - store.NowMs);
+                return KeyValueReply.Number(
+                    !isPresent ? -2 : dueMs == Deadlines.Never ? -1 : long.Max(0, dueMs - nowMs));
             case KeyValueOperation.Get when isPresent && value.Length <= spareBytes:
                 spareBytes -= value.Length;
                 return KeyValueReply.Value(value);

@@ -10,7 +10,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>Queues one connection's commands after MULTI, and proposes them at EXEC as one log entry.</summary>
+/// <summary>Queues one connection's commands after MULTI, and proposes them at EXEC as one log entry. A block
+/// without writes is one linearizable read.</summary>
 /// <remarks>For one task at a time, while no other command of the connection is pending.</remarks>
 internal sealed class ClientTransaction(Group group, ConnectionState connection, PendingWrites writes)
 {
@@ -27,6 +28,7 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
     private int _parts;
     private int _replyBytes;
     private bool _readsValues;
+    private bool _hasWrites;
     private bool _hasFailed;
 
     /// <summary>A client may send its block before it reads that WATCH was refused, so that block must not run.
@@ -44,11 +46,11 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
     internal int Growth { get; private set; }
 
     /// <summary>Runs MULTI, EXEC, DISCARD, WATCH or UNWATCH.</summary>
-    internal ValueTask RunAsync(CommandCode code, RespWriter output)
+    internal ValueTask RunAsync(CommandCode code, RespWriter output, TransferPermit permit)
     {
         if (code == CommandCode.Exec && IsReady)
         {
-            return ExecuteAsync(output);
+            return _hasWrites ? ExecuteAsync(output) : ReadAsync(output, permit);
         }
 
         ReadOnlySpan<byte> error = code switch
@@ -123,7 +125,7 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
         _lengths.Clear();
         _lengths.TrimExcess(KeptStepsMax);
         (_parts, _replyBytes, Growth) = (0, 0, 0);
-        (IsOpen, _readsValues, _hasFailed, _wantsWatch) = (false, false, false, false);
+        (IsOpen, _readsValues, _hasWrites, _hasFailed, _wantsWatch) = (false, false, false, false, false);
     }
 
     private void Add(CommandEntry entry, in ParsedWrite write, RespReader reader, RespWriter known)
@@ -146,6 +148,7 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
         {
             Span<byte> room = _entry.GetSpan(KeyValueParts.LengthBytesMax + WriteCommands.SizeMax(reader));
             AddPart(room, WriteCommands.Encode(write, reader, room[KeyValueParts.LengthBytesMax..]));
+            _hasWrites = true;
             Growth += entry.Code == CommandCode.Del ? 0 : KeyValueStore.ChargeOf(WriteCommands.BytesOf(write, reader));
         }
 
@@ -197,14 +200,80 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
         Reset();
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private async ValueTask ReadAsync(RespWriter output, TransferPermit permit)
+    {
+        QueryResult<BlockRead> read;
+        for (bool mayTick = true; ; mayTick = false)
+        {
+            read = await group.QueryAsync(
+                static (KeyValueMachine machine, (ClientTransaction Self, TransferPermit Permit, bool MayTick) it) =>
+                    it.Self.ReadAll(machine.Store, it.Permit, it.MayTick),
+                (this, permit, mayTick),
+                Read.Linearizable);
+            if (read.Value.NeedsTick)
+            {
+                await ExpiryTicker.TickAsync(group);
+            }
+            else if (read.Value.NeedsPermit)
+            {
+                await permit.AcquireAsync();
+            }
+            else
+            {
+                break;
+            }
+        }
+
+        connection.Seen(read.Point);
+        if (!read.Point.IsGranted)
+        {
+            connection.SkipSequence();
+            RefusalReply.Write(output, read.Point.Refusal);
+        }
+        else if (read.Value.Reply is { } reply)
+        {
+            connection.SkipSequence();
+            Answer(reply.AsSpan(0, read.Value.Length), output);
+            ArrayPool<byte>.Shared.Return(reply);
+        }
+        else
+        {
+            output.Error("EXECABORT a transaction is limited to 4 MiB of values; read fewer keys at a time"u8);
+        }
+
+        Reset();
+    }
+
+    /// <summary>On the machine's thread. The default result means that the values are too large.</summary>
+    private BlockRead ReadAll(KeyValueStore store, TransferPermit permit, bool mayTick)
+    {
+        var parts = new KeyValueParts(_entry.WrittenSpan[1..]);
+        (long wallMs, long bytes) = (ExpiryTicker.WallMs, KeyValueTransaction.ValueBytesOf(store, parts, _lengths));
+        bool needsTick = mayTick && store.Deadlines.Count > 0 && store.Deadlines.NextMs <= wallMs;
+        if (needsTick || bytes > ServerLimits.MultiGetBytesMax)
+        {
+            return new() { NeedsTick = needsTick };
+        }
+
+        if (bytes > ServerLimits.KeptBytesMax && !permit.TryAcquire())
+        {
+            return new() { NeedsPermit = true };
+        }
+
+        byte[] reply = ArrayPool<byte>.Shared.Rent(KeyValueTransaction.BufferBytes + (int)bytes);
+        return new() { Reply = reply, Length = KeyValueTransaction.Apply(store, parts, (int)bytes, reply, wallMs) };
+    }
+
     private bool ValuesFit(KeyValueStore store) =>
         KeyValueTransaction.TryRead(_entry.WrittenSpan, out KeyValueParts parts, out int spareBytes)
         && KeyValueTransaction.ValueBytesOf(store, parts, _lengths) <= spareBytes;
 
-    private static bool Admits(RespWriter output, in QueryResult<bool> fits)
+    private bool Admits(RespWriter output, in QueryResult<bool> fits)
     {
         if (!fits.Point.IsGranted)
         {
+            connection.SkipSequence();
             RefusalReply.Write(output, fits.Point.Refusal);
         }
         else if (!fits.Value)
@@ -256,6 +325,8 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
             output.Integer(present);
         }
     }
+
+    private readonly record struct BlockRead(byte[]? Reply, int Length, bool NeedsTick, bool NeedsPermit);
 
     /// <summary>A queued command. Its reply comes either from parts of the entry or from known bytes.</summary>
     private readonly record struct Step(CommandCode Code, int Parts, int KnownBytes);

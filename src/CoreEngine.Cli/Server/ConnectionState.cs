@@ -86,6 +86,13 @@ internal sealed class ConnectionState : IDisposable
             : Session.RepeatAsync(sequence, command.ToArray(), reply);
     }
 
+    /// <summary>A transaction has ended without a proposal, and counts like one.</summary>
+    internal void SkipSequence()
+    {
+        (IsRepeating ? null : Session)?.Skip();
+        _repeated = 0;
+    }
+
     /// <summary>What a client is told of a write whose fate is open. Allocates: they are rare.</summary>
     internal byte[] TextOfUnknown(in Receipt receipt) => Encoding.ASCII.GetBytes(HasSession
         ? $"UNKNOWN the write timed out and takes effect at most once; to resolve it, send SESSION REPEAT "

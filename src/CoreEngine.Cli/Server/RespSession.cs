@@ -283,7 +283,7 @@ internal sealed class RespSession : IDisposable
         {
             await (entry.Kind switch
             {
-                CommandKind.Transaction => _transaction.RunAsync(entry.Code, _replies),
+                CommandKind.Transaction => _transaction.RunAsync(entry.Code, _replies, _permit),
                 CommandKind.Connection =>
                     ConnectionCommands.AnswerAsync(entry.Code, Words(), _server.Group, _connection, _replies),
                 CommandKind.DocumentRead =>

@@ -190,6 +190,19 @@ public sealed class RespServerTests
     }
 
     [Fact]
+    public async Task A_block_without_writes_reads_more_than_an_entrys_reply_and_takes_a_sequence()
+    {
+        await using ServedReplica replica = await ServedReplica.StartAsync();
+        using RespWire wire = replica.Connect();
+        string value = new('x', 200_000);
+        Assert.Equal("+OK", wire.Call("SET", "a", value));
+        _ = wire.Call("SESSION", "OPEN");
+        Assert.Equal(("+OK", "+QUEUED"), (wire.Call("MULTI"), wire.Call("GET", "a")));
+        Assert.Contains(value, wire.Call("EXEC"), StringComparison.Ordinal);
+        Assert.Matches(@":2\D*$", wire.Call("SESSION"));
+    }
+
+    [Fact]
     public async Task A_command_typed_as_a_line_is_taken()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();

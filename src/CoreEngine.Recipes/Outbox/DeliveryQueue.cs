@@ -33,6 +33,9 @@ internal sealed class DeliveryQueue<T>(OutboxOptions options, int batchSizeMax, 
     /// <summary>The failures here since the sink's latest success.</summary>
     internal int Failures { get; set; }
 
+    /// <summary>A late call has succeeded, so until then late calls are taken as queued at the sink.</summary>
+    internal TimeSpan SlowUntil { get; set; }
+
     /// <summary>Calls may hang after a failure, so they leave a quarter of the slots to the other queues.</summary>
     internal bool HasSlot(int allCalls, TimeSpan now) =>
         Calls == 0 || now >= _troubledUntil || allCalls < concurrency - (concurrency / 4);

@@ -27,9 +27,12 @@ internal sealed class DeliverySchedule(
 
     /// <summary>Keys that were healthy when they ran out of effects.</summary>
     private readonly HashSet<string> _remembered = new(StringComparer.Ordinal);
-    private readonly CallSlots _slots = new(concurrency, callsMax);
+    private readonly CallSlots _slots = new(concurrency, callsMax, options.DeliveryTimeout);
     private int _turn;
     private long _successes;
+
+    /// <summary>The sink has asked for no call before this time.</summary>
+    private TimeSpan _heldUntil;
 
     private enum Standing
     {
@@ -69,7 +72,7 @@ internal sealed class DeliverySchedule(
             next = opens < next ? opens : next;
         }
 
-        return next > now ? next : now;
+        return new(long.Max(next.Ticks, long.Max(now.Ticks, _heldUntil.Ticks)));
     }
 
     /// <summary>Looks at a key again after the backlog has changed.</summary>
@@ -123,7 +126,7 @@ internal sealed class DeliverySchedule(
     internal List<StoredEffect> TakeBatch(TimeSpan now)
     {
         WakeDueLanes(now);
-        while (ChooseQueue(now) is { } queue)
+        while (now >= _heldUntil && ChooseQueue(now) is { } queue)
         {
             if (Fill(queue, now) is { Count: > 0 } batch)
             {
@@ -173,7 +176,8 @@ internal sealed class DeliverySchedule(
     private bool CanCall(Standing standing, TimeSpan now)
     {
         DeliveryQueue<Lane> queue = _queues[(int)standing];
-        if (queue.Keys.Count == 0 || queue.Calls >= CallsMaxOf(standing))
+        if (queue.Keys.Count == 0 || queue.Calls >= CallsMaxOf(standing)
+            || (queue.Calls > 0 && now < queue.SlowUntil && _slots.IsSinkBusy()))
         {
             return false;
         }
@@ -186,7 +190,8 @@ internal sealed class DeliverySchedule(
     /// </summary>
     private int CallsMaxOf(Standing standing) => standing switch
     {
-        Standing.Slow or Standing.Failing => concurrency,
+        Standing.Slow => _slots.CountForSlow,
+        Standing.Failing => concurrency,
         Standing.Retrying => 4 * concurrency,
         _ => callsMax,
     };
@@ -237,16 +242,21 @@ internal sealed class DeliverySchedule(
     {
         Lane lane = _lanes[batch[0].Key];
         (DeliveryQueue<Lane> queue, TimeSpan elapsed) = (_queues[(int)lane.Standing], now - lane.Started);
-        _slots.Remove(lane.Started, lane.Standing == Standing.Healthy);
+        _slots.Remove(lane.Started, lane.Standing == Standing.Healthy, result.Status == DeliveryStatus.Applied, now);
         if (result.Status == DeliveryStatus.Applied)
         {
             _successes += batch.Count;
+            queue.SlowUntil = CallSlots.IsLate(elapsed) ? now + options.DeliveryTimeout : queue.SlowUntil;
             queue.Succeed(batch.Count, elapsed);
             Array.ForEach(_queues, static each => each.Failures = 0);
         }
         else
         {
             queue.Fail(batch.Count, elapsed, (1 - result.Discount) / Jitter(), now);
+
+            // A sink that takes batches speaks for all keys, unless it names an effect.
+            bool holdsAll = batchSize > 1 && result.FailedIndex is null && now + result.Hold > _heldUntil;
+            _heldUntil = holdsAll ? now + result.Hold : _heldUntil;
         }
 
         return elapsed;
@@ -272,6 +282,10 @@ internal sealed class DeliverySchedule(
             // An effect that alone meets an outage must be parked, or nobody could discard it.
             bool isUpForOthers = batch.Count == 1 && result.RetryAfter.Ticks <= 0 && lane.Successes < _successes;
             Fail(lane, run[0], result, isOutage && !isUpForOthers, now);
+        }
+        else if (culprit?.Key == lane.Key && result.Hold.Ticks > 0)
+        {
+            Fail(lane, run[0], result with { Status = DeliveryStatus.Unavailable }, isOutage: true, now);
         }
         else
         {

@@ -28,6 +28,12 @@ public sealed record OutboxLimits
     /// command, which leaves space for the other keys. From 1 to 100. The default, 100, sets no limit.</summary>
     public int MaxKeyPercent { get; init; } = 100;
 
+    internal static OutboxLimits Default { get; } = new();
+
+    /// <summary>Replaces <see cref="Default"/> while one key holds half of a full backlog.</summary>
+    internal static OutboxLimits Overflow { get; } =
+        new() { MaxEffects = 2 * Default.MaxEffects, MaxBytes = 2 * Default.MaxBytes, MaxKeyPercent = 25 };
+
     internal bool HasShare => MaxKeyPercent < 100;
 
     private bool IsValid => MaxEffects <= EffectsMax && MaxBytes <= BytesMax && MaxKeyPercent is >= 1 and <= 100

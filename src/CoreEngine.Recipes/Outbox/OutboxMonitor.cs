@@ -82,7 +82,8 @@ internal sealed class OutboxMonitor(IGroup<IOutboxMachine> group, uint replica, 
         {
             yield return $"the outbox is {(usage < 1 ? "nearly full" : "full and refuses commands")}, with "
                 + $"{pending.Count} effects of {pending.Bytes} bytes. Repair the sink, purge the largest keys "
-                + "(OutboxDispatcher.GetLargestKeys, PurgeAsync) or raise OutboxLimits";
+                + "(OutboxDispatcher.GetLargestKeys, PurgeAsync) or raise OutboxLimits. If one key fills it, override "
+                + "KeyOf so that the others continue";
         }
 
         if (pending.ParkedAfter(default).FirstOrDefault() is { } parked)

@@ -140,6 +140,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         OutboxLimits limits = command.Limits!;
         if (MayEmit(command.Value))
         {
+            limits = WithOverflow(limits, command.Value);
             Backlog.CheckCapacity(limits, limits.HeadroomEffects, limits.HeadroomBytes).ThrowIfRefused();
             if (limits.HasShare && KeyOf(command.Value) is { } key)
             {
@@ -165,5 +166,26 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
             (_limits, _emittedBytes) = (null, 0);
             _emitted.Clear();
         }
+    }
+
+    /// <summary>With default limits, lets other keys continue after one has filled the backlog.</summary>
+    /// <remarks>That key's commands must be refused before they run, or change a state that can be rolled back.
+    /// </remarks>
+    private OutboxLimits WithOverflow(OutboxLimits limits, TCommand command)
+    {
+        if (Backlog.CheckCapacity(limits, limits.HeadroomEffects, limits.HeadroomBytes) == OutboxRefusal.None
+            || limits != OutboxLimits.Default || RulesLevel < 2 || !Backlog.Read(static (it, _) => it.HasLargeKey()))
+        {
+            return limits;
+        }
+
+        if (KeyOf(command) is { } key)
+        {
+            Backlog.CheckKey(OutboxLimits.Overflow, key).ThrowIfRefused();
+            return OutboxLimits.Overflow with { MaxKeyPercent = 100 };
+        }
+
+        bool isImmutable = !RuntimeHelpers.IsReferenceOrContainsReferences<TState>() || State is string;
+        return isImmutable ? OutboxLimits.Overflow : limits;
     }
 }

@@ -15,6 +15,7 @@ internal sealed class KeyQueue : LinkedList<StoredEffect>
 /// <summary>The undelivered effects: one queue per key, each sorted by position.</summary>
 internal sealed class PendingEffects
 {
+    private readonly HashSet<KeyQueue> _large = [];
     private readonly Dictionary<string, KeyQueue> _queues = new(StringComparer.Ordinal);
     private readonly Dictionary<EffectPosition, LinkedListNode<StoredEffect>> _nodes = [];
     private readonly SortedSet<EffectPosition> _parked = [];
@@ -71,7 +72,16 @@ internal sealed class PendingEffects
         bool isOldest = queue.First is { } first && effect.Position < first.Value.Position;
         _nodes.Add(effect.Position, isOldest ? queue.AddFirst(effect) : queue.AddLast(effect));
         queue.Bytes += effect.Effect.Bytes;
+        _ = OutboxLimits.Overflow.IsFull(queue) && _large.Add(queue) && HasLargeKey();
         Enter(effect);
+    }
+
+    /// <summary>Whether a key has its share of <see cref="OutboxLimits.Overflow"/>. Forgets those that shrank.
+    /// </summary>
+    internal bool HasLargeKey()
+    {
+        _ = _large.RemoveWhere(static queue => !OutboxLimits.Overflow.IsFull(queue));
+        return _large.Count > 0;
     }
 
     internal void Remove(StoredEffect effect)

@@ -65,6 +65,10 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     /// <summary>Whether this instance has been opened in a group, after which only the engine may change it.</summary>
     protected bool WasOpenedInGroup => _warn is not null;
 
+    /// <summary>For layers whose effect differs between releases of the engine: 0 while a member may run 0.2.0, 1 while
+    /// one may run 0.3.0, and then 2. It is the same on every replica at each entry.</summary>
+    protected int RulesLevel => !Rules.IsStrict ? 0 : Rules.KeepsOldSql ? 1 : 2;
+
     /// <summary>A hash of the indexes of rejected commands. It exposes a replica that rejects what the others apply.
     /// </summary>
     private protected ulong RejectionDigest { get; set; }

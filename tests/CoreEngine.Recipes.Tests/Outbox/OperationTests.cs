@@ -111,6 +111,20 @@ public class OperationTests
     }
 
     [Fact]
+    public async Task With_default_limits_a_key_that_fills_the_backlog_stops_only_its_own_commands()
+    {
+        await using OutboxCluster cluster = await StartAsync();
+        for (int i = 0; i < 100; i++)
+        {
+            Assert.Equal(CommandStatus.Applied, (await cluster.TrySendAsync(new("a", "a", 1000))).Status);
+        }
+
+        Assert.Equal(OutboxRefusal.KeyFull, (await cluster.TrySendAsync(new("a", "more"))).GetOutboxRefusal());
+        Assert.Equal(OutboxRefusal.BacklogFull, (await cluster.TrySendAsync(new("a", "unnamed"))).GetOutboxRefusal());
+        Assert.Equal(101, (await cluster.TrySendAsync(new("b", "b1"))).Reply);
+    }
+
+    [Fact]
     public async Task A_key_at_its_share_is_refused_before_Apply_and_the_others_continue()
     {
         await using OutboxCluster cluster = await StartAsync(3, Shared);

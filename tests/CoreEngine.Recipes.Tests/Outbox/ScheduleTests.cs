@@ -139,6 +139,55 @@ public class ScheduleTests
         Assert.Equal((0, 256), (run.Pending, run.Calls.Max(call => call.Effects)));
     }
 
+    /// <summary>The endpoint serves its queue in order, and also works on requests that have timed out.</summary>
+    [Theory]
+    [InlineData(1, 0.25, 1)]
+    [InlineData(1, 0.25, 20)]
+    [InlineData(4, 0.25, 1)]
+    [InlineData(4, 1, 20)]
+    [InlineData(64, 0.25, 1)]
+    [InlineData(64, 0.25, 20)]
+    [InlineData(64, 1, 1)]
+    public void An_endpoint_is_kept_busy_without_timeouts(int workers, double seconds, int effectsPerKey)
+    {
+        const int Duration = 120;
+        for (ulong seed = 1; seed <= 3; seed++)
+        {
+            (var random, double[] free) = (new Prng(seed), new double[workers]);
+            var run = new ScheduleRun(seed, callsMax: 256) { Sink = _ => Success };
+            run.Sink = _ =>
+            {
+                ref double ends = ref free[Array.IndexOf(free, free.Min())];
+                ends = double.Max(ends, run.Now.TotalSeconds) + (seconds * random.Between(80, 121) / 100);
+                return (DeliveryResult.Applied, ends - run.Now.TotalSeconds);
+            };
+            int capacity = (int)(Duration * workers / seconds);
+            run.Emit(Enumerable.Repeat(Keys("k", 500 + (capacity / effectsPerKey)), effectsPerKey).SelectMany(k => k));
+            int emitted = run.Pending;
+            run.Run(Duration);
+            Assert.DoesNotContain(run.Calls, call => !call.IsApplied);
+            Assert.InRange(emitted - run.Pending, 0.8 * capacity, emitted);
+        }
+    }
+
+    [Theory]
+    [InlineData(null, 100)]
+    [InlineData(0, 1)]
+    public void The_delay_after_a_batch_holds_the_sink_or_the_effect_that_it_names(int? failedIndex, int held)
+    {
+        var run = new ScheduleRun(1, 100, 1) { Sink = _ => Success };
+        run.Emit(Keys("a", 200));
+        run.Run(1);
+        int calls = 0;
+        var later = new DeliveryResult { RetryAfter = TimeSpan.FromSeconds(60), FailedIndex = failedIndex };
+        run.Sink = _ => ++calls == 1 ? (later, 0.005) : Success;
+        run.Emit(Keys("b", 100));
+        run.Run(59);
+        Assert.Equal(held, run.Pending);
+        run.Run(5);
+        Assert.Equal(0, run.Pending);
+    }
+
     [Fact]
     public void A_seed_decides_every_call()
     {

@@ -8,11 +8,8 @@ namespace CoreEngine.Recipes.Storage;
 /// <remarks>Every write adds one, so they are structs in arrays, and only a move sorts them by key.</remarks>
 internal sealed class DecisionTable
 {
-    private readonly Dictionary<RequestId, Slot> _decisions = [];
     private readonly HashSet<RequestId> _unfinished = [];
-
-    /// <summary>The finished decisions, oldest ID first. Removed ones stay until they reach the front.</summary>
-    private readonly PriorityQueue<bool, Age> _evictable = new();
+    private RequestTable<Slot> _decisions = new();
 
     /// <summary>The sorted IDs of the range that a move last asked for. Some may have been removed since.</summary>
     private (KeyRange Range, RequestId[] Ids)? _sorted;
@@ -32,17 +29,16 @@ internal sealed class DecisionTable
     internal ulong Digest { get; private set; }
 
     /// <summary>A copy, in no particular order.</summary>
-    internal IEnumerable<Decision> All => _decisions.ToArray().Select(static pair => pair.Value.ToDecision(pair.Key));
+    internal IEnumerable<Decision> All => _decisions.All.ToArray().Select(static row => row.Value.ToDecision(row.Id));
 
     /// <summary>In no particular order.</summary>
-    internal IEnumerable<Decision> Unfinished => _unfinished.Select(id => _decisions[id].ToDecision(id));
+    internal IEnumerable<Decision> Unfinished => _unfinished.Select(id => Find(id)!);
 
     /// <summary>The time from which the next eviction's age is counted, or null if there is nothing to evict.</summary>
-    internal ulong? Oldest => _evictable.TryPeek(out _, out Age oldest)
-        ? ulong.Max(oldest.Id.Timestamp, FindFinished(oldest.Id)?.Timestamp ?? 0)
-        : null;
+    internal ulong? Oldest =>
+        _decisions.FindOldest() is var (id, slot) ? ulong.Max(id.Timestamp, slot.Timestamp) : null;
 
-    internal Decision? Find(RequestId id) => _decisions.TryGetValue(id, out Slot slot) ? slot.ToDecision(id) : null;
+    internal Decision? Find(RequestId id) => _decisions.Find(id)?.ToDecision(id);
 
     internal void RaiseFloor(ulong timestamp) => Floor = ulong.Max(Floor, timestamp);
 
@@ -53,13 +49,13 @@ internal sealed class DecisionTable
     {
         if (_sorted?.Range.Contains(range) != true)
         {
-            _sorted = (range, [.. _decisions.Keys.Where(id => range.Contains(id.Anchor))]);
+            _sorted = (range, [.. _decisions.All.Select(static row => row.Id).Where(id => range.Contains(id.Anchor))]);
             Array.Sort(_sorted.Value.Ids);
             _removed = 0;
         }
 
         RequestId[] ids = _sorted!.Value.Ids;
-        while (_removed < ids.Length && !_decisions.ContainsKey(ids[_removed]))
+        while (_removed < ids.Length && _decisions.Find(ids[_removed]) is null)
         {
             _removed++;
         }
@@ -86,35 +82,21 @@ internal sealed class DecisionTable
     /// <summary>Evicts the finished decision with the oldest ID if it is old enough or there are too many.</summary>
     internal bool TryEvict(ulong olderThan, int countMax)
     {
-        bool isOver = Count - UnfinishedCount > countMax;
-        while (_evictable.TryPeek(out _, out Age oldest) && (isOver || oldest.Id.Timestamp < olderThan))
+        // Both times count: an ID from a fast clock must not lift the floor above the IDs of correct clocks.
+        if (_decisions.FindOldest() is not var (id, slot)
+            || (Count - UnfinishedCount <= countMax && ulong.Max(id.Timestamp, slot.Timestamp) >= olderThan))
         {
-            // Both times count: an ID from a fast clock must not lift the floor above the IDs of correct clocks.
-            Slot? slot = FindFinished(oldest.Id);
-            if (!isOver && slot?.Timestamp >= olderThan)
-            {
-                return false;
-            }
-
-            _evictable.Dequeue();
-            _evictable.ShrinkIfSparse();
-            if (slot.HasValue)
-            {
-                Remove(oldest.Id);
-                RaiseFloor(oldest.Id.Timestamp);
-                return true;
-            }
+            return false;
         }
 
-        return false;
+        Remove(id);
+        RaiseFloor(id.Timestamp);
+        return true;
     }
-
-    private Slot? FindFinished(RequestId id) =>
-        _decisions.TryGetValue(id, out Slot slot) && !slot.IsUnfinished ? slot : null;
 
     private bool TryAdd(RequestId id, in Slot slot)
     {
-        if (!_decisions.TryAdd(id, slot))
+        if (!_decisions.TryAdd(id, slot, !slot.IsUnfinished))
         {
             return false;
         }
@@ -129,27 +111,27 @@ internal sealed class DecisionTable
         {
             _unfinished.Add(id);
         }
-        else
-        {
-            _evictable.Enqueue(true, new Age(id));
-        }
 
         return true;
     }
 
     private void Remove(RequestId id)
     {
-        _decisions.Remove(id, out Slot slot);
+        Slot slot = _decisions.Find(id)!.Value;
+        _decisions.Remove(id, !slot.IsUnfinished);
         Digest ^= slot.DigestOf(id);
         if (slot.IsUnfinished)
         {
             _unfinished.Remove(id);
         }
 
-        if (Shrinking.IsSparse(Count, _decisions.Capacity))
+        if (_decisions is { IsSparse: true } sparse)
         {
-            _decisions.TrimExcess();
-            _sorted = null;
+            (_decisions, _sorted) = (new(), null);
+            foreach ((RequestId kept, Slot value) in sparse.All)
+            {
+                _ = _decisions.TryAdd(kept, value, !value.IsUnfinished);
+            }
         }
     }
 
@@ -174,14 +156,5 @@ internal sealed class DecisionTable
 
             return (Whole?.Unfinished is { } range ? hash.Add(range) : hash).Value;
         }
-    }
-
-    /// <summary>Orders IDs by timestamp, nonce and anchor.</summary>
-    private readonly record struct Age(RequestId Id) : IComparable<Age>
-    {
-        public int CompareTo(Age other) =>
-            Id.Timestamp != other.Id.Timestamp ? (Id.Timestamp < other.Id.Timestamp ? -1 : 1)
-            : Id.Nonce != other.Id.Nonce ? (Id.Nonce < other.Id.Nonce ? -1 : 1)
-            : Id.Anchor.CompareTo(other.Id.Anchor);
     }
 }

@@ -74,7 +74,10 @@ internal sealed class GroupStore(StoreLimits? limits = null)
         {
             State.AdvanceClock(ulong.Max(stamp, request.Clock));
             result = Counters.Count(
-                Queue.Observe(request, StoreCommands.Execute(State, request, entry, stamp, ownership), stamp));
+                Queue.Observe(
+                WaitQueue.Narrow(request, State),
+                StoreCommands.Execute(State, request, entry, stamp, ownership),
+                stamp));
             State.Collect(stamp, CollectionBudget + (2 * request.Writes.Count));
         }
 

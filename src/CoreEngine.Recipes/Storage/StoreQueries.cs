@@ -18,7 +18,7 @@ internal static class StoreQueries
             StoreOperation.Read => Read(state, request),
             StoreOperation.FindDecision => FindDecision(state, request) ?? new StoreReply(StoreStatus.Undecided),
             StoreOperation.Validate => Validate(state, request),
-            StoreOperation.FindTurn => queue.FindTurn(request),
+            StoreOperation.FindTurn => queue.FindTurn(WaitQueue.Narrow(request, state)),
             _ => FindAbandoned(state, request),
         };
 

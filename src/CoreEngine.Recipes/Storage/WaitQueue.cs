@@ -19,8 +19,11 @@ internal sealed class WaitQueue
     private const ulong Writes = 2;
     private const int PlaceClaimsMax = 64;
 
-    /// <summary>More reads or writes than this are claimed as the one range that covers them.</summary>
+    /// <summary>Of more reads or writes than this, only the contended ones are claimed.</summary>
     private const int ExactClaimsMax = 16;
+
+    /// <summary>More reads or writes than this travel as the one range that covers them.</summary>
+    private const int SentClaimsMax = 1024;
 
     /// <summary>Ordered by ticket.</summary>
     private readonly List<Claim> _claims = [];
@@ -44,9 +47,27 @@ internal sealed class WaitQueue
             .. Claims([.. writes.Select(static write => KeyRange.Of(write.Key))], hasIntents ? Reads | Writes : Writes),
         ];
 
-        static IEnumerable<RangeCheck> Claims(KeyRange[] ranges, ulong access) => ranges.Length > ExactClaimsMax
+        static IEnumerable<RangeCheck> Claims(KeyRange[] ranges, ulong access) => ranges.Length > SentClaimsMax
             ? [new RangeCheck(ranges.Aggregate(static (a, b) => a.Cover(b)), access)]
             : ranges.Select(range => new RangeCheck(range, access));
+    }
+
+    /// <summary>Reduces a waiter's many claims to the keys that are locked, or have changed since it began. If those
+    /// are many too, it could not finish without the whole range.</summary>
+    internal static StoreRequest Narrow(StoreRequest request, StoreState state)
+    {
+        bool isWaiter = request.Operation is StoreOperation.Advance or StoreOperation.FindTurn;
+        return isWaiter && request.Checks.Count > ExactClaimsMax
+            ? request with { Checks = [.. request.Checks.GroupBy(static claim => claim.Since).SelectMany(Reduce)] }
+            : request;
+
+        IEnumerable<RangeCheck> Reduce(IGrouping<ulong, RangeCheck> claims) =>
+            claims.Count() <= ExactClaimsMax ? claims
+            : claims.Where(IsContended).Take(ExactClaimsMax + 1).ToArray() is { Length: <= ExactClaimsMax } few ? few
+            : [new(claims.Select(static it => it.Range).Aggregate(static (a, b) => a.Cover(b)), claims.Key)];
+
+        bool IsContended(RangeCheck claim) => state.Locks.In(claim.Range).Any()
+            || state.Versions.Validate(new(claim.Range, request.Owner.Id.Timestamp)) == StoreStatus.Conflict;
     }
 
     /// <summary>Follows a command that has been executed, and adds to its reply what its caller should know.</summary>

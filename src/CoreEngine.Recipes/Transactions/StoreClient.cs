@@ -223,17 +223,31 @@ internal sealed class StoreClient
             if (await call.BroadcastAsync(unpin with { Limit = (int)duration.TotalMilliseconds }).ConfigureAwait(false)
                 is { } refusal)
             {
-                await call.BroadcastAsync(unpin).ConfigureAwait(false);
+                await call.TryWaitAsync(UnpinAsync(unpin)).ConfigureAwait(false);
                 throw new StoreException(refusal.Code == StoreRefusalCode.Busy ? Refusals.TooManyPins : refusal);
             }
         }
         catch (OperationCanceledException)
         {
-            await Resolver.Detach(NewCall(CancellationToken.None).BroadcastAsync(unpin).AsTask()).ConfigureAwait(false);
+            await Resolver.Detach(UnpinAsync(unpin)).ConfigureAwait(false);
             throw;
         }
 
         return new StoreSnapshot(this, unpin.Timestamp, unpin, isOfNow: timestamp is null);
+    }
+
+    /// <summary>Asks all groups at once, so that one that is down does not leave the pin in the others.</summary>
+    internal Task UnpinAsync(StoreRequest unpin)
+    {
+        List<Task> calls = [];
+        for (KeyRange? rest = unpin.Range; rest is { } range;)
+        {
+            (_, KeyRange part) = _router.FirstPart(range);
+            calls.Add(NewCall(CancellationToken.None).BroadcastAsync(unpin with { Range = part }).AsTask());
+            rest = range.After(part);
+        }
+
+        return Task.WhenAll(calls);
     }
 
     /// <summary>Sweeps the store periodically until the token is cancelled.</summary>

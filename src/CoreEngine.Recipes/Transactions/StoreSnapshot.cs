@@ -85,7 +85,7 @@ public sealed class StoreSnapshot : IAsyncDisposable
     {
         if (Interlocked.Exchange(ref _unpin, null) is { } unpin)
         {
-            await _client.NewCall(CancellationToken.None).BroadcastAsync(unpin).ConfigureAwait(false);
+            await _client.UnpinAsync(unpin).ConfigureAwait(false);
         }
     }
 

@@ -11,6 +11,9 @@ internal struct SnapshotSchedule
     /// <summary>Pauses do not overlap if they are shorter than this, less the difference between the clocks.</summary>
     internal const long SlotNs = 4_000_000_000;
 
+    /// <summary>A snapshot of this size costs little more than its fsyncs.</summary>
+    private const long SmallStateBytes = 4 * 1024 * 1024;
+
     /// <summary>The bytes of the applied entries that no snapshot covers.</summary>
     private long _bytes;
 
@@ -35,7 +38,11 @@ internal struct SnapshotSchedule
     internal bool IsDue(GroupContext group, bool isStaggered)
     {
         SnapshotOptions options = group.Options.Snapshots;
-        bool isLarge = options.LogBytes > 0 && _bytes >= options.LogBytes;
+
+        // Writing a large state again for less log than its size would multiply the bytes that reach the disk.
+        long lastBytes = _bytes < options.LogBytes ? 0 : group.Shard.Snapshots.Newest(group.Id)?.Manifest.RawBytes ?? 0;
+        long dueBytes = long.Max(options.LogBytes, lastBytes > SmallStateBytes ? lastBytes : 0);
+        bool isLarge = options.LogBytes > 0 && _bytes >= dueBytes;
         bool isTriggered = isLarge || group.Shard.Now >= DeadlineFor(options);
         if (!isTriggered || !isStaggered)
         {
@@ -43,7 +50,7 @@ internal struct SnapshotSchedule
         }
 
         AwaitSlot(group);
-        return group.Shard.Now >= _slotAtNs || (isLarge && _bytes >= options.LogBytes * (1 + SlackOf(group)));
+        return group.Shard.Now >= _slotAtNs || (isLarge && _bytes >= dueBytes * (1 + SlackOf(group)));
     }
 
     /// <summary>Makes a snapshot due in this member's next slot, unless one is scheduled already.</summary>

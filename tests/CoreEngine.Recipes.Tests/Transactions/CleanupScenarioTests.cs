@@ -2,6 +2,7 @@ using System;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
 using CoreEngine.Recipes.Tests.Sharding;
@@ -146,6 +147,17 @@ public sealed class CleanupScenarioTests
         Assert.True(commit.IsCanceled || (await commit).IsCommitted);
         await bank.AssertSettledAsync((await user.Store.ResolveAsync(transaction.Id)).IsCommitted ? 1 : 0);
         return wasReached();
+    });
+
+    [Fact]
+    public void A_pin_is_removed_beyond_a_group_that_is_down() => Run(async bank =>
+    {
+        StoreClient store = (await bank.NewUserAsync()).Store;
+        StoreSnapshot pinned = await store.PinSnapshotAsync(TimeSpan.FromHours(1));
+        Assert.NotSame(bank.GroupOf(""), bank.GroupOf("z"));
+        bank.GroupOf("").Refuses = RefusalCode.NoLeader;
+        await pinned.DisposeAsync();
+        Assert.Empty(bank.GroupOf("z").Data.Store.State.Pins);
     });
 
     [Fact]

@@ -44,6 +44,22 @@ public sealed class StarvationTests(ITestOutputHelper output)
     });
 
     [Fact]
+    public void A_waiter_with_many_reads_claims_only_those_that_changed()
+    {
+        var state = new StoreState(StoreLimits.Default);
+        state.Versions.Append("k7", new(20, [1]));
+        state.Versions.Append("k8", new(5, [1]));
+        RangeCheck[] reads = [.. Enumerable.Range(0, 20).Select(static i => new RangeCheck(KeyRange.Of($"k{i}"), 0))];
+        var take = new StoreRequest(StoreOperation.Advance)
+        {
+            Owner = new(new(default, 10, 1), 0),
+            Checks = WaitQueue.ClaimsOf(reads, [new("sum", null)]),
+        };
+        Assert.Equal(
+            [KeyRange.Of("k7"), KeyRange.Of("sum")], WaitQueue.Narrow(take, state).Checks.Select(it => it.Range));
+    }
+
+    [Fact]
     public void Queued_transfers_commit_once_through_faults_and_splits() => Run(async bank =>
     {
         FakeUser[] users = [await bank.NewUserAsync(), await bank.NewUserAsync()];

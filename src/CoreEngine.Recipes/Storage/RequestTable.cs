@@ -1,0 +1,173 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Runtime.InteropServices;
+
+namespace CoreEngine.Recipes.Storage;
+
+/// <summary>A map from request IDs that also finds its oldest evictable one.</summary>
+/// <remarks>Every write adds a row. Rows are in pages, and the index and the order hold their numbers, which takes half
+/// the memory of a dictionary and a heap. Row 0 means none.</remarks>
+internal sealed class RequestTable<T> : IComparer<int>
+    where T : struct
+{
+    private const int PageRows = 8192;
+    private const int FirstRows = 16;
+
+    /// <summary>Beyond this many new rows, as after a restore, sorting all is cheaper than inserting each.</summary>
+    private const int InsertedRowsMax = 4096;
+
+    private readonly List<(RequestId Id, T Value)[]> _pages = [new (RequestId, T)[FirstRows]];
+
+    /// <summary>By row, the next one of its bucket or of the free list.</summary>
+    private readonly List<int> _next = [0];
+
+    /// <summary>The evictable rows. From <see cref="_first"/> to <see cref="_sortedEnd"/> they are ordered by age.
+    /// Removed ones stay until they reach the front.</summary>
+    private readonly List<int> _order = [];
+    private int[] _buckets = new int[FirstRows];
+    private int _free;
+    private int _first;
+    private int _sortedEnd;
+
+    internal int Count { get; private set; }
+
+    internal bool IsSparse => Shrinking.IsSparse(Count, _next.Count);
+
+    /// <summary>In no particular order.</summary>
+    internal IEnumerable<(RequestId Id, T Value)> All
+    {
+        get
+        {
+            foreach (int head in _buckets)
+            {
+                for (int row = head; row != 0; row = _next[row])
+                {
+                    yield return At(row);
+                }
+            }
+        }
+    }
+
+    public int Compare(int x, int y) => At(x).Id.IsOlderThan(At(y).Id) ? -1 : At(x).Id == At(y).Id ? 0 : 1;
+
+    internal T? Find(RequestId id) => LinkTo(id) is var row and not 0 ? At(row).Value : null;
+
+    internal bool TryAdd(RequestId id, in T value, bool isEvictable)
+    {
+        if (LinkTo(id) != 0)
+        {
+            return false;
+        }
+
+        int row = Allocate();
+        At(row) = (id, value);
+        Link(row);
+        Count++;
+        if (isEvictable)
+        {
+            _order.Add(row);
+        }
+
+        return true;
+    }
+
+    internal void Remove(RequestId id, bool isEvictable)
+    {
+        ref int link = ref LinkTo(id);
+        int row = link;
+        (link, Count) = (_next[row], Count - 1);
+        if (!isEvictable)
+        {
+            Free(row);
+        }
+    }
+
+    /// <summary>Returns the evictable row with the oldest ID, or null.</summary>
+    internal (RequestId Id, T Value)? FindOldest()
+    {
+        Sort();
+        while (_first < _order.Count && LinkTo(At(_order[_first]).Id) != _order[_first])
+        {
+            Free(_order[_first++]);
+        }
+
+        if (_first > _order.Count / 2)
+        {
+            _order.RemoveRange(0, _first);
+            (_first, _sortedEnd) = (0, _order.Count);
+        }
+
+        return _first < _order.Count ? At(_order[_first]) : null;
+    }
+
+    private ref (RequestId Id, T Value) At(int row) => ref _pages[row / PageRows][row % PageRows];
+
+    private ref int BucketOf(RequestId id) => ref _buckets[id.GetHashCode() & (_buckets.Length - 1)];
+
+    /// <summary>The place that holds an ID's row number, or 0 if it has none.</summary>
+    private ref int LinkTo(RequestId id)
+    {
+        ref int link = ref BucketOf(id);
+        while (link != 0 && !(At(link).Id.Nonce == id.Nonce && At(link).Id == id))
+        {
+            link = ref CollectionsMarshal.AsSpan(_next)[link];
+        }
+
+        return ref link;
+    }
+
+    private void Link(int row) => (_next[row], BucketOf(At(row).Id)) = (BucketOf(At(row).Id), row);
+
+    private void Free(int row) => (At(row), _next[row], _free) = (default, _free, row);
+
+    private int Allocate()
+    {
+        if (Count == _buckets.Length)
+        {
+            int[] rows = [.. All.Select(row => LinkTo(row.Id))];
+            _buckets = new int[2 * Count];
+            Array.ForEach(rows, Link);
+        }
+
+        if (_free is var free and not 0)
+        {
+            _free = _next[free];
+            return free;
+        }
+
+        _next.Add(0);
+        if (_next.Count > _pages.Count * PageRows)
+        {
+            _pages.Add(new (RequestId, T)[PageRows]);
+        }
+        else if (_pages is [var first] && _next.Count > first.Length)
+        {
+            Array.Resize(ref first, 2 * first.Length);
+            _pages[0] = first;
+        }
+
+        return _next.Count - 1;
+    }
+
+    /// <summary>New IDs are among the youngest, so each is inserted near the end.</summary>
+    private void Sort()
+    {
+        if (_order.Count - _sortedEnd > InsertedRowsMax)
+        {
+            _order.Sort(_first, _order.Count - _first, this);
+            _sortedEnd = _order.Count;
+        }
+
+        for (Span<int> order = CollectionsMarshal.AsSpan(_order); _sortedEnd < order.Length; _sortedEnd++)
+        {
+            int row = order[_sortedEnd];
+            int near = int.Max(_first, _sortedEnd - 1024);
+            near = Compare(order[near], row) < 0 ? near : _first;
+            int at = _order.BinarySearch(near, _sortedEnd - near, row, this);
+            at = at < 0 ? ~at : at;
+            order[at.._sortedEnd].CopyTo(order[(at + 1)..]);
+            order[at] = row;
+        }
+    }
+}

@@ -27,7 +27,7 @@ internal static partial class HostingLog
     internal static partial void RestoreSkipped(this ILogger logger, string backup, string directory);
 
     [LoggerMessage(5005, LogLevel.Warning, "Replica {Replica} starts no new cluster, because a running one has it as a "
-        + "member with an earlier data directory. Add the members to Peers, and run 'coreengine admin replace' at one.")]
+        + "member with an earlier data directory. Add the members to Peers, and run 'coreengine admin replace'.")]
     internal static partial void JoinsInstead(this ILogger logger, uint replica);
 
     [LoggerMessage(5010, LogLevel.Warning, "{Endpoint} observed a result after its response had started, so the "

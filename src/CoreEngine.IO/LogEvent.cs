@@ -37,6 +37,8 @@ internal enum LogEvent
     QuorumBlocked = 2023,
     AwaitingSnapshot = 2024,
     OptionIgnored = 2025,
+    SignaturesInvalid = 2026,
+    SegmentsTooSmall = 2027,
     ValidatorsDisagree = 2030,
     PeerDisconnected = 2100,
     PeerUnreachable = 2101,

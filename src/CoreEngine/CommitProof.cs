@@ -9,6 +9,8 @@ using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Typed;
+using CoreEngine.Typed.Json;
 
 namespace CoreEngine;
 
@@ -108,7 +110,9 @@ public sealed class CommitProof
         [NotNullWhen(true)] out VerifiedCommit? commit,
         [NotNullWhen(false)] out string? error) =>
         TryVerifyReply(
-            keys, cluster, group, Serialize(command, commands), Serialize(reply, replies), out commit, out error);
+            keys, cluster, group, Serialize(command, commands), Serialize(reply, replies), out commit, out error)
+        || (SerializeSorted(reply, replies) is [_, ..] sorted
+            && TryVerifyReply(keys, cluster, group, Serialize(command, commands), sorted, out commit, out error));
 
     /// <summary>Verifies that the proof covers this command and its outcome, <b>which may be a refusal or a
     /// rejection</b>. Read it from <see cref="VerifiedCommit.Outcome"/>.</summary>
@@ -145,6 +149,21 @@ public sealed class CommitProof
         var bytes = new ArrayBufferWriter<byte>();
         serializer.Serialize(value, bytes);
         return bytes.WrittenSpan;
+    }
+
+    /// <summary>A JSON reply as a group with keys writes it; empty if no group could have.</summary>
+    private static ReadOnlySpan<byte> SerializeSorted<T>(T reply, ISerializer<T> replies)
+    {
+        try
+        {
+            return replies is IJsonFormat<T> json
+                ? Serialize(reply, json.ForReplies(static () => new() { IsStrict = true, SortsReplies = true }))
+                : default;
+        }
+        catch (UnserializableException)
+        {
+            return default;
+        }
     }
 
     private bool TryVerifySignatures(

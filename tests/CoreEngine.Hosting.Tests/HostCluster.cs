@@ -75,10 +75,11 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
         {
             using var key = Crypto.SigningKey.Generate();
             await File.AppendAllTextAsync(keys.Members, await File.ReadAllTextAsync(keys.Add((uint)replica, key)));
-            Engine.Format(DirectoryOf(replica), new Model.ClusterId(4, 4), (uint)replica, 1 << 20);
+            Engine.Format(DirectoryOf(replica), new Model.ClusterId(4, 4), (uint)replica, 16 << 20);
         }
 
         Settings["Cluster"] = Settings["FormatIfEmpty"] = null;
+        Settings["SegmentBytes"] = $"{16 << 20}";
         UseHotStuff(group);
     }
 

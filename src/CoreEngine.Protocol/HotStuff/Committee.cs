@@ -9,6 +9,11 @@ namespace CoreEngine.Protocol.HotStuff;
 /// <param name="signer">Its key in the ring; null to verify only.</param>
 internal sealed class Committee(KeyRing ring, uint replica = 0, ISigner? signer = null)
 {
+    private const int SignaturesPerCheck = 64;
+
+    /// <summary>The last of its own signatures that this replica checked was invalid.</summary>
+    internal bool HasBadSigner { get; private set; }
+
     internal KeyRing Ring { get; } = ring;
 
     /// <summary>This replica's member index, or -1.</summary>
@@ -33,6 +38,11 @@ internal sealed class Committee(KeyRing ring, uint replica = 0, ISigner? signer 
         statement.Write(payload);
         Signatures++;
         Ring.Sign(signer, domain, payload, signature);
+        if (HasBadSigner || Signatures % SignaturesPerCheck == 1)
+        {
+            HasBadSigner = !Ring.Verify(Self, domain, payload, signature);
+        }
+
         return new SignedStatement(statement, signature);
     }
 

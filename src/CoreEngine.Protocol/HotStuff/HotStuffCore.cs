@@ -82,6 +82,8 @@ internal sealed class HotStuffCore
     /// <summary>The number of batches submitted here and not yet delivered.</summary>
     internal int OpenBatches => _state.Committee.Self < 0 ? 0 : _pool[_state.Committee.Self].Count;
 
+    internal bool HasBadSigner => _state.Committee.HasBadSigner;
+
     private bool IsActive => IsVoting && !_state.HasEnded;
 
     internal long Dropped(DropReason reason) => _dropped[(int)reason];

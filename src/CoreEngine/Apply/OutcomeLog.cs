@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
@@ -76,11 +77,20 @@ internal sealed class OutcomeLog(GroupContext group, SessionStage sessions)
         : _newer.TryFind(index, out ReadOnlySpan<byte> outcome) || _older.TryFind(index, out outcome) ? outcome
         : Plain;
 
+    /// <summary>Returns the newest known retry of a command, or null.</summary>
+    internal LineCoordinate? FindRepeat(LineCoordinate original)
+    {
+        var repeat = _older.Repeats.Concat(_newer.Repeats)
+            .LastOrDefault(it => it.Original == (original.LeaderEpoch, original.Index));
+        return repeat.Index == 0 ? null : original with { LeaderEpoch = repeat.Term, Index = repeat.Index };
+    }
+
     private void AddSuppressed(ulong index, in SessionResult result)
     {
         if (result.Decision.Verdict == SessionVerdict.Repeat)
         {
             AddReply(index, result.Decision.Index, sessions.ReplyOf(index), result.IsReplyEvicted);
+            _newer.Repeats.Add(((result.Decision.Term, result.Decision.Index), result.Entry.Term, index));
         }
         else if (result.Entry.Identity.Kind != EntryFlags.SessionControl)
         {
@@ -133,12 +143,16 @@ internal sealed class OutcomeLog(GroupContext group, SessionStage sessions)
 
         internal ByteBuffer Bytes { get; } = new();
 
-        internal int Size => Bytes.Length + (Indexes.Count * (sizeof(ulong) + sizeof(int)));
+        internal List<((ulong Term, ulong Index) Original, ulong Term, ulong Index)> Repeats { get; } = [];
+
+        internal int Size =>
+            Bytes.Length + (Indexes.Count * (sizeof(ulong) + sizeof(int))) + (Repeats.Count * 4 * sizeof(ulong));
 
         internal void Clear()
         {
             Indexes.Clear();
             Starts.Clear();
+            Repeats.Clear();
             Bytes.Clear();
         }
 

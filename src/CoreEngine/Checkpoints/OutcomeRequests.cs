@@ -70,7 +70,7 @@ internal sealed class OutcomeRequests(
         _ = _collecting.RemoveAll(static request => !request.IsCollecting);
         foreach (Request request in _waiting)
         {
-            if (Advance(request) is { } result)
+            if (Advance(request) is { } result && (result.Proof is not null || !TryProveRepeat(request)))
             {
                 request.Done.SetResult(result);
             }
@@ -100,6 +100,20 @@ internal sealed class OutcomeRequests(
         var commit = new TaskCompletionSource<ProofResult>();
         proofs.Add(coordinate, commit, requiresExecution: false);
         return commit.Task;
+    }
+
+    /// <summary>A retry's receipt names the first entry, whose outcome may be forgotten. The retry has it too.
+    /// </summary>
+    private bool TryProveRepeat(Request request)
+    {
+        if (group.Shard.Now >= request.DeadlineNs || log.FindRepeat(request.Coordinate) is not { } repeat)
+        {
+            return false;
+        }
+
+        (request.Coordinate, request.Tally, request.Commit) = (repeat, null, Prove(repeat));
+        group.Shard.TurnAgain = true;
+        return true;
     }
 
     /// <returns>Null while the request has to wait.</returns>
@@ -197,7 +211,7 @@ internal sealed class OutcomeRequests(
 
     private sealed class Request(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done, long deadlineNs)
     {
-        internal LineCoordinate Coordinate => coordinate;
+        internal LineCoordinate Coordinate { get; set; } = coordinate;
 
         internal TaskCompletionSource<ProofResult> Done => done;
 

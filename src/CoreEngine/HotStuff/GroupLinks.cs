@@ -251,6 +251,9 @@ internal sealed class PeerReport(ShardContext shard, uint replica)
 {
     internal uint Replica => replica;
 
+    /// <summary>The last of its votes, timeouts and blocks that was checked here had an invalid signature.</summary>
+    internal bool HasBadSignature { get; set; }
+
     internal PeerDelivery Delivery { get; } = new(shard, replica);
 
     /// <summary>It accepts a status with a delivery report. A replica of 0.3.0 does not.</summary>

@@ -43,7 +43,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         Consensus = new Consensus(loop.Shard, group, recovered.Votes, this, _dropped);
         CatchUp = new CatchUp(loop.Shard, group.Context, Links, Consensus, Ledger);
         SyncServer = new SyncServer(loop.Shard, group, Links);
-        Health = new MemberHealth(group.Context, Links, Evidence);
+        Health = new MemberHealth(group.Context, Links, Evidence, () => Consensus!.Core.HasBadSigner);
         Probe = new LeaderProbe(group.Context, Links, Consensus, Batches);
         _sessions = new IdleSessions(loop.Shard, group);
         _rejected = new RejectedCommands(loop.Shard, group, Links, Batches, Consensus);
@@ -136,6 +136,11 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             DropReason reason = Dispatch(peer, header, body);
             Links.Track(peer, header, body.Length, reason);
             Count(reason);
+            if (reason is DropReason.Forged or DropReason.None && (MessageType)header.Type
+                is MessageType.HotStuffVote or MessageType.HotStuffTimeout or MessageType.HotStuffProposal)
+            {
+                peer.HasBadSignature = reason == DropReason.Forged;
+            }
         }
         catch (Exception error)
         {
@@ -333,7 +338,9 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
 
     /// <summary>The group's state may be inconsistent, but the shard's other groups are not affected.</summary>
     private void Fail(string when, Exception error) => _group.Fail(new EngineFault(
-        $"an internal error occurred {when}: {error.Message}; restart this replica and report the error", error));
+        $"an error occurred {when}: {error.Message}; repair your ISigner if it threw, or else report the error, and "
+        + "restart this replica",
+        error));
 
     private long Dropped(DropReason reason) => _dropped[(int)reason];
 

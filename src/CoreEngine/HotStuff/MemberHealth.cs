@@ -11,7 +11,7 @@ namespace CoreEngine.HotStuff;
 
 /// <summary>Finds the members that cannot help to commit, and reports them as the group's problems.</summary>
 /// <remarks>It decides nothing. A member reports only on itself, so a liar can discredit only itself.</remarks>
-internal sealed class MemberHealth(GroupContext group, GroupLinks links, EvidenceStore evidence)
+internal sealed class MemberHealth(GroupContext group, GroupLinks links, EvidenceStore evidence, Func<bool> signsBadly)
 {
     private readonly ShardContext _shard = group.Shard;
     private readonly long _skewNs = ShardContext.Nanoseconds(group.Options.Byzantine!.MaxClockSkew);
@@ -26,6 +26,7 @@ internal sealed class MemberHealth(GroupContext group, GroupLinks links, Evidenc
         Unreachable,
         NotVoting,
         WrongClock,
+        BadSignatures,
     }
 
     /// <summary>Any thread. See <see cref="HotStuffStatus.RemainingFaults"/>.</summary>
@@ -61,6 +62,7 @@ internal sealed class MemberHealth(GroupContext group, GroupLinks links, Evidenc
         if (hasChanged)
         {
             Report(ring);
+            CheckSegments(ring);
         }
     }
 
@@ -83,6 +85,7 @@ internal sealed class MemberHealth(GroupContext group, GroupLinks links, Evidenc
     private Condition ConditionOf(KeyRing ring, uint replica) =>
         replica != _shard.Replica && !(links.Find(replica)?.ValidUntilNs > _shard.Now) ? Condition.Unreachable
         : !links.IsUpAndVoting(replica) ? Condition.NotVoting
+        : (replica == _shard.Replica ? signsBadly() : links.Find(replica)!.HasBadSignature) ? Condition.BadSignatures
         : ClockErrorOf(ring, replica) is not null ? Condition.WrongClock
         : Condition.Working;
 
@@ -115,10 +118,12 @@ internal sealed class MemberHealth(GroupContext group, GroupLinks links, Evidenc
         string[] clocks = [.. Having(Condition.WrongClock).Select(replica => DescribeClock(ring, replica))];
         string[] idle = [.. Having(Condition.NotVoting).Select(static replica => $"replica {replica} does not vote")];
         string[] down = [.. Having(Condition.Unreachable).Select(static id => $"replica {id} is unreachable")];
+        string[] forged = [.. Having(Condition.BadSignatures).Select(static id => $"replica {id}'s signatures fail")];
         string tolerance = RemainingFaults < 0
             ? "The group has more faults than it tolerates"
             : $"Further faults tolerated: {RemainingFaults}";
         Set(LogEvent.ClockSkewed, clocks, $"Synchronize the clocks to within MaxClockSkew. {tolerance}");
+        Set(LogEvent.SignaturesInvalid, forged, $"Repair its ISigner, or replace the member. {tolerance}");
         Set(
             LogEvent.MemberNotVoting,
             idle,
@@ -129,11 +134,22 @@ internal sealed class MemberHealth(GroupContext group, GroupLinks links, Evidenc
         bool isBlocked = _working < ring.Quorum && ring.Count - down.Length >= ring.Quorum;
         Set(
             LogEvent.QuorumBlocked,
-            isBlocked ? [.. clocks, .. idle, .. down] : [],
+            isBlocked ? [.. clocks, .. idle, .. forged, .. down] : [],
             $"The group needs {ring.Quorum} working members to commit, and has {_working}; repair the others");
 
         IEnumerable<uint> Having(Condition condition) =>
             ring.Members.Where((_, i) => _members[i].Reported == condition).Select(static key => key.Replica);
+    }
+
+    /// <summary>On a full disk, the members' batches in flight must fit into the log's reserve.</summary>
+    private void CheckSegments(KeyRing ring)
+    {
+        (long mebibytes, int needed) = (_shard.Log.SegmentBytes >> 20, int.Max(16, 3 * ring.Count));
+        bool isOnDisk = _shard is { Roster: not null, Options.Memory: null };
+        Set(
+            LogEvent.SegmentsTooSmall,
+            isOnDisk && mebibytes < needed ? [$"segments of {mebibytes} MiB may not recover from full disks"] : [],
+            $"Replace this replica with one whose SegmentBytes is at least {needed} MiB");
     }
 
     private string DescribeClock(KeyRing ring, uint replica) => ClockErrorOf(ring, replica) is { } errorNs

@@ -409,6 +409,7 @@ internal sealed class GroupReleases : IReleaseStage
         _machine.Rules = new ApplyRules(_ledger.IsStrict, _ledger.Version, _ledger.IsSorted)
         {
             KeepsOldSql = _ledger.MayHaveOldEngine,
+            SortsReplies = !_ledger.MayHaveOldEngine && _group.Options.Keys is not null,
         };
         _applier.Sessions.IsStrict = _ledger.IsStrict;
         _applier.Sessions.RepliesKeptAfter = _ledger.RepliesKeptAfter;

@@ -9,6 +9,9 @@ internal readonly record struct ApplyRules(bool IsStrict, int Version, bool Need
 {
     /// <summary>A member runs 0.3.0, so SQL must have the effect that it has there.</summary>
     internal bool KeepsOldSql { get; init; }
+
+    /// <summary>Replies can be proven, so equal dictionaries and sets must have equal bytes.</summary>
+    internal bool SortsReplies { get; init; }
 }
 
 /// <summary>A log entry that raises the group's application version to the one in its context.</summary>

@@ -18,7 +18,7 @@ internal interface IJsonFormat<T> : ICommandFormat<T>
     /// <summary>The contract of the part that is JSON.</summary>
     JsonTypeInfo Type { get; }
 
-    ISerializer<T> ForReplies(Func<bool> isStrict);
+    ISerializer<T> ForReplies(Func<ApplyRules> rules);
 
     /// <summary>Returns this format with other functions for the part that is JSON.</summary>
     ISerializer<T> With(Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read);
@@ -49,8 +49,8 @@ internal sealed class JsonFormat<T> : IJsonFormat<T>
     public ISerializer<T> Strict(CommandReaders readers) =>
         new StrictCommands<T>(JsonContract.For(_type, JsonUse.Command), readers);
 
-    public ISerializer<T> ForReplies(Func<bool> isStrict) =>
-        new WholeReplies<T>(JsonContract.For(_type, JsonUse.Reply), isStrict);
+    public ISerializer<T> ForReplies(Func<ApplyRules> rules) =>
+        new WholeReplies<T>(JsonContract.For(_type, JsonUse.Reply), rules);
 
     public ISerializer<T> With(Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read) =>
         new Functions(write, read);

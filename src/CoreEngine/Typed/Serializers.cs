@@ -40,7 +40,7 @@ public static class Serializers
 
         public ISerializer<TOuter> Strict(CommandReaders readers) => wrap(inner.Strict(readers));
 
-        public ISerializer<TOuter> ForReplies(Func<bool> isStrict) => wrap(inner.ForReplies(isStrict));
+        public ISerializer<TOuter> ForReplies(Func<ApplyRules> rules) => wrap(inner.ForReplies(rules));
 
         public ISerializer<TOuter> With(
             Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read) =>

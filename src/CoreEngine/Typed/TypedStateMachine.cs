@@ -22,7 +22,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         ArgumentNullException.ThrowIfNull(commands);
         ArgumentNullException.ThrowIfNull(replies);
         CommandSerializer = commands;
-        ReplySerializer = (replies as IJsonFormat<TReply>)?.ForReplies(() => Rules.IsStrict) ?? replies;
+        ReplySerializer = (replies as IJsonFormat<TReply>)?.ForReplies(() => Rules) ?? replies;
     }
 
     /// <summary>The group's application version at the applied index. Use it in queries.</summary>

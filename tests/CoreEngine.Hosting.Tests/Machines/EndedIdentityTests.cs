@@ -79,7 +79,7 @@ public sealed class EndedIdentityTests
         await cluster.StopAsync([1, 2, 3, 4], losesDisks: true);
         for (int id = 1; id <= 4; id++)
         {
-            Engine.Format(cluster.DirectoryOf(id), new ClusterId(4, 4), (uint)id, 1 << 20);
+            Engine.Format(cluster.DirectoryOf(id), new ClusterId(4, 4), (uint)id, 16 << 20);
         }
 
         await cluster.StartAllAsync();

@@ -116,12 +116,13 @@ public sealed partial class JsonCommandTests
     [Fact]
     public void A_reply_is_read_whole_and_may_have_unknown_members()
     {
-        Basket read = Format<Basket>().ForReplies(() => true).Deserialize("""{"lines":["a"],"paid":3,"new":1}"""u8);
+        Basket read = Format<Basket>().ForReplies(() => new(true, 0, false))
+            .Deserialize("""{"lines":["a"],"paid":3,"new":1}"""u8);
 
         Assert.Equal(("a", 3), (read.Lines.Single(), read.Paid));
-        Assert.Equal("""{"price":1}""", Write(Format<Sale>().ForReplies(() => false), new Special(1, 2)));
+        Assert.Equal("""{"price":1}""", Write(Format<Sale>().ForReplies(() => default), new Special(1, 2)));
         _ = Assert.Throws<UnserializableException>(
-            () => Write(Format<Sale>().ForReplies(() => true), new Special(1, 2)));
+            () => Write(Format<Sale>().ForReplies(() => new(true, 0, false)), new Special(1, 2)));
     }
 
     [Fact]

@@ -136,14 +136,16 @@ public sealed partial class JsonLossTests
 
     private static async Task<T[]> CopiesAsync<T>(T value) =>
     [
-        Copy(Format<T>().Strict(CommandReaders.Any), value), Copy(Format<T>().ForReplies(() => true), value),
+        Copy(Format<T>().Strict(CommandReaders.Any), value),
+        Copy(Format<T>().ForReplies(() => new(true, 0, false)), value),
         await RestoreAsync(value),
     ];
 
     private static async Task AssertRefusedAsync<T>(T value, string text)
     {
         var command = Assert.Throws<CommandRefusedException>(() => Copy(Format<T>().Strict(CommandReaders.Any), value));
-        var reply = Assert.Throws<UnserializableException>(() => Copy(Format<T>().ForReplies(() => true), value));
+        var reply = Assert.Throws<UnserializableException>(
+            () => Copy(Format<T>().ForReplies(() => new(true, 0, false)), value));
         Exception state = await Assert.ThrowsAnyAsync<Exception>(() => RestoreAsync(value));
 
         Assert.Equal(RefusalCode.NotSerializable, command.Refusal.Code);

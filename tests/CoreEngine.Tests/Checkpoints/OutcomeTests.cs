@@ -1,5 +1,7 @@
 using System;
+using System.Collections.Generic;
 using System.Linq;
+using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Model;
@@ -159,6 +161,40 @@ public sealed class OutcomeTests
     }
 
     [Fact]
+    public async Task A_retry_is_proven_after_the_first_outcome_is_forgotten()
+    {
+        await using SignedCluster cluster = Create(isByzantine: true);
+        await cluster.StartAsync(1, 2, 3, 4);
+        Receipt first = await CommitAsync(cluster, [1]);
+        await cluster.RetryAsync(() => cluster[1].SnapshotAsync(), result => result.IsTaken);
+        await cluster.StopAsync(1);
+        await cluster.StartAsync(1);
+        (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
+
+        CommitProof proof = await ProveAsync(cluster, 1, (await CommitAsync(cluster, [1])).Coordinate);
+        Assert.True(proof.TryVerifyReply(keys, id, 1, [1], [1], out VerifiedCommit? commit, out string? error), error);
+        Assert.Equal(first.Coordinate.Index, commit.Outcome!.RepeatOf);
+    }
+
+    [Fact]
+    public async Task Equal_dictionaries_in_different_orders_have_one_proof()
+    {
+        int machines = 0;
+        await using var cluster = new SignedCluster { Machine = () => new Lister(machines++ % 2 == 0 ? "ab" : "ba") };
+        await cluster.StartAsync(1, 2, 3, 4);
+        await cluster.UntilAsync(() => ((Lister)cluster[1].Runtime.Machine).Rules is { IsStrict: true });
+        (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
+
+        CommitProof proof = await ProveAsync(cluster, 1, (await CommitAsync(cluster, [.. "7"u8])).Coordinate);
+        (var commands, var replies) = (
+            Serializers.Json<long>(ListerJson.Default), Serializers.Json<Dictionary<char, long>>(ListerJson.Default));
+        Dictionary<char, long> reply = new() { ['b'] = 7, ['a'] = 7 };
+        Assert.True(proof.TryVerifyTypedReply(keys, id, 1, 7, commands, reply, replies, out _, out var error), error);
+        reply['a'] = 8;
+        Assert.False(proof.TryVerifyTypedReply(keys, id, 1, 7, commands, reply, replies, out _, out _));
+    }
+
+    [Fact]
     public async Task A_database_that_is_ahead_of_the_replay_does_not_sign_the_replies_that_it_lacks()
     {
         await using var cluster = new SqliteCluster(4);
@@ -264,6 +300,12 @@ public sealed class OutcomeTests
             command >= 0 ? 2 * command : throw new CommandRejectedException("negative");
     }
 
+    private sealed class Lister(string order) : StateMachine<long, long, Dictionary<char, long>>(0, ListerJson.Default)
+    {
+        protected override Dictionary<char, long> Apply(long command, CommandContext context) =>
+            order.ToDictionary(key => key, _ => command);
+    }
+
     /// <summary>Replies with zeros: a unit of them for each count in the command's first byte.</summary>
     private sealed class Replier(int unit) : IStateMachine
     {
@@ -280,3 +322,6 @@ public sealed class OutcomeTests
         }
     }
 }
+
+[JsonSerializable(typeof(Dictionary<char, long>))]
+internal sealed partial class ListerJson : JsonSerializerContext;

@@ -54,7 +54,8 @@ public class HotStuffOperationTests
         await cluster.StartAsync(4);
 
         await cluster.UntilAsync(() => IsLogged("It no longer votes") && IsLogged("replica 4 does not vote"));
-        await cluster.UntilAsync(() => cluster[1].Problems.Count > 0 && cluster.Engine(1).FaultTolerance == 0);
+        await cluster.UntilAsync(() => cluster.Engine(1).FaultTolerance == 0
+            && cluster[1].Problems.Any(text => text.Contains("does not vote", StringComparison.Ordinal)));
         await cluster.StopAsync(4);
         await cluster.StartAsync(4);
         await cluster.UntilAsync(() => IsLogged("for it is missing or retired"));

@@ -51,6 +51,10 @@ internal sealed class Shape(string kind, Type? declared = null)
 
     internal bool IsCollection => kind is Map or List or Set;
 
+    /// <summary>Its order of enumeration is no part of its value.</summary>
+    internal bool HasHashOrder => kind is Map or Set && Type?.Name is { } name
+        && !name.Contains("Sorted", StringComparison.Ordinal) && !name.Contains("Ordered", StringComparison.Ordinal);
+
     internal bool HasHiddenFields { get; private set; }
 
     internal bool IsMutable { get; private set; }
@@ -63,6 +67,9 @@ internal sealed class Shape(string kind, Type? declared = null)
 
     internal static bool HasKeys(Type type) =>
         IsSet(type) || type.Name is "SortedList`2" || type.Name.EndsWith("Dictionary`2", StringComparison.Ordinal);
+
+    internal bool ContainsHashOrder(HashSet<Shape> seen) => HasHashOrder || (seen.Add(this)
+        && Members.Values.Select(ValueOf).Concat(Cases.Values).Append(Item).Any(part => part.ContainsHashOrder(seen)));
 
     internal static Shape OfEnum(Type declared, Func<object, string?> render)
     {

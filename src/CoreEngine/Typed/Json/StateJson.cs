@@ -53,6 +53,13 @@ internal sealed class StateJson
         return Encoding.UTF8.GetString(text.WrittenSpan);
     }
 
+    /// <summary>Sorts only hash tables, so a client that serializes what it received gets the same bytes.</summary>
+    internal static void WriteSortedReply(ReadOnlyMemory<byte> json, Shape shape, IBufferWriter<byte> output)
+    {
+        using var document = JsonDocument.Parse(json, JsonTree.Deep);
+        JsonOutput.Write(output, document.RootElement, (writer, root) => WriteSorted(writer, root, shape, true));
+    }
+
     internal void WriteSorted(object? state, IBufferWriter<byte> output)
     {
         var json = new ArrayBufferWriter<byte>();
@@ -107,20 +114,21 @@ internal sealed class StateJson
             .Aggregate(0UL, (hash, member) => hash ^ JsonTree.Mix(JsonTree.Hash(member.Name), HashInitialNames(
                 member.Value, shape.Members.GetValueOrDefault(member.Name)?.Shape ?? Shape.Any)));
 
-    private static void WriteSorted(Utf8JsonWriter writer, JsonElement value, Shape shape)
+    private static void WriteSorted(Utf8JsonWriter writer, JsonElement value, Shape shape, bool isReply = false)
     {
         if (value.ValueKind == JsonValueKind.Object && shape.Kind != Shape.Opaque)
         {
             (string tag, shape) = (shape.Discriminator, shape.CaseOf(value) ?? Shape.Any);
-            bool keepsOrder = shape.Type?.Name == typeof(OrderedDictionary<,>).Name;
+            bool keepsOrder = isReply ? !shape.HasHashOrder : shape.Type?.Name == typeof(OrderedDictionary<,>).Name;
             writer.WriteStartObject();
             foreach (JsonProperty property in value.EnumerateObject()
                 .OrderBy(each => keepsOrder || each.NameEquals(tag) ? "" : each.Name, StringComparer.Ordinal))
             {
-                if (shape.Members.GetValueOrDefault(property.Name) is var member and not { IsComputed: true })
+                ShapeMember? member = shape.Members.GetValueOrDefault(property.Name);
+                if (isReply || member is not { IsComputed: true })
                 {
                     writer.WritePropertyName(property.Name);
-                    WriteSorted(writer, property.Value, shape.ValueOf(member));
+                    WriteSorted(writer, property.Value, shape.ValueOf(member), isReply);
                 }
             }
 
@@ -128,21 +136,27 @@ internal sealed class StateJson
         }
         else if (value.ValueKind == JsonValueKind.Array && shape.IsCollection)
         {
-            writer.WriteStartArray();
-            IEnumerable<JsonElement> items = value.EnumerateArray();
-            foreach (JsonElement item in shape.Kind == Shape.List ? items : items.OrderBy(
-                each => JsonTree.IsComposite(each) ? SortedText(each, shape.Item) : each.GetRawText(),
-                StringComparer.Ordinal))
-            {
-                WriteSorted(writer, item, shape.Item);
-            }
-
-            writer.WriteEndArray();
+            WriteSortedItems(writer, value.EnumerateArray(), shape, isReply);
         }
         else
         {
             writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
         }
+    }
+
+    private static void WriteSortedItems(
+        Utf8JsonWriter writer, IEnumerable<JsonElement> items, Shape shape, bool isReply)
+    {
+        writer.WriteStartArray();
+        bool keepsOrder = isReply ? !shape.HasHashOrder : shape.Kind == Shape.List;
+        foreach (JsonElement item in keepsOrder ? items : items.OrderBy(
+            each => JsonTree.IsComposite(each) ? SortedText(each, shape.Item) : each.GetRawText(),
+            StringComparer.Ordinal))
+        {
+            WriteSorted(writer, item, shape.Item, isReply);
+        }
+
+        writer.WriteEndArray();
     }
 
     /// <summary>Drops the unknown members that hold no data, and takes missing ones from the initial state.</summary>

@@ -79,22 +79,31 @@ internal sealed class StrictCommands<T> : ISerializer<T>
 
 /// <summary>Writes replies whole, or as 0.2.0 did until the group is strict. Unknown members are skipped when reading,
 /// because a cached reply may come from another release.</summary>
-/// <param name="isStrict">Whether a reply that would lose data may fail, which changes the cached reply.</param>
-internal sealed class WholeReplies<T>(JsonContract contract, Func<bool> isStrict) : ISerializer<T>
+/// <param name="rules">Only under strict ones may a reply that would lose data fail: that changes the cache.</param>
+internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> rules) : ISerializer<T>
 {
+    private readonly bool _hasHashOrder = !contract.KeepsReferences && contract.Shape.ContainsHashOrder([]);
+
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
-        if (!isStrict())
+        if (!rules().IsStrict)
         {
             JsonOutput.Write(writer, value, contract.Original);
             return;
         }
 
-        ArrayBufferWriter<byte>? json = contract.NeedsReadBack ? new() : null;
+        bool sorts = _hasHashOrder && rules().SortsReplies;
+        ArrayBufferWriter<byte>? json = sorts || contract.NeedsReadBack ? new() : null;
         string? loss = JsonOutput.WriteAndInspect(json ?? writer, value, contract.Writing, contract);
-        if (json is not null)
+        loss ??= contract.NeedsReadBack
+            ? JsonOutput.ReadBack(value, json!.WrittenSpan, json.WrittenSpan, contract)
+            : null;
+        if (sorts)
         {
-            loss ??= JsonOutput.ReadBack(value, json.WrittenSpan, json.WrittenSpan, contract);
+            StateJson.WriteSortedReply(json!.WrittenMemory, contract.Shape, writer);
+        }
+        else if (json is not null)
+        {
             writer.Write(json.WrittenSpan);
         }
 

@@ -59,6 +59,22 @@ internal sealed class SinkTables(DbTransaction transaction, string source, Cance
         return rows is [var found] ? found : await CreateSourceAsync().ConfigureAwait(false);
     }
 
+    /// <summary>Returns the other cluster ID under which this group has written in one of some histories, or null.
+    /// </summary>
+    internal async Task<string?> FindFormerClusterAsync(IEnumerable<ulong> histories)
+    {
+        List<(string Id, ulong Fence)> rows = await QueryAsync(
+            "SELECT source_id, fence FROM coreengine_outbox_sources WHERE source_id <> @p0 AND applied > 0",
+            [],
+            static row => (row.GetString(0), (ulong)row.GetInt64(1))).ConfigureAwait(false);
+        return (from row in rows
+                from history in histories
+                let cluster = row.Id.Split('-')[0]
+                let twin = cluster + source[source.IndexOf('-', StringComparison.Ordinal)..]
+                where row.Id == twin ? EffectPosition.HistoryOf(row.Fence) == history : row.Id == $"{twin}-{history}"
+                select cluster).FirstOrDefault();
+    }
+
     internal Task UpdateSourceAsync(SourceRow row) => ExecuteAsync(
         "UPDATE coreengine_outbox_sources SET fence = @p1, applied = @p2, horizon = @p3, compacted_at = @p4, "
         + "oldest = @p5 WHERE source_id = @p0",

@@ -170,6 +170,11 @@ public sealed class SqlEffectSink : IEffectSink
             return new(DeliveryStatus.Fenced, writer != next ? $"{cause} {ReplacedAdvice}" : cause);
         }
 
+        if (await FindRenamingAsync(tables, row, batch).ConfigureAwait(false) is { } advice)
+        {
+            return new(DeliveryStatus.Unavailable, advice);
+        }
+
         // The effects of a history that the group does not continue must not hide those that are missing.
         (ulong delivered, ulong current) = batch.Databases?.Histories ?? default;
         SourceRow own = writer > delivered && writer < current
@@ -199,6 +204,22 @@ public sealed class SqlEffectSink : IEffectSink
         row = row with { Fence = fence, Applied = row.Applied + fresh.Count };
         await guard.BeginAsync(transaction).ConfigureAwait(false);
         return await ApplyAsync(batch, fresh, tables, row, guard, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>After a restore under a new cluster ID, effects that the database has would look new.</summary>
+    private async Task<string?> FindRenamingAsync(SinkTables tables, SourceRow row, EffectBatch batch)
+    {
+        if (row.Applied > 0 || batch.Databases?.Histories is not var (delivered, current))
+        {
+            return null;
+        }
+
+        ulong[] inherited =
+            [.. batch.Select(static it => it.Certificate.Position.History).Append(delivered).Except([0UL, current])];
+        return inherited is not [] && await tables.FindFormerClusterAsync(inherited).ConfigureAwait(false) is { } former
+            ? "The database has these effects under a former cluster ID. Use another, or in both coreengine_outbox "
+                + $"tables set source_id = replace(source_id, '{former}', '{_source.Cluster}')."
+            : null;
     }
 
     private async Task<DeliveryResult> ApplyAsync(

@@ -1,4 +1,6 @@
+using System;
 using System.Linq;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Outbox;
 using Xunit;
@@ -61,6 +63,13 @@ public class SinkHistoryTests
         EffectSource old = log.Source;
         log.TakeOver(backup);
         (log.Term, log.Source) = (First + Step, new(new(7, 7), 1));
+        (SqlEffectSink sink, DeliveryResult last) = (database.CreateSink(log.Source.Cluster), default);
+        var watched = new DelegateSink(
+            async (batch, _) => last = await sink.DeliverAsync(batch, CancellationToken.None));
+        await log.LeadUntilAsync(watched, Fast, () => last.Reason is not null || log.Pending == 0);
+        Assert.Contains("former cluster ID", last.Reason, StringComparison.Ordinal);
+        database.AssertApplied("a1", "a2", "b1");
+        log.TakeOver();
         string rename = $"SET source_id = replace(source_id, '{old.Cluster}', '{log.Source.Cluster}')";
         _ = database.Column($"UPDATE coreengine_outbox_sources {rename}; UPDATE coreengine_outbox_keys {rename}");
         log.Emit("d4");

@@ -51,7 +51,8 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
                 && rollout.Excuse(it.Owner) is { } why ? new(it.Owner, true, $"{it.Cause} ({why})") : it);
         }
 
-        return Summarize(engine, [.. findings, .. CheckIdentity(engine, findings.Any(static it => it.Serves))]);
+        var memory = new Finding("", true, engine.Host.Options.Budget!.Problem);
+        return Summarize(engine, [.. findings, memory, .. CheckIdentity(engine, findings.Any(static it => it.Serves))]);
     }
 
     internal static string MapOf(ShardedStore store) => $"{store.Name}@map";

@@ -54,6 +54,7 @@ internal enum LogEvent
     LogLinesDropped = 2300,
     ShutdownIncomplete = 2301,
     TestMode = 2302,
+    MemoryFilling = 2480,
 
     GroupFaulted = 3000,
     StateDiverged = 3001,

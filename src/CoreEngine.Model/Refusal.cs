@@ -328,6 +328,9 @@ public enum RefusalCode : byte
 
     /// <summary>Serializing would lose or change a part of the command.</summary>
     NotSerializable = 182,
+
+    /// <summary>A replica's memory budget is used up. Arguments: that replica, the percentage in use.</summary>
+    MemoryFull = 206,
 }
 
 /// <summary>Explains why a request had no effect.</summary>

@@ -98,6 +98,11 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "whether an earlier attempt took effect",
             "exactly-once application",
             "sequence {0} is older than the last {1} of its session; check the state before retrying"),
+        RefusalCode.MemoryFull => new(
+            "free memory on every replica that stores the data",
+            "nothing: this attempt had no effect",
+            "bounded memory",
+            "replica {0} uses {1}% of its memory budget; delete data, or raise its heap limit or MemoryBudgetBytes"),
         RefusalCode.SessionsFull => new(
             "a free slot in the session table",
             "nothing: the command had no effect",

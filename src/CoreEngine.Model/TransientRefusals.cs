@@ -10,7 +10,7 @@ internal static class TransientRefusals
     private static ReadOnlySpan<RefusalCode> Codes =>
     [
         NoLeader, NotLeader, NoQuorum, NoAnchor, Superseded, DiskStalled, LogDamaged, TooFewReachable,
-        QueueFull, UncommittedFull, LinkFull, LogFull, SessionsFull, StateMachineBusy,
+        QueueFull, UncommittedFull, LinkFull, LogFull, MemoryFull, SessionsFull, StateMachineBusy,
         LeaseNotHeld, NotFresh, NotReached, KeyUnavailable, NoCheckpointQuorum, MemberUnreachable, MemberLags,
         ChangeInProgress, LearnerLags, TransferInProgress, TransferTargetSilent, TransferTimedOut, LeadershipMoved,
         NoActorNumber, Behind, OrderContended, RightsExpired,

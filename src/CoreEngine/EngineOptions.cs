@@ -136,6 +136,14 @@ public sealed record EngineOptions
     /// background. <see cref="long.MaxValue"/> disables this. The default is 1 GiB.</summary>
     public long UncompressedLogBytes { get; init; } = 1024L * 1024 * 1024;
 
+    /// <summary>The size of the process's live managed heap, including the application's objects, from which stores,
+    /// documents, caches and key tables stop growing. <see cref="long.MaxValue"/> disables this. The default, null, is
+    /// half of the heap limit plus up to 32 MiB.</summary>
+    public long? MemoryBudgetBytes { get; init; }
+
+    /// <summary>Set when the engine opens. Null in the simulator.</summary>
+    internal Context.HeapBudget? Budget { get; init; }
+
     /// <summary>The disk I/O backend. The default is <see cref="DiskRing.Auto"/>.</summary>
     public DiskRing DiskRing { get; init; }
 

@@ -32,6 +32,31 @@ public sealed partial class Group
         }
     }
 
+    /// <summary>Checks the <see cref="EngineOptions.MemoryBudgetBytes"/> of this replica and, with Raft, of the other
+    /// members. Call it before proposing a command that enlarges an in-memory state, and never in Apply.</summary>
+    /// <param name="bytes">Roughly what the command adds. It paces the measurements; nothing is reserved.</param>
+    /// <returns><see cref="RefusalCode.MemoryFull"/> for the fullest replica, or <c>default</c>.</returns>
+    public Refusal CheckMemory(int bytes)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(bytes);
+        HeapBudget? budget = _runtime.Context.EngineOptions.Budget;
+        (uint fullest, int most) = (Replica, budget?.Charge(bytes) ?? 0);
+
+        // A faulty HotStuff member must not be able to stop the others' writes.
+        if (budget is { HasFullPeers: true } && _runtime.Options.Byzantine is null)
+        {
+            foreach (Member member in Members.Members)
+            {
+                if (budget.FullPeers.TryGetValue(member.Replica, out var report) && report.Percent > most)
+                {
+                    (fullest, most) = (member.Replica, report.Percent);
+                }
+            }
+        }
+
+        return most < HeapBudget.FullPercent ? default : new Refusal(RefusalCode.MemoryFull, fullest, (ulong)most);
+    }
+
     /// <summary>Whether this replica was a member and has been removed. Unlike <see cref="Membership.IsRemoved"/>, it
     /// is false while a new replica catches up.</summary>
     public bool HasLeft => _runtime.Context.HasLeft;

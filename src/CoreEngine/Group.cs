@@ -45,6 +45,9 @@ public sealed partial class Group
 {
     private GroupRuntime _runtime;
 
+    /// <summary>The last second of system time in which a keyed command passed although memory was full.</summary>
+    private long _keyPassedAt;
+
     /// <summary>The shard's side of the group, for tests and the simulator.</summary>
     /// <remarks>Replaced only when a faulted group is rebuilt.</remarks>
     internal GroupRuntime Runtime { get => _runtime; set => Volatile.Write(ref _runtime, value); }
@@ -178,7 +181,9 @@ public sealed partial class Group
     {
         key.ThrowIfDefault();
         cancellationToken.ThrowIfCancellationRequested();
-        return KeyedProposals.ProposeAsync(_runtime, command, key, reply, cancellationToken);
+        return CheckKeyMemory(command.Length) is { Code: not RefusalCode.None } full
+            ? _runtime.Inbox.Refused(full)
+            : KeyedProposals.ProposeAsync(_runtime, command, key, reply, cancellationToken);
     }
 
     /// <summary>Opens a client session, whose commands take effect exactly once.</summary>
@@ -425,6 +430,20 @@ public sealed partial class Group
     {
         refusal = TrimBoundary.Validate(index, Frontiers.Trimmed);
         return refusal.Code == RefusalCode.None;
+    }
+
+    /// <summary>A small table may grow, and so may that of ordered document changes, which were checked already. Only a
+    /// keyed command frees expired keys, so one passes each second.</summary>
+    private Refusal CheckKeyMemory(int bytes)
+    {
+        if (_runtime.Sessions.Keys is not { IsLarge: true } || _runtime.Machine is Documents.ControlMachine
+            || CheckMemory(bytes) is not { Code: RefusalCode.MemoryFull } full)
+        {
+            return default;
+        }
+
+        long second = Environment.TickCount64 / 1000;
+        return Interlocked.Exchange(ref _keyPassedAt, second) == second ? full : default;
     }
 
     private void Submit(IReadRequest read)

@@ -84,6 +84,7 @@ internal static class OptionsCheck
             options.UncompressedLogBytes >= 0,
             nameof(options.UncompressedLogBytes),
             "must not be negative; long.MaxValue disables compression");
+        Require(options.MemoryBudgetBytes is not <= 0, nameof(options.MemoryBudgetBytes), "must be positive");
         Require(options.ScrubEvery > TimeSpan.Zero, nameof(options.ScrubEvery), "must be positive");
         VerifySegment(options.SegmentBytes);
         Require(

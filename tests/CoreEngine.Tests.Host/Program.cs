@@ -22,6 +22,8 @@ internal static class Program
     private static Task Main(string[] args) => args switch
     {
         ["format", string directory] => Task.Run(() => Engine.Format(directory, new(5, 5), 1, 1024 * 1024)),
+        ["fill", string directory, string replica, string valueBytes, .. string[] addresses] =>
+            FillingReplica.RunAsync(directory, replica, valueBytes, addresses),
         _ => ServeAsync(args),
     };
 

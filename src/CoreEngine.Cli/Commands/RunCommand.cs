@@ -122,7 +122,10 @@ internal static class RunCommand
         Group group = await engine.OpenGroupAsync(GroupName, machine, protocol with { Snapshots = snapshots }, stop);
         long heapBytes = HeapLimit.Bytes;
         var memory = new MemoryBudget(
-            machine.Store, heapBytes, config.MaxMemoryBytes, config.Peers.Count * config.Shards);
+            machine.Store, heapBytes, config.MaxMemoryBytes, config.Peers.Count * config.Shards)
+        {
+            HeapInUse = engine.Host.Options.Budget!.Measure,
+        };
 
         // Documents tolerate only crashes, so a Byzantine engine has none.
         await using ServedDocument? document = config.IsHotStuff ? null : ServedDocument.Begin(engine, console.Log);

@@ -110,6 +110,8 @@ internal sealed record ReplicaConfig
     /// <summary>The limit on keys and values; null derives it from the heap limit.</summary>
     internal long? MaxMemoryBytes { get; init; }
 
+    internal long? MemoryBudgetBytes { get; init; }
+
     /// <inheritdoc cref="SnapshotOptions.RetainFor"/>
     internal long RetainLogSeconds { get; init; }
 
@@ -144,6 +146,7 @@ internal sealed record ReplicaConfig
         ElectionMax = TimeSpan.FromMilliseconds(ElectionMaxMs),
         ProposalTimeout = TimeSpan.FromMilliseconds(ProposalTimeoutMs),
         SpinFor = TimeSpan.FromMicroseconds(SpinMicros),
+        MemoryBudgetBytes = MemoryBudgetBytes,
         GatherFor = TimeSpan.FromMicroseconds(GatherMicros),
         SegmentBytes = SegmentBytes,
         Shards = Shards,

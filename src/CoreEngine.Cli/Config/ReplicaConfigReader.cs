@@ -21,7 +21,7 @@ internal static class ReplicaConfigReader
         + "diskRing, peerTransport, fabricProvider, fabricInterface, trustedNetwork, connectionsMax, "
         + "tlsCertificate, tlsKey, tlsTrust, clientTlsCertificate, clientTlsKey, clientPasswordFile, "
         + "adminPasswordFile, tlsReloadSeconds, maxMemoryBytes, retainLogSeconds, retainLogBytes, "
-        + "protocol, keys, roundsPerLeader, "
+        + "memoryBudgetBytes, protocol, keys, roundsPerLeader, "
         + "allowUnauthenticatedPeers";
 
     private static readonly (string, DiskRing)[] Rings =
@@ -130,6 +130,7 @@ internal static class ReplicaConfigReader
                 "tlsKey" => config with { TlsKey = fields.Text() },
                 "tlsTrust" => config with { TlsTrust = fields.Text() },
                 "tlsReloadSeconds" => config with { TlsReloadSeconds = fields.Whole() },
+                "memoryBudgetBytes" => config with { MemoryBudgetBytes = fields.Number(1 << 20, long.MaxValue) },
                 "maxMemoryBytes" => config with { MaxMemoryBytes = fields.Number(1 << 20, 1 << 30) },
                 "retainLogSeconds" => config with { RetainLogSeconds = fields.Number(0, int.MaxValue) },
                 "retainLogBytes" => config with { RetainLogBytes = fields.Number(0, long.MaxValue) },

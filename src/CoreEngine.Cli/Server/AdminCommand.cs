@@ -327,7 +327,8 @@ internal static class AdminCommand
         writer.WriteString("failing", progress.Failing.ToString().ToLowerInvariant());
         writer.WriteNumber("failing_ms", (long)progress.For.TotalMilliseconds);
         writer.WriteString("explanation", progress.Statement);
-        writer.WriteString("problems", string.Join("; ", server.Group.Problems.DefaultIfEmpty("none")));
+        string?[] problems = [.. server.Group.Problems, server.Engine.Host.Host.Options.Budget!.Problem];
+        writer.WriteString("problems", string.Join("; ", problems.OfType<string>().DefaultIfEmpty("none")));
         SignatureAdmin.WriteStatus(writer, server);
         writer.WriteNumber("disk_latency_ms", engine.DiskLatency?.TotalMilliseconds ?? 0);
         writer.WriteStartArray("peers");

@@ -23,12 +23,8 @@ internal sealed class MemoryBudget
     private const int HeapPerDataByte = 3;
     private const long HeapPerConnection = MiB / 2;
     private const long HeapPerLargeTransfer = 32 * MiB;
-    private const int CollectionIntervalMs = 1000;
 
     private readonly KeyValueStore _store;
-
-    /// <summary>Heap use above which the document may not grow.</summary>
-    private readonly long _documentLimit;
     private readonly long _heapBytes;
 
     /// <summary>False if the store's own replicated limit is reached first.</summary>
@@ -36,7 +32,6 @@ internal sealed class MemoryBudget
 
     /// <summary>Bytes of admitted writes that are still in flight.</summary>
     private long _reserved;
-    private long _nextCollectionMs;
     private long _inputBytes;
 
     /// <summary>The store may grow to this size before the heap is measured again.</summary>
@@ -51,7 +46,6 @@ internal sealed class MemoryBudget
         _heapBytes = heapBytes;
         long free = heapBytes - EngineBytes - (links * LinkBytes);
         DataBytesMax = long.Clamp(dataBytesMax ?? free / HeapPerDataByte, MiB, store.BytesMax);
-        _documentLimit = heapBytes - long.Max(free / 2, heapBytes / 8 * 3);
         _isBinding = DataBytesMax < store.BytesMax;
         ConnectionsMax = int.CreateSaturating(heapBytes / HeapPerConnection);
         LargeTransfers = new SemaphoreSlim(int.Max(2, int.CreateSaturating(heapBytes / HeapPerLargeTransfer)));
@@ -61,7 +55,7 @@ internal sealed class MemoryBudget
     internal long DataBytesMax { get; }
 
     /// <summary>Measures the heap in use. Tests replace it, because they share their heap with other tests.</summary>
-    internal Func<long> HeapInUse { get; init; } = static () => GC.GetTotalMemory(false);
+    internal required Func<long> HeapInUse { get; init; }
 
     /// <summary>How many connections' buffers fit.</summary>
     internal int ConnectionsMax { get; }
@@ -119,16 +113,12 @@ internal sealed class MemoryBudget
         }
     }
 
-    /// <summary>Whether the document may grow. Its tables double and its snapshots copy it, so it may
-    /// fill only half of the heap that the engine leaves.</summary>
-    internal bool CanGrowDocument() => IsHeapBelow(_documentLimit);
-
     /// <summary>The document shares the heap, so the store's own size is not enough to go by.</summary>
     private bool CanGrowStore()
     {
         long size = _store.ChargedBytes;
         long measured = Volatile.Read(ref _measuredUpTo);
-        if (size > measured && !IsHeapBelow(_heapBytes / 4 * 3))
+        if (size > measured && HeapInUse() > _heapBytes / 4 * 3)
         {
             return false;
         }
@@ -139,28 +129,5 @@ internal sealed class MemoryBudget
         }
 
         return true;
-    }
-
-    private bool IsHeapBelow(long limit)
-    {
-        if (HeapInUse() <= limit)
-        {
-            return true;
-        }
-
-        if (Environment.TickCount64 < Volatile.Read(ref _nextCollectionMs))
-        {
-            return false;
-        }
-
-        // The figure includes garbage. If collecting leaves little room, do not repeat it for every write.
-        GC.Collect();
-        long room = limit - HeapInUse();
-        if (room < _heapBytes / 32)
-        {
-            Volatile.Write(ref _nextCollectionMs, Environment.TickCount64 + CollectionIntervalMs);
-        }
-
-        return room >= 0;
     }
 }

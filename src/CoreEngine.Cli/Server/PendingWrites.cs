@@ -213,8 +213,12 @@ internal static class RefusalReply
     /// <summary>
     /// NOLEADER is a word of its own, so that a client knows to wait or to go elsewhere. Allocates: refusals are rare.
     /// </summary>
-    internal static string TextOf(Refusal refusal) =>
-        refusal.Code is RefusalCode.NoLeader ? $"NOLEADER {refusal.Statement}" : $"ERR refused {refusal}";
+    internal static string TextOf(Refusal refusal) => refusal.Code switch
+    {
+        RefusalCode.NoLeader => $"NOLEADER {refusal.Statement}",
+        RefusalCode.MemoryFull => $"OOM {refusal.Statement}",
+        _ => $"ERR refused {refusal}",
+    };
 
     internal static void Write(RespWriter output, Refusal refusal) =>
         output.Error(Encoding.UTF8.GetBytes(TextOf(refusal)));

@@ -308,15 +308,14 @@ internal sealed class RespSession : IDisposable
     /// <remarks>Deletions free memory, and a repeated write may have been applied already: both always pass.</remarks>
     private string? Admit(CommandEntry entry)
     {
-        bool fits = entry.Code is CommandCode.Del or CommandCode.DocumentDel or CommandCode.DocumentRemove
-            or CommandCode.DocumentRemoveFields || entry.Kind switch
+        bool fits = entry.Code is CommandCode.Del
+            || entry.Kind switch
             {
                 CommandKind.Transaction when entry.Code == CommandCode.Exec && _transaction.IsReady =>
                     _connection.IsRepeating
                     || _server.Memory.TryReserveTransaction(_transaction.Growth, ref _reservedBytes),
                 CommandKind.Write => _connection.IsRepeating || _transaction.IsOpen
                     || _server.Memory.TryReserve(WriteCommands.BytesOf(_write, _reader), ref _reservedBytes),
-                CommandKind.DocumentWrite or CommandKind.DocumentEdit => _server.Memory.CanGrowDocument(),
                 _ => true,
             };
         if (fits)

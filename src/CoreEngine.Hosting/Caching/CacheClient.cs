@@ -7,6 +7,7 @@ using System.Linq;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.Model;
 using Microsoft.Extensions.Hosting;
 
@@ -15,6 +16,9 @@ namespace CoreEngine.Hosting.Caching;
 /// <summary>Reads and writes the cache's group with retries, and advances its time while it is idle.</summary>
 internal sealed class CacheClient(Group group, CacheMachine machine, CacheOptions options) : BackgroundService
 {
+    /// <summary>Twice the largest value, so that a write does not evict itself while memory is short.</summary>
+    private const long ShortSizeLimitMin = 8 * 1024 * 1024;
+
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan TermCheckInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan TickInterval = TimeSpan.FromSeconds(1);
@@ -95,7 +99,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         token.ThrowIfCancellationRequested();
         long start = Stopwatch.GetTimestamp();
         Writer writer = _idleWriters.TryDequeue(out Writer? idle) ? idle : new Writer();
-        command = command with { Writer = writer.Id, SizeLimit = options.SizeLimit };
+        command = command with { Writer = writer.Id, SizeLimit = SizeLimitFor((int)value.Length) };
         try
         {
             if (value.Length > CacheCommand.PartBytes)
@@ -155,6 +159,16 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
                 // The group reports its own outage, and the next tick tries again.
             }
         }
+    }
+
+    /// <summary>The cache stops growing before other data is refused. The command carries the limit, so all replicas
+    /// evict the same entries.</summary>
+    private long SizeLimitFor(int bytes)
+    {
+        HeapBudget budget = group.Runtime.Context.EngineOptions.Budget!;
+        bool mayGrow = group.CheckMemory(bytes).Code == RefusalCode.None && budget.Charge(0) < HeapBudget.AmplePercent;
+        long least = long.Max(budget.Bytes / 16, ShortSizeLimitMin);
+        return mayGrow ? options.SizeLimit : long.Min(options.SizeLimit, long.Max(machine.Table.Size, least));
     }
 
     /// <summary>Adds a key to a query that has not been sent yet, so that the read stays linearizable.</summary>

@@ -41,6 +41,9 @@ internal sealed class IdempotencyKeys
 
     internal int Count => _keys.Count;
 
+    /// <summary>Whether it holds more than the smallest table can. Any thread may read it, as an estimate.</summary>
+    internal bool IsLarge => Count > Limits.IdempotencyKeysMax || Replies.BytesHeld > Limits.KeyReplyBytesMax;
+
     /// <summary>The highest <see cref="KeyCapacity"/> scale of any entry so far.</summary>
     internal int Scale { get; set; }
 

@@ -24,6 +24,8 @@ internal sealed class ReplyRing(int capacity)
     /// <summary>The total number of bytes ever added.</summary>
     internal ulong Tail { get; private set; }
 
+    internal long BytesHeld => long.Min((long)Tail - _released, Capacity);
+
     /// <summary>Adds a reply and returns its position.</summary>
     internal ulong Add(ReadOnlySpan<byte> reply)
     {

@@ -8,6 +8,7 @@ using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Recipes.Encoding;
 using CoreEngine.Recipes.Storage;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -18,6 +19,13 @@ namespace CoreEngine.Recipes.Sharding;
 internal sealed partial class EngineReplica(Engine engine, StoreSettings settings) : IReplicaPort
 {
     private const int SmallQueryReplyBytes = 96;
+
+    /// <summary>Moves and deletions take memory before they free any, so they may exceed the budget up to here.
+    /// </summary>
+    private const ulong OverdraftPercent = 120;
+
+    /// <summary>Beyond the overdraft, deletions wait while this many keys have versions to collect.</summary>
+    private const int CollectableKeysMax = 16_384;
 
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan OpenRetryDelay = TimeSpan.FromSeconds(30);
@@ -183,6 +191,41 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     [LoggerMessage(4, LogLevel.Critical, "The background work of store '{Store}' has failed. Restart this replica.")]
     private static partial void LogStopped(ILogger logger, Exception error, string store);
 
+    /// <summary>While memory is full, answers as a full group does, which callers of every release handle.</summary>
+    private static ValueTask<GroupReply> AdmitAsync(HostedGroup open, GroupCall call, CancellationToken token)
+    {
+        if (open.Machine is DataMachine data
+            && open.Group.CheckMemory(call.Request.Length) is { Code: RefusalCode.MemoryFull } full)
+        {
+            var reader = new WireReader(call.Request.Span);
+            switch ((DataOperation)reader.ReadOperation())
+            {
+                case DataOperation.Storage when ObstacleTo(reader.Rest, data, full.Second) is { } status:
+                    var reply = new ArrayBufferWriter<byte>();
+                    new StoreReply(status).WriteTo(reply, clock: 0);
+                    return new(new GroupReply(GroupOutcome.Applied, reply.WrittenMemory));
+                case DataOperation.Prepare when full.Second > OverdraftPercent:
+                    call = call with { Request = DataCommands.Fence(reader.ReadVarint()) };
+                    break;
+            }
+        }
+
+        return ProposeAsync(open.Group, call, token);
+    }
+
+    private static StoreStatus? ObstacleTo(ReadOnlySpan<byte> command, DataMachine data, ulong percent)
+    {
+        if (StoreRequest.Decode(command) is not { Operation: StoreOperation.Commit or StoreOperation.Prepare } request)
+        {
+            return null;
+        }
+
+        bool mustCollect = percent > OverdraftPercent && data.Store.State.Versions.CollectableKeys > CollectableKeysMax;
+        return request.Writes.Any(static write => write.Value is not null) ? StoreStatus.Full
+            : mustCollect && request.Writes.Count > 0 ? StoreStatus.Busy
+            : null;
+    }
+
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private static async ValueTask<GroupReply> ProposeAsync(
         Group group, GroupCall call, CancellationToken cancellationToken)
@@ -330,7 +373,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
             case CallKind.Propose or CallKind.Query
                 when _groups.TryGetValue(call.Group, out var open) && open.HasCaughtUp:
                 return call.Kind == CallKind.Propose
-                    ? ProposeAsync(open.Group, call, cancellationToken)
+                    ? AdmitAsync(open, call, cancellationToken)
                     : QueryAsync(open.Group, call, cancellationToken);
             default:
                 return new(new GroupReply(GroupOutcome.Refused));

@@ -85,7 +85,8 @@ internal sealed class MapClient(IReplicaPort port, StoreRouter router, StoreSett
         StoreRefusalCode.MapOutdated => "The map is older than the data groups, so it can no longer be used. Keys "
             + "are still served. Back the store up and restore it, which gives it a new map.",
         StoreRefusalCode.Cancelled => "The move was cancelled. Move the remaining keys again if you need to.",
-        StoreRefusalCode.StoreFull => "The target group is full. Move the remaining keys to another group.",
+        StoreRefusalCode.StoreFull =>
+            "The target group or the memory of one of its replicas is full. Move the remaining keys to another group.",
         _ => "The map's group did not answer. Check that a quorum of its replicas has opened the store, and that "
             + "every replica of a new store has been up once.",
     };

@@ -29,6 +29,9 @@ internal sealed class VersionTable
     /// <summary>The lowest timestamp at which <see cref="TryCollect"/> has work, or null.</summary>
     internal ulong? CollectableAt => _collectable.TryPeek(out _, out Due due) ? due.At : null;
 
+    /// <summary>The keys that have old versions. Any thread may read it, as an estimate.</summary>
+    internal int CollectableKeys => _collectable.Count;
+
     /// <summary>Reads below this timestamp may need a version that was collected. It only rises.</summary>
     internal ulong Horizon { get; private set; }
 

@@ -48,10 +48,12 @@ internal static class Refusals
             + "Synchronize the clocks of all nodes."),
         StoreStatus.Busy => new(
             StoreRefusalCode.Busy,
-            "A group has reached its limit of locks or unfinished transactions. Check that all groups have a quorum "
-            + "and free disk space, and retry."),
+            "A group has reached its limit of locks or unfinished transactions, or must first free deleted keys. "
+            + "Check that all groups have a quorum and free disk space, and retry."),
         StoreStatus.Full => new(
-            StoreRefusalCode.StoreFull, "The group has reached its capacity. Split its range or delete keys."),
+            StoreRefusalCode.StoreFull,
+            "A replica has used up its memory budget, or the group holds 4 GiB. Delete keys, raise the heap limit or "
+            + "MemoryBudgetBytes, or split the range onto other replicas."),
         StoreStatus.TooLarge => new(
             StoreRefusalCode.TooLarge,
             $"The transaction spans too many ranges of the map (at most {StoreLimits.ParticipantsMax}). Divide it."),

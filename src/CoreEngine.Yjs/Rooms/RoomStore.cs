@@ -245,8 +245,8 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
         {
             // Changes replicate in order, so the copies of the last part imply those of the others.
             string key = count == 1 ? id : FormattableString.Invariant($"{id}.{started}.{count}/{index:D4}");
-            await CommitAsync(new DocumentChange().Set(_fields, key, part), index == count - 1 ? copies : 1)
-                .ConfigureAwait(false);
+            var change = new DocumentChange { FreesMemory = id[0] == UnionKind || update[0] == 0 };
+            await CommitAsync(change.Set(_fields, key, part), index == count - 1 ? copies : 1).ConfigureAwait(false);
             if (count > 1 && Now - started > AbandonedSeconds / 2)
             {
                 throw new CloseException(CloseReason.Unavailable, "Storing a large update took too long.");

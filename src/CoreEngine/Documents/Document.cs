@@ -207,9 +207,9 @@ public sealed class Document
         Check(change);
         ArgumentOutOfRangeException.ThrowIfNegative(copies);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(copies, _replication.Members);
-        if (Ended is { Code: not RefusalCode.None } ended)
+        if (Admit(change) is { Code: not RefusalCode.None } refusal)
         {
-            return new(new DocumentReceipt { Outcome = Outcome.Refused, Refusal = ended });
+            return new(new DocumentReceipt { Outcome = Outcome.Refused, Refusal = refusal });
         }
 
         return new DocumentWrite(_replication, _log, DocumentCall.Rent(), copies, cancellationToken)
@@ -233,7 +233,9 @@ public sealed class Document
         DocumentChange change, DocumentCondition? condition = null, CancellationToken cancellationToken = default)
     {
         Check(change);
-        return _order.CommitAsync(this, change.Operations.ToArray(), condition, cancellationToken);
+        return Admit(change) is { Code: RefusalCode.MemoryFull } full
+            ? new(new DocumentReceipt { Outcome = Outcome.Refused, Refusal = full })
+            : _order.CommitAsync(this, change.Operations.ToArray(), condition, cancellationToken);
     }
 
     /// <summary>Applies the pending changes of a <see cref="LocalDocument"/>, skipping those that were imported before.
@@ -349,6 +351,9 @@ public sealed class Document
             _ = KindOf(type);
         }
     }
+
+    private Refusal Admit(DocumentChange change) =>
+        Ended is { Code: not RefusalCode.None } ended ? ended : ChangeAdmission.Check(this, change);
 
     /// <summary>Reads an object of a custom type. Call only inside a query.</summary>
     internal byte[] ValueOf(DotStore store, int row, ReadOnlySpan<byte> path)

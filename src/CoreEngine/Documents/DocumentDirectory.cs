@@ -52,7 +52,8 @@ internal sealed class DocumentDirectory
     {
         Span<byte> value = stackalloc byte[GenerationBytes];
         BinaryPrimitives.WriteUInt64BigEndian(value, generation);
-        return new DocumentChange().Write(OperationCode.Assign, PathOf(ObjectKind.MaxRegister, name), default, value);
+        return new DocumentChange { FreesMemory = !Exists(generation) }
+            .Write(OperationCode.Assign, PathOf(ObjectKind.MaxRegister, name), default, value);
     }
 
     internal static bool Exists(ulong generation) => (generation & 1) != 0;

@@ -40,7 +40,8 @@ internal static class NamedDocuments
                 continue;
             }
 
-            if (!receipt.Refusal.IsTransient || (waited >= timeout && timeout != Timeout.InfiniteTimeSpan))
+            if (receipt.Refusal is { IsTransient: false } or { Code: RefusalCode.MemoryFull }
+                || (waited >= timeout && timeout != Timeout.InfiniteTimeSpan))
             {
                 throw CannotOpen(name, $"{receipt.Refusal}", receipt.Refusal.IsTransient);
             }

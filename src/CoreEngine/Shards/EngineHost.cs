@@ -157,6 +157,7 @@ internal sealed class EngineHost : IEngineHost
         LoggerSink? logger = given.LoggerFactory is { } factory ? new(factory, given.Replica) : null;
         HostLog log = undo.Push(new HostLog(given.Log, logger));
         EngineOptions options = given with { Log = log.Write, LogQueue = log.Write };
+        options = options with { Budget = new(given.MemoryBudgetBytes) };
         try
         {
             return options.Memory is { } node ? OpenInMemory(options, node, log, undo) : Open(options, log, undo);

@@ -50,6 +50,7 @@ internal sealed class ServedReplica : IAsyncDisposable
             Directory = directory.Path,
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
             SegmentBytes = SegmentBytes,
+            MemoryBudgetBytes = heapInUse < heapBytes ? null : 1,
         };
         options = featureLevel is { } level ? options with { FeatureLevel = level } : options;
         Engine engine = await Engine.OpenAsync(options);

@@ -188,6 +188,24 @@ public sealed class GuardTests
     }
 
     [Fact]
+    public async Task While_memory_is_full_a_room_accepts_only_deletions()
+    {
+        await using Site site = await Site.StartAsync(1);
+        Client client = await site.JoinAsync(1);
+        await client.UpdateAsync(Typing("old"));
+        await client.SyncAsync();
+        await site.StopAsync(1);
+        site.Options = static options => options with { MemoryBudgetBytes = 1 };
+        await site.StartAsync(1u);
+
+        client = await site.JoinAsync(1);
+        await client.UpdateAsync(Deleting(1, 0, 2));
+        await UntilAsync(() => client.Has(Deleting(1, 0, 2)));
+        await client.UpdateAsync(Typing("new", 2));
+        Assert.Equal(1013, await client.ClosedAsync());
+    }
+
+    [Fact]
     public async Task A_slow_reader_is_disconnected_and_a_room_above_its_limit_still_loads()
     {
         await using Site site = await Site.StartAsync(1, new() { MaxQueuedBytes = 1 << 20 });

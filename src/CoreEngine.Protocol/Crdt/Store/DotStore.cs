@@ -71,6 +71,10 @@ internal sealed partial class DotStore
     /// <summary>Bytes of all names, and of live and kept entries' elements and values.</summary>
     internal long BytesInUse => Arena.BytesInUse + _inlineBytes;
 
+    /// <summary>Estimates for any thread: the table's size, which doubles when it is full, and its use.</summary>
+    internal (long Bytes, double Load) Table =>
+        ((long)_entries.Length * (EntryBytes + sizeof(int)), (double)Count / _entries.Length);
+
     /// <summary>Bytes of memory held, including unused capacity.</summary>
     internal long BytesReserved
     {

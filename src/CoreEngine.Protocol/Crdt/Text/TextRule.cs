@@ -51,6 +51,9 @@ internal static class TextRule
         return count;
     }
 
+    internal static bool OnlyDeletes(ReadOnlySpan<byte> batch) =>
+        (_decoder ??= new()).TryRead(batch) && _decoder.Edits.TrueForAll(static edit => edit.Kind == EditKind.Delete);
+
     internal static bool IsPart(DotStore store, int slot) =>
         store.Objects[store[slot].Object].Kind == ObjectKind.Text && store[slot].ElementLength == TextKey.PartBytes;
 

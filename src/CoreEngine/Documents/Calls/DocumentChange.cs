@@ -19,6 +19,10 @@ public sealed partial class DocumentChange
     /// <summary>The number of operations.</summary>
     public int Count { get; private set; }
 
+    /// <summary>Whether the change is accepted even if memory is full, because what it writes deletes or compacts data.
+    /// Removals and resets do not need this. The default is false, also after <see cref="Clear"/>.</summary>
+    public bool FreesMemory { get; set; }
+
     internal ReadOnlySpan<byte> Operations => _operations.Written;
 
     /// <summary>The kinds of the custom types that the operations use.</summary>
@@ -33,6 +37,7 @@ public sealed partial class DocumentChange
         _operations.Clear();
         _types.Clear();
         Count = 0;
+        FreesMemory = false;
         Owner = null;
         return this;
     }

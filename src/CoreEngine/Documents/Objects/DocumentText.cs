@@ -79,8 +79,8 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
         DocumentReceipt? last = null;
         foreach ((OperationCode code, byte[] key, byte[] value) in TextCompaction.Plan(feed.Value))
         {
-            DocumentReceipt receipt = await Handle.Document
-                .CommitAsync(new DocumentChange().Write(code, Handle.Path, key, value), 1, cancellationToken)
+            DocumentChange change = new DocumentChange { FreesMemory = true }.Write(code, Handle.Path, key, value);
+            DocumentReceipt receipt = await Handle.Document.CommitAsync(change, 1, cancellationToken)
                 .ConfigureAwait(false);
             if (receipt.Outcome != Outcome.Acknowledged)
             {

@@ -1,0 +1,114 @@
+using System;
+using System.Collections.Concurrent;
+using System.Threading;
+using CoreEngine.IO.Pools;
+
+namespace CoreEngine.Context;
+
+/// <summary>Compares the process's live heap with an engine's memory budget. Thread-safe.</summary>
+/// <remarks>Only proposers consult it. Heaps differ between replicas and restarts, so applying never does.</remarks>
+internal sealed class HeapBudget(long? configuredBytes)
+{
+    /// <summary>Up to here garbage counts as live, so measuring needs no collection. Above, caches evict.</summary>
+    internal const int AmplePercent = 75;
+    internal const int FullPercent = 100;
+
+    private const int WarningPercent = 85;
+    private const long MiB = 1024 * 1024;
+    private const long SampleBytes = 256 * 1024;
+    private const int WriteOverheadBytes = 128;
+    private const int ForecastMs = 30_000;
+
+    /// <summary>A small heap could fill during a background collection; a large one would pause for too long.</summary>
+    private const long BlockingBytesMax = 256 * MiB;
+
+    /// <summary>While memory is short, a collection looks for deleted data: once a second for each 64 MiB.</summary>
+    private const long CollectedBytesPerMs = 64 * 1024;
+
+    private readonly Lock _gate = new();
+    private long _used;
+    private long _unmeasured = SampleBytes;
+
+    /// <summary>The smallest heap since the last full collection that this class started.</summary>
+    private long _lowest;
+    private long _collectedMs;
+
+    /// <summary>The largest recent forecast. No refusal reads it, so a torn read is harmless.</summary>
+    private (long Bytes, long UntilMs) _expected;
+
+    /// <summary>The default leaves space for tables that double, snapshots, recovery and the collector.</summary>
+    internal long Bytes { get; } =
+        configuredBytes ?? (HeapLimit.Bytes / 2) + long.Min(HeapLimit.Bytes / 8, 32 * MiB);
+
+    /// <summary>The peers that recently reported a full budget, and when, in system ticks.</summary>
+    internal ConcurrentDictionary<uint, (int Percent, long AtMs)> FullPeers { get; } = new();
+
+    /// <summary>Saves writers from enumerating <see cref="FullPeers"/>.</summary>
+    internal bool HasFullPeers { get; set; }
+
+    internal string? Problem => PercentOf(Volatile.Read(ref _used) + Expected) is >= WarningPercent and var percent
+        ? $"memory is at {percent}% of its budget of {Bytes / MiB} MiB, and writes that add data are refused from "
+            + "100%. Delete data, or raise the heap limit or MemoryBudgetBytes"
+        : null;
+
+    private long Expected => Environment.TickCount64 < _expected.UntilMs ? _expected.Bytes : 0;
+
+    internal int PercentOf(long bytes) => int.CreateSaturating(100.0 * bytes / Bytes);
+
+    /// <summary>Counts a write towards the next measurement, and returns the percentage in use.</summary>
+    internal int Charge(long bytes) => PercentOf(
+        Interlocked.Add(ref _unmeasured, bytes + WriteOverheadBytes) < SampleBytes
+            ? Volatile.Read(ref _used)
+            : Measure());
+
+    /// <summary>Returns the percentage in use after an allocation that is near, and includes it in warnings.</summary>
+    internal int Forecast(long bytes)
+    {
+        if (PercentOf(Volatile.Read(ref _used) + bytes) >= WarningPercent && bytes >= Expected)
+        {
+            _expected = (bytes, Environment.TickCount64 + ForecastMs);
+        }
+
+        return PercentOf(Volatile.Read(ref _used) + bytes);
+    }
+
+    /// <summary>Returns the bytes in use. Near the budget, it is at most a sixteenth of the budget too low.</summary>
+    internal long Measure()
+    {
+        lock (_gate)
+        {
+            long used = GC.GetTotalMemory(forceFullCollection: false);
+            _lowest = long.Min(_lowest, used);
+            if (PercentOf(used + Expected) >= AmplePercent)
+            {
+                CollectIfDue();
+                GCMemoryInfo blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
+                GCMemoryInfo background = GC.GetGCMemoryInfo(GCKind.Background);
+                used = long.Min(used, (blocking.Index > background.Index ? blocking : background).PromotedBytes);
+            }
+
+            Volatile.Write(ref _used, used);
+            Volatile.Write(ref _unmeasured, 0);
+            return used;
+        }
+    }
+
+    private void CollectIfDue()
+    {
+        long grown = _lowest + long.Max(Bytes / 16, MiB);
+        if (GC.GetTotalMemory(forceFullCollection: false) > grown)
+        {
+            // Most growth is young garbage, which is cheap to rule out.
+            GC.Collect(1);
+        }
+
+        long heap = GC.GetTotalMemory(forceFullCollection: false);
+        bool isOutdated = PercentOf(_used + Expected) >= WarningPercent
+            && Environment.TickCount64 - _collectedMs > long.Max(1000, heap / CollectedBytesPerMs);
+        if (heap > grown || isOutdated)
+        {
+            GC.Collect(2, GCCollectionMode.Forced, blocking: heap > grown && Bytes <= BlockingBytesMax);
+            (_lowest, _collectedMs) = (GC.GetTotalMemory(forceFullCollection: false), Environment.TickCount64);
+        }
+    }
+}

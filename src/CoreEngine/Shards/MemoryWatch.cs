@@ -1,0 +1,77 @@
+using System;
+using System.Buffers.Binary;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Context;
+using CoreEngine.IO;
+
+namespace CoreEngine.Shards;
+
+/// <summary>Measures memory while no local caller does, logs a shortage, and reports a full budget to the peers,
+/// whose writes would otherwise keep filling this replica.</summary>
+internal static class MemoryWatch
+{
+    private const string Service = "coreengine.memory";
+    private const int IntervalMs = 500;
+    private const int ReportLifetimeMs = 3000;
+
+    /// <summary>Runs until the engine is disposed.</summary>
+    internal static async Task RunAsync(EngineHost host, PeerCalls calls)
+    {
+        HeapBudget budget = host.Options.Budget!;
+        using IDisposable handler = host.Shards[0].Rpc!.Handlers.Register(Service, (peer, report, _) =>
+        {
+            if (BinaryPrimitives.TryReadInt32LittleEndian(report.Span, out int percent))
+            {
+                budget.FullPeers[peer] = (percent, Environment.TickCount64);
+                budget.HasFullPeers = true;
+            }
+
+            return default;
+        });
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(IntervalMs));
+        bool hasWarned = false;
+        while (await timer.WaitForNextTickAsync().ConfigureAwait(false) && !host.IsDisposed)
+        {
+            int percent = budget.PercentOf(budget.Measure());
+            hasWarned &= percent >= HeapBudget.AmplePercent || budget.Problem is not null;
+            if (!hasWarned && budget.Problem is { } problem)
+            {
+                hasWarned = true;
+                host.Options.Report(LogEvent.MemoryFilling, problem);
+            }
+
+            if (percent >= HeapBudget.FullPercent)
+            {
+                Report(host, calls, percent);
+            }
+
+            if (budget.HasFullPeers)
+            {
+                ExpireReports(budget);
+            }
+        }
+    }
+
+    private static void Report(EngineHost host, PeerCalls calls, int percent)
+    {
+        byte[] report = new byte[sizeof(int)];
+        BinaryPrimitives.WriteInt32LittleEndian(report, percent);
+        foreach (uint peer in host.ConfiguredReplicas().Except([host.Options.Replica]))
+        {
+            _ = calls.CallAsync(peer, Service, report, TimeSpan.FromMilliseconds(ReportLifetimeMs));
+        }
+    }
+
+    private static void ExpireReports(HeapBudget budget)
+    {
+        foreach (var old in budget.FullPeers
+            .Where(static report => Environment.TickCount64 - report.Value.AtMs > ReportLifetimeMs))
+        {
+            _ = budget.FullPeers.TryRemove(old);
+        }
+
+        budget.HasFullPeers = !budget.FullPeers.IsEmpty;
+    }
+}

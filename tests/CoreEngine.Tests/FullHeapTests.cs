@@ -1,0 +1,112 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
+using CoreEngine.Tests.Support;
+using Xunit;
+
+namespace CoreEngine.Tests;
+
+/// <summary>Three processes with default options, each under a heap limit of 256 MiB.</summary>
+[Trait("Category", "Long")]
+public sealed class FullHeapTests : IDisposable
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
+
+    private readonly ScratchDirectory _root = new();
+    private readonly string[] _addresses = [.. FreePorts.Addresses(3).Select(static address => $"{address}")];
+    private readonly List<ChildProcess> _replicas = [];
+
+    [Theory]
+    [InlineData(16 << 10, true)]
+    [InlineData(8, false)]
+    public async Task Full_replicas_refuse_restart_delete_and_write_again(int valueBytes, bool alternates)
+    {
+        for (uint id = 1; id <= 3; id++)
+        {
+            Engine.Format(_root.Sub($"{id}"), new(5, 5), id, 1024 * 1024);
+        }
+
+        await RestartAsync(valueBytes);
+        int both = 0;
+        while (alternates && await AddAsync("put", both) && await AddAsync("set", both))
+        {
+            both++;
+        }
+
+        (int sets, int puts) = (await FillAsync("set", both), await FillAsync("put", both));
+        Assert.True(sets > 100 && puts > 20, $"only {sets} changes and {puts} transactions fit");
+
+        // The first restart replays the log, and the second loads snapshots.
+        for (int round = 0; round < 2; round++)
+        {
+            await RestartAsync(valueBytes);
+            foreach (ChildProcess replica in _replicas)
+            {
+                Assert.Equal($"{valueBytes}", await AskAsync(replica, $"get {puts - 1}"));
+                await UntilAsync(async () => await AskAsync(replica, $"read {sets - 1}") == $"{valueBytes}");
+                Assert.Equal("ok", await AskAsync(replica, "snapshot 0"));
+            }
+        }
+
+        (sets, puts) = (await FillAsync("set", sets), await FillAsync("put", puts));
+        foreach (string line in Enumerable.Range(0, puts / 2).Select(static i => $"delete {i}")
+            .Concat(Enumerable.Range(0, sets / 2).Select(static i => $"remove {i}")))
+        {
+            Assert.Equal("ok", await AskAsync(_replicas[0], line));
+        }
+
+        foreach (ChildProcess replica in _replicas)
+        {
+            await UntilAsync(async () => await AskAsync(replica, "put 0") == "ok", timeout: Timeout);
+            await UntilAsync(async () => await AskAsync(replica, "set 0") == "ok", timeout: Timeout);
+        }
+    }
+
+    public void Dispose()
+    {
+        _replicas.ForEach(static replica => replica.Dispose());
+        _root.Dispose();
+    }
+
+    private static async Task<string> AskAsync(ChildProcess replica, string line)
+    {
+        replica.WriteLine(line);
+        return await replica.ReadLineAsync().WaitAsync(Timeout)
+            ?? throw new InvalidOperationException($"The process ended at '{line}': {replica.Tail()}");
+    }
+
+    private async Task<bool> AddAsync(string command, int batch)
+    {
+        string reply = await AskAsync(_replicas[batch % 3], $"{command} {batch}");
+        Assert.True(reply is "ok" or "full", $"{command} {batch}: {reply}");
+        return reply == "ok";
+    }
+
+    private async Task<int> FillAsync(string command, int batch)
+    {
+        while (await AddAsync(command, batch))
+        {
+            batch++;
+        }
+
+        return batch;
+    }
+
+    private async Task RestartAsync(int valueBytes)
+    {
+        foreach (ChildProcess replica in _replicas)
+        {
+            Assert.False(replica.HasExited, replica.Tail());
+            replica.Kill();
+            _ = await replica.WaitAsync();
+            replica.Dispose();
+        }
+
+        _replicas.Clear();
+        _replicas.AddRange(Enumerable.Range(1, 3).Select(id => ChildProcess.Spawn(
+            HostProcess.Command(["fill", _root.Sub($"{id}"), $"{id}", $"{valueBytes}", .. _addresses]),
+            new() { Environment = { ["DOTNET_GCHeapHardLimit"] = "0x10000000" } })));
+    }
+}

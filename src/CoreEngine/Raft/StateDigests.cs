@@ -27,7 +27,10 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
     private DigestBoard? _board;
 
     /// <summary>A group in strict mode compares its state through the log instead.</summary>
-    private bool IsOn => _every != 0 && !group.Sessions.IsStrict;
+    /// <remarks>So does one whose log leads there. These digests cover cached replies, so a later release that replays
+    /// the earlier entries would differ from a replica whose snapshot has the original replies.</remarks>
+    private bool IsOn => _every != 0 && !group.Sessions.IsStrict
+        && (group.Releases is null || group.Configuration.Level < FeatureLevels.Releases);
 
     /// <summary>Whether the states are compared after this entry.</summary>
     internal bool IsPoint(ulong index) => IsOn && index % _every == 0 && index >= group.Applier.ResumeIndex;

@@ -5,7 +5,7 @@ using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Releases;
 
-/// <summary>Scripted rebuilds, for orders of events that random deployments rarely reach.</summary>
+/// <summary>Scripted rebuilds and restarts, for orders of events that random deployments rarely reach.</summary>
 public sealed class RebuildScenarioTests
 {
     private const long Millisecond = 1_000_000;
@@ -50,18 +50,64 @@ public sealed class RebuildScenarioTests
         Assert.Single(nodes.DistinctBy(static node => node.Group.Status.Leader));
         history.Verify();
 
-        void RunUntil(Func<bool> condition, Node? callAt = null)
-        {
-            for (long end = platform.Now + (60 * Second); !condition(); clients.Poll())
-            {
-                Assert.True(platform.Now < end, string.Join('\n', nodes.Select(static node => node.Describe())));
-                if (callAt is not null && clients.IsIdle)
-                {
-                    clients.CallAtRandom(callAt);
-                }
+        void RunUntil(Func<bool> condition, Node? callAt = null) => Run(platform, clients, nodes, condition, callAt);
+    }
 
-                platform.RunFor(Millisecond / 10);
+    [Theory]
+    [InlineData(1UL)]
+    [InlineData(2UL)]
+    [InlineData(3UL)]
+    public void AReleaseWithOtherReplies_ReplaysTheLogBeforeStrictModeWithoutAVerdict(ulong seed)
+    {
+        ReleasePlan plan = Plan with { HasDrift = false, HasFaults = true, First = AppRelease.Compatible[1] };
+        using var memory = new SimulationMemory();
+        using var platform = new RaftPlatform(new Prng(seed), hasFaults: false, memory);
+        var history = new ReleaseHistory(plan);
+        var clients = new Clients(platform, history, plan, new Prng(seed));
+        Node[] nodes = [.. Enumerable.Range(1, platform.Size)
+            .Select(id => new Node((uint)id, platform, history, plan))];
+        platform.Start((loop, recovery, options, members) =>
+            nodes[loop.Shard.Replica - 1].Open(loop, recovery, options, members));
+
+        // A member that is down keeps the group out of strict mode, while one snapshot caches the old replies.
+        RunUntil(() => nodes.Any(static node => node.Group.Members.Epoch != 0));
+        Node first = nodes.First(static node => node.Group.Members.Epoch != 0);
+        platform.Restart(nodes.First(node => node != first).Id, isOrderly: true, 10 * Second);
+        RunUntil(() => first.Group.Frontiers.Applied > 20, first);
+        first.Runtime.Snapshots.Request(null);
+        RunUntil(() => first.Group.Frontiers.Applied > 40, first);
+        Assert.False(first.Ledger.IsStrict);
+        Assert.NotNull(first.Runtime.Context.Shard.Snapshots.Newest(first.Runtime.Id));
+        RunUntil(() => first.Runtime.Configuration is { Level: >= FeatureLevels.Releases } raised
+            && first.Group.Frontiers.Committed >= raised.Epoch);
+
+        foreach (Node node in nodes)
+        {
+            node.Installed = AppRelease.Compatible[2];
+            platform.Restart(node.Id, isOrderly: false, Second);
+        }
+
+        RunUntil(() => nodes.All(static node => node.IsServing && node.Release == node.Installed));
+        Assert.All(nodes, static node => Assert.Equal(0, node.Runtime.Context.Shard.Counters.DigestDivergences));
+
+        void RunUntil(Func<bool> condition, Node? callAt = null) => Run(platform, clients, nodes, condition, callAt);
+    }
+
+    private static void Run(RaftPlatform platform, Clients clients, Node[] nodes, Func<bool> until, Node? callAt)
+    {
+        for (long end = platform.Now + (60 * Second); !until(); clients.Poll())
+        {
+            if (platform.Now >= end)
+            {
+                Assert.Fail(string.Join('\n', nodes.Select(static node => node.Describe())));
             }
+
+            if (callAt is not null && clients.IsIdle)
+            {
+                clients.CallAtRandom(callAt);
+            }
+
+            platform.RunFor(Millisecond / 10);
         }
     }
 }

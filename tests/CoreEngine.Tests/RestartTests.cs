@@ -46,8 +46,12 @@ public sealed class RestartTests
 
         Engine engine = await cluster.RestartAsync(1);
         group = await engine.OpenGroupAsync("test", new RecordingMachine(), GroupOptions.Raft());
-        BackupSummary backup = await engine.BackupAsync(Stream.Null, allowStale: true);
+        using var file = new MemoryStream();
+        BackupSummary backup = await engine.BackupAsync(file, allowStale: true);
 
+        // The command line prints the warnings that it finds in the file.
+        file.Position = 0;
+        Assert.Equal(backup.Warnings, (await Engine.VerifyBackupAsync(file)).Warnings);
         Assert.Matches("'test'.*may lack", Assert.Single(backup.Warnings));
         Assert.Equal(RefusalCode.NotReached, (await group.ReadAsync(Read.Local)).Refusal.Code);
     }

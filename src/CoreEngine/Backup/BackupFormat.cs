@@ -39,6 +39,9 @@ internal static class BackupFormat
     /// <summary>Adds <see cref="ItemKind.Owned"/>. Only a backup that has such an item uses it.</summary>
     internal const byte OwnedVersion = 2;
 
+    /// <summary>Adds <see cref="ItemHeader.IsBehind"/>. Only a backup that has such an item uses it.</summary>
+    internal const byte BehindVersion = 3;
+
     internal const int FrameHeadBytes = 5;
     internal const int PayloadBytesMax = SnapshotFormat.ChunkBytesMax + 16;
     internal const int ItemsMax = 1 << 20;
@@ -67,8 +70,13 @@ internal static class BackupFormat
                 $"The backup holds the groups of sharded store '{store}' as an older release saved them, each at its "
                 + "own moment. Transactions may be restored in part, and the store opens only if all its groups were "
                 + "on that replica and the replica IDs are the same. Check its data, and take a new backup."),
+            .. items.Where(static item => item.IsBehind).Select(static item => BehindWarning(item.Name, item.Index)),
         ];
     }
+
+    internal static string BehindWarning(string name, ulong index) =>
+        $"Group '{name}' is saved up to index {index} and may lack writes that its replica had applied before it "
+        + "restarted. Back up again once it has a leader and has replayed its log.";
 }
 
 /// <summary>Precedes the chunks of one group or document.</summary>
@@ -84,6 +92,9 @@ internal sealed record ItemHeader(ItemKind Kind, uint Id, int Shard, string Name
     internal ulong Stamp { get; init; }
 
     internal ulong Digest { get; init; }
+
+    /// <summary>The replica had not replayed its log after a crash.</summary>
+    internal bool IsBehind { get; init; }
 
     internal bool IsDocument => Kind == ItemKind.Document;
 
@@ -107,6 +118,7 @@ internal sealed record ItemHeader(ItemKind Kind, uint Id, int Shard, string Name
             Term = reader.Number(PositionMax),
             Stamp = reader.Number(),
             Digest = reader.Number(),
+            IsBehind = version >= BackupFormat.BehindVersion && !reader.IsComplete && reader.Flag(),
         };
         return reader.IsComplete && Utf8.IsValid(name)
             && Encoding.UTF8.GetByteCount(item.RestoredName) <= Limits.GroupNameBytesMax
@@ -121,6 +133,11 @@ internal sealed record ItemHeader(ItemKind Kind, uint Id, int Shard, string Name
         foreach (ulong field in fields)
         {
             target.Varint(field);
+        }
+
+        if (IsBehind)
+        {
+            target.Varint(1);
         }
     }
 }

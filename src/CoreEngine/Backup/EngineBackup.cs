@@ -58,7 +58,10 @@ internal static class EngineBackup
 
         // Owners come first, because they keep old versions until they are written.
         using var writer = new BackupWriter(target, info, cancellationToken);
-        await writer.BeginAsync(owned.IsEmpty ? BackupFormat.Version : BackupFormat.OwnedVersion).ConfigureAwait(false);
+        byte version = groups.Exists(static group => group.IsBehind) ? BackupFormat.BehindVersion
+            : owned.IsEmpty ? BackupFormat.Version
+            : BackupFormat.OwnedVersion;
+        await writer.BeginAsync(version).ConfigureAwait(false);
         await owned.WriteAsync(writer, info.Shards).ConfigureAwait(false);
         foreach (GroupBackup group in groups)
         {
@@ -67,8 +70,7 @@ internal static class EngineBackup
 
         await new DocumentBackup(writer).WriteAsync(documents).ConfigureAwait(false);
         await writer.EndAsync().ConfigureAwait(false);
-        IEnumerable<string> behind = groups.Select(static group => group.Warning).OfType<string>();
-        info.Warnings = [.. info.Warnings, .. behind, .. names is null ? omitted : []];
+        info.Warnings = [.. info.Warnings, .. names is null ? omitted : []];
         return info;
     }
 

@@ -17,12 +17,8 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
 
     private SnapshotResult _taken;
     private StaleBackup? _stale;
-    private bool _isBehind;
 
-    internal string? Warning => _isBehind
-        ? $"Group '{Name}' is saved up to index {_taken.Index} and may lack writes that this replica had applied "
-            + "before it restarted. Back up again once it has a leader and has replayed its log."
-        : null;
+    internal bool IsBehind { get; private set; }
 
     internal string Name => group.Name;
 
@@ -50,17 +46,17 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
         ReadResult read = await handle.ReadAsync(level, cancellationToken).ConfigureAwait(false);
 
         // A survivor that has crashed cannot replay its log alone, but its snapshot may be the last copy.
-        _isBehind = allowStale && read.Refusal is { Code: RefusalCode.NotReached, First: > 0 };
-        if (!_isBehind)
+        IsBehind = allowStale && read.Refusal is { Code: RefusalCode.NotReached, First: > 0 };
+        if (!IsBehind)
         {
             EngineBackup.ThrowIfRefused(group, read.Refusal);
         }
 
         _taken = await handle.SnapshotAsync(cancellationToken).ConfigureAwait(false);
         EngineBackup.ThrowIfRefused(group, _taken.Refusal);
-        if (Warning is { } warning)
+        if (IsBehind)
         {
-            group.EngineOptions.Report(LogEvent.BackupInconsistent, warning);
+            group.EngineOptions.Report(LogEvent.BackupInconsistent, BackupFormat.BehindWarning(Name, _taken.Index));
         }
     }
 
@@ -106,6 +102,7 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
             Term = manifest.Term,
             Stamp = manifest.Timestamp,
             Digest = manifest.StateDigest,
+            IsBehind = IsBehind,
         }).ConfigureAwait(false);
         ulong content = 0;
         long offset = SnapshotFormat.FirstChunk;

@@ -45,11 +45,16 @@ public class FallbackTests
         service.Partition(3);
         await service.DeployAsync<Change>(new(), 3);
 
-        foreach (Read level in (Read[])[Read.Local, Read.Local.OrStale(Hour), Quick.OrLocal()])
+        foreach (Read level in (Read[])[Read.Local, Quick.OrLocal()])
         {
             (ReadResult read, long balance) = await QueryAsync(service, level);
             Assert.Equal((default, 100), (read.Refusal, balance));
         }
+
+        // The state's age is unknown, and a client without a position has bounded it.
+        Read first = new ConsistencyContext(service.EngineOf(3).Cluster).For(service[3]);
+        Assert.False((await QueryAsync(service, first.Within(Quick.Timeout!.Value).OrStale(Hour))).Point.IsGranted);
+        await UntilAsync(async () => (await service[1].ReadAsync(first.OrStale(Hour))).IsGranted);
     }
 
     [Fact]

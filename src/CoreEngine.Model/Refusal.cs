@@ -331,6 +331,9 @@ public enum RefusalCode : byte
 
     /// <summary>A replica's memory budget is used up. Arguments: that replica, the percentage in use.</summary>
     MemoryFull = 206,
+
+    /// <summary>No voter that the change keeps can apply the log. Argument: a removed replica that can.</summary>
+    LastServingMember = 196,
 }
 
 /// <summary>Explains why a request had no effect.</summary>

@@ -227,6 +227,7 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
         RefusalCode.OutcomeUnavailable or RefusalCode.OutcomesDiffer => CheckpointRefusalText.Of(code),
         >= RefusalCode.ForeignFeedPosition and <= RefusalCode.TooManyFeedConsumers => FeedRefusalText.Of(code),
         >= RefusalCode.NotDeployed and <= RefusalCode.NotSerializable => ReleaseRefusalText.Of(code),
+        RefusalCode.LastServingMember => ReleaseRefusalText.Of(code),
         _ => MemberRefusalText.Of(code),
     };
 }

@@ -16,6 +16,11 @@ internal static class ReleaseRefusalText
             "the state after that entry",
             "equal state on all replicas",
             "this replica has paused before entry {0}, and its log says why; use another replica"),
+        RefusalCode.LastServingMember => new(
+            "a remaining voter that can apply the log",
+            "whether the others will resume",
+            "a group that serves",
+            "replica {0} serves the group, and no voter that stays can; deploy its release there or rebuild them"),
         _ => new(
             "bytes that hold the whole command",
             "nothing: the command was not proposed",

@@ -9,6 +9,7 @@ using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Peers;
 using CoreEngine.Protocol.Membership;
+using CoreEngine.Releases;
 
 namespace CoreEngine;
 
@@ -134,7 +135,10 @@ public sealed partial class Group
             IsLeave = change.Leave,
             MayLag = change.AllowLagging,
         };
-        return RequestAsync(done => _runtime.Driver.ChangeMembers(wanted, done), cancellationToken);
+        return new RemovalGuard(_runtime.Context, _runtime.Releases).RunAsync(
+            change,
+            () => RequestAsync(done => _runtime.Driver.ChangeMembers(wanted, done), cancellationToken),
+            cancellationToken);
     }
 
     /// <summary>Adds a non-voting member. It must have opened the group with <see cref="GroupOptions.Join"/> or

@@ -100,7 +100,8 @@ public sealed record MembershipChange
     /// <summary>Whether to end joint consensus. The other settings are then ignored.</summary>
     public bool Leave { get; init; }
 
-    /// <summary>Whether to add voters that have not caught up. The group may stall until they have.</summary>
+    /// <summary>Whether to add voters that have not caught up, or to keep only voters that have paused. The group may
+    /// stall until they have caught up.</summary>
     public bool AllowLagging { get; init; }
 }
 

@@ -115,7 +115,7 @@ internal sealed record Release(uint BootId, int Version, ulong Build, byte[] Sha
 /// <param name="Digest">The state machine's own digest and that of the session table.</param>
 /// <param name="Format">Only hashes of one format are comparable. 0 means that there is no hash.</param>
 /// <param name="Hash">The hash of the whole state.</param>
-/// <param name="IsConclusive">False if equal states may have different hashes.</param>
+/// <param name="IsConclusive">False if equal states may have different hashes, or for an unconfirmed copy.</param>
 internal sealed record StateReport(ulong Digest, int Format, ulong Hash, bool IsConclusive)
 {
     internal static StateReport Read(ref FieldReader reader) =>

@@ -39,7 +39,9 @@ internal static class VerdictRule
         List<LedgerMember> dissenters = reported.FindAll(other => other.Report!.DiffersFrom(own));
         if (Majority(reported, voters) is not { } majority)
         {
-            return dissenters.Count == 0 ? StateVerdict.Open
+            // An unconfirmed copy outvotes nobody, but counts if nobody differs.
+            bool areMost = 2 * reported.FindAll(other => other.Report!.Format == own.Format).Count > voters;
+            return dissenters.Count == 0 ? (areMost ? StateVerdict.Confirmed : StateVerdict.Open)
                 : reported.Count < voters ? StateVerdict.Undecided
                 : StateVerdict.Disputed;
         }
@@ -57,6 +59,14 @@ internal static class VerdictRule
     /// <summary>The report that most voters share, or null.</summary>
     internal static StateReport? MajorityReport(ReleaseLedger ledger, Configuration members) =>
         Majority(Reported(ledger, members, out int voters), voters)?[0].Report;
+
+    /// <summary>Whether all voters have a state, or a majority has it without counting unconfirmed copies.</summary>
+    internal static bool ConfirmsCopy(ReleaseLedger ledger, Configuration members, StateReport state)
+    {
+        List<LedgerMember> equal = Reported(ledger, members, out int voters)
+            .FindAll(other => other.Report!.Format == state.Format && !other.Report.DiffersFrom(state));
+        return equal.Count == voters || 2 * equal.FindAll(static other => other.Report!.IsConclusive).Count > voters;
+    }
 
     /// <summary>The voters that have not reported a state; none if a majority has.</summary>
     internal static List<uint> MissingConfirmations(ReleaseLedger ledger, Configuration members, StateReport state)

@@ -87,6 +87,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// else the end of the recovered log. Only truncation lowers it.</summary>
     internal ulong RestartIndex { get; set; }
 
+    /// <summary>Before its clean stop, this replica had run every command up to this index; 0 if unknown.</summary>
+    internal ulong RanIndex { get; } = setup.RanIndex;
+
     /// <summary>The state may be older than it was before the group opened, so it must not be served.</summary>
     internal bool IsReplaying => Frontiers.Applied < RestartIndex;
 

@@ -12,4 +12,5 @@ internal sealed record GroupSetup(
     Contract Contract,
     IProtocolCore Core,
     LogSuffix Suffix,
-    Frontiers Frontiers);
+    Frontiers Frontiers,
+    ulong RanIndex = 0);

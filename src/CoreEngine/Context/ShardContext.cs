@@ -1,6 +1,8 @@
 using System;
 using System.Collections.Generic;
 using System.Net;
+using System.Threading;
+using System.Threading.Tasks;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
@@ -63,6 +65,10 @@ internal sealed class ShardContext
     internal SegmentedLog Log { get; }
 
     internal SnapshotStore Snapshots { get; }
+
+    /// <summary>Any thread. Given a group, the voters that leave it and those that stay, finds one that leaves although
+    /// the group needs it to serve, or 0. Null in the simulator, which has no calls between replicas.</summary>
+    internal Func<uint, uint[], uint[], CancellationToken, Task<uint>>? FindLastServing { get; set; }
 
     /// <summary>The failures that this replica's durable writes survive.</summary>
     internal MediumClass Medium { get; }

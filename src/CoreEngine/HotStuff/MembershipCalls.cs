@@ -7,6 +7,7 @@ using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
+using CoreEngine.Releases;
 
 namespace CoreEngine.HotStuff;
 
@@ -28,7 +29,10 @@ internal static class MembershipCalls
         Roster basis = driver.Ledger.State.Roster;
         var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, null, mayWithdraw);
         WarnOfPriorities(group, members);
-        return PostAsync(group, done => driver.Reconfigurations.Start(request, done), token);
+        return new RemovalGuard(group.Context, group.Releases).RunAsync(
+            [.. members.Select(static member => member.Replica)],
+            () => PostAsync(group, done => driver.Reconfigurations.Start(request, done), token),
+            token);
     }
 
     internal static Task<MembershipOutcome> ApproveAsync(
@@ -58,7 +62,8 @@ internal static class MembershipCalls
         Member[] members = [.. basis.ToMembers().ExceptBy(replaced, static member => member.Replica), .. change.Set];
         var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, change, MayWithdraw: true);
         WarnOfPriorities(group, members);
-        return PostAsync(group, done => driver.Reconfigurations.Start(request, done), token);
+        return new RemovalGuard(group.Context, group.Releases).RunAsync(
+            change, () => PostAsync(group, done => driver.Reconfigurations.Start(request, done), token), token);
     }
 
     internal static Task<MembershipOutcome> RestartSignersAsync(GroupRuntime group, CancellationToken token)

@@ -275,7 +275,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
 
         var item = new PersistItem(PersistKind.HardState, 0, state.Term, state.Vote, state.CommitIndex, 0, 0);
-        var stop = new CleanStop(state.CommitProof, state.LastIndex, state.Log.LastTerm);
+        var stop = new CleanStop(state.CommitProof, state.LastIndex, state.Log.LastTerm, group.Releases?.RanIndex ?? 0);
         return RaftRecords.StageHardState(loop, group.Context, item, stop);
     }
 

@@ -51,7 +51,7 @@ internal sealed class RaftRecords : IProtocolRecovery
         EngineLoop loop, GroupContext group, in PersistItem item, CleanStop? stop = null)
     {
         int length = HardStateBodyBytes + (stop is null ? 0 : CleanStop.Bytes);
-        Span<byte> record = (stackalloc byte[128])[..RecordHeader.SizeOf(length)];
+        Span<byte> record = (stackalloc byte[160])[..RecordHeader.SizeOf(length)];
         Span<byte> body = record[RecordHeader.Bytes..];
         BinaryPrimitives.WriteUInt32LittleEndian(body, item.Vote);
         BinaryPrimitives.WriteUInt32LittleEndian(body[4..], 0);

@@ -56,7 +56,7 @@ internal sealed record ChangeReply(
 
 /// <param name="IsServing">The replica is a voter that has caught up and has not paused.</param>
 internal sealed record TypedGroup(
-    uint Replica, uint Group, string Name, int DeclaredVersion, int ActiveVersion, bool IsServing);
+    uint Replica, uint Group, string Name, int DeclaredVersion, int ActiveVersion, bool IsServing, bool IsPaused);
 
 internal sealed record GroupJoin(uint Replica, uint Group, string Name);
 

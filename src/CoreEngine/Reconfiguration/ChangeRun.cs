@@ -91,6 +91,31 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
         return ([.. replies.SelectMany(static reply => reply.Groups)], ObstacleIn(replies));
     }
 
+    /// <summary>A retiring replica that serves a group while none that stays can; 0 if none is known.</summary>
+    internal async Task<uint> FindLastServingAsync(uint group, uint[] kept)
+    {
+        uint[] replicas = [.. plan.Remove, .. kept];
+        CallResult[] results = await CallAsync(replicas, ChangeStage.Survey, SurveyTimeout).ConfigureAwait(false);
+        Dictionary<uint, ChangeReply> surveys = [];
+        foreach ((uint id, CallResult result) in replicas.Zip(results))
+        {
+            try
+            {
+                if (result.Status == CallStatus.Replied && Decode(result) is { } survey
+                    && survey.Typed?.All(it => it?.Replica == id) != false)
+                {
+                    surveys[id] = survey;
+                }
+            }
+            catch (JsonException)
+            {
+                // A faulty HotStuff member must not prevent its own removal, so it counts as silent.
+            }
+        }
+
+        return new ServingCheck(plan, surveys).FindLastServing(group);
+    }
+
     /// <summary>Prefers the longest message, because a leader adds details that only it knows.</summary>
     private static string? ObstacleIn(ChangeReply[] all) =>
         all.MaxBy(static it => (it.Obstacle == Superseded, it.Obstacle?.Length))!.Obstacle;
@@ -187,12 +212,10 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
 
     private async Task<string?> CompareSourcesAsync(ServingCheck serving)
     {
-        string?[] differences = await Task.WhenAll(GroupSteps.GroupsOf(host).Select(
-            it => StateCheck.FindDifferenceAsync(it, serving.SourcesOf(it.Number), cancellationToken)))
+        string?[] obstacles = await Task.WhenAll(GroupSteps.GroupsOf(host).Select(
+            it => StateCheck.BeforeAdditionAsync(it, serving.SourcesOf(it.Number), cancellationToken)))
             .ConfigureAwait(false);
-        return differences.OfType<string>()
-            .Select(static it => $"{it}, and a newcomer would copy one. First rebuild or retire those that are wrong")
-            .FirstOrDefault();
+        return obstacles.OfType<string>().FirstOrDefault();
     }
 
     private async Task<string?> CallOwnersAsync(bool isCheck)

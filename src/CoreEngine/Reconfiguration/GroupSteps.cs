@@ -81,8 +81,9 @@ internal sealed class GroupSteps(
            let releases = it.Runtime.Releases
            where releases is not null && !IsFixed(it)
            let isServing = releases.IsServing && it.Runtime.Configuration.Find(_self) is { MayLead: true }
+           let isPaused = it.Runtime.Context.Pause is not null
            select new TypedGroup(
-               _self, it.Number, it.Name, releases.DeclaredVersion, releases.ActiveVersion, isServing),
+               _self, it.Number, it.Name, releases.DeclaredVersion, releases.ActiveVersion, isServing, isPaused),
     ];
 
     /// <summary>A follower may merely be behind, so only a leader's configuration ends the change. So may a newcomer

@@ -40,6 +40,12 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     /// <summary>Serves other coordinators, and resumes the stored change.</summary>
     internal void Start()
     {
+        foreach (IEngineShard shard in host.Shards)
+        {
+            shard.Loop.Shard.FindLastServing = (group, leaving, kept, token) =>
+                new ChangeRun(host, new([], leaving, [], [], []), token).FindLastServingAsync(group, kept);
+        }
+
         _ = host.Shards[0].Rpc!.Handlers.Register(ChangeRun.Service, async (caller, bytes, token) =>
         {
             ChangeRequest request = JsonSerializer.Deserialize(bytes.Span, ChangeJson.Default.ChangeRequest)!;

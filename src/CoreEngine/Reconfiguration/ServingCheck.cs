@@ -18,6 +18,18 @@ internal sealed class ServingCheck(ChangePlan plan, Dictionary<uint, ChangeReply
         ? [.. _groups[group].Where(it => it.IsServing && !Joins(it)).Select(static it => it.Replica)]
         : [];
 
+    /// <inheritdoc cref="ChangeRun.FindLastServingAsync"/>
+    internal uint FindLastServing(uint group)
+    {
+        // A voter that is only catching up will serve, and an older engine does not say.
+        TypedGroup[] kept = [.. _groups[group].Where(it => !plan.Retires(it.Replica))];
+        ChangeReply[] answers = [.. surveys.Where(it => !plan.Retires(it.Key)).Select(static it => it.Value)];
+        return answers is [] || answers.Any(static it => it.Typed is null) || kept.Any(static it => it.IsServing)
+            ? 0
+            : _groups[group].FirstOrDefault(last => last.IsServing
+                && kept.All(it => it.IsPaused || it.DeclaredVersion < last.ActiveVersion))?.Replica ?? 0;
+    }
+
     private string? FindOutdated(IGrouping<uint, TypedGroup> copies)
     {
         int active = copies.Max(static it => it.ActiveVersion);

@@ -30,26 +30,49 @@ internal static class StateCheck
                 .Where(it => it.IsConnected && group.Runtime.Configuration.Find(it.Replica) is { MayLead: true })
                 .Select(static it => it.Replica),
         ];
-        return await FindDifferenceAsync(group, voters, cancellationToken).ConfigureAwait(false) is { } found
+
+        // Voters that have paused or stopped never report. The leader waits for them before it sends its state.
+        LedgerMember[]? reported = await CompareAsync(group, voters, cancellationToken).ConfigureAwait(false);
+        return Describe(group.Name, reported ?? []) is { } found
             ? $"nothing was changed: {found}. Rebuild a replica that has stopped for this. If none has, let one with "
                 + "the right state lead, and rebuild the others"
             : null;
     }
 
-    /// <summary>Starts a comparison, and waits up to ten seconds for the reports of some replicas.</summary>
-    /// <returns>Which of them differ. Null if none is known to, or if this replica has paused or stopped.</returns>
-    internal static async Task<string?> FindDifferenceAsync(
+    /// <returns>Why no newcomer may copy the state of one of these replicas, or null.</returns>
+    internal static async Task<string?> BeforeAdditionAsync(
+        Group group, uint[] sources, CancellationToken cancellationToken)
+    {
+        if (await CompareAsync(group, sources, cancellationToken).ConfigureAwait(false) is not { } reported)
+        {
+            return null;
+        }
+
+        uint[] silent = [.. sources.Except(reported.Select(static it => it.Replica)).Order()];
+        return Describe(group.Name, reported) is { } found
+            ? $"{found}, and a newcomer would copy one. First rebuild or retire those that are wrong"
+            : silent is [] ? null
+            : $"replica {string.Join(", ", silent)} did not report its state of group '{group.Name}' in time, and a "
+                + "newcomer may copy it. See its status and its DigestEvery, then repeat the change, or stop it first";
+    }
+
+    /// <summary>Starts a comparison, and waits for the reports of some replicas: for ten seconds, plus twice the time
+    /// that this replica takes to hash its state.</summary>
+    /// <returns>Those that have reported. Null if there is nothing to compare, or this replica cannot.</returns>
+    private static async Task<LedgerMember[]?> CompareAsync(
         Group group, uint[] replicas, CancellationToken cancellationToken)
     {
         ulong after = group.Frontiers.Committed;
-        if (replicas.Length < 2 || group.Runtime.Releases is not { ChecksSource: true } releases)
+        if (replicas.Length < 2 || group.Members.IsRemoved
+            || group.Runtime.Releases is not { ChecksSource: true } releases)
         {
             return null;
         }
 
         releases.CompareAfter(after);
         LedgerMember[] reported = [];
-        for (int poll = 0; poll < PollsMax && reported.Length < replicas.Length; poll++)
+        bool hasHashed = false;
+        for (int left = PollsMax; left > 0 && reported.Length < replicas.Length;)
         {
             await Task.Delay(Period, cancellationToken).ConfigureAwait(false);
             if (group.Fault is not null || group.Runtime.Context.Pause is not null)
@@ -58,17 +81,19 @@ internal static class StateCheck
             }
 
             reported = Array.FindAll(releases.ReportedAfter(after), it => replicas.Contains(it.Replica));
+            hasHashed |= releases.ReportedAfter(after).Any(it => it.Replica == group.Runtime.Context.Shard.Replica);
+            left += releases.IsHashing && !hasHashed ? 1 : -1;
         }
 
-        return Describe(group.Name, Array.FindAll(reported, static it => it.Report!.IsConclusive));
+        return reported;
     }
 
     private static string? Describe(string name, LedgerMember[] reported) =>
-        reported.Any(one => reported.Any(other => one.Report!.DiffersFrom(other.Report!)))
+        reported.Any(one => one.Report!.IsConclusive && reported.Any(other => one.Report.DiffersFrom(other.Report!)))
             ? $"the states of group '{name}' differ between replicas " + string.Join(" and ",
                 from member in reported
                 orderby member.Replica
-                group member.Replica by member.Report into equal
+                group member.Replica by (member.Report!.Digest, member.Report.Hash) into equal
                 select $"[{string.Join(", ", equal)}]")
             : null;
 }

@@ -112,7 +112,10 @@ internal static class GroupOpening
         Contract contract = options.Factory.ContractOf(options);
         GroupDescriptor wanted = WantedOf(loop, request, membership);
         ProtocolInstance parts = options.Factory.Open(loop, recovered, options, membership, wanted);
-        var setup = new GroupSetup(name, machine, options, contract, parts.Core, recovered.Suffix, parts.Frontiers);
+        var setup = new GroupSetup(name, machine, options, contract, parts.Core, recovered.Suffix, parts.Frontiers)
+        {
+            RanIndex = recovered.Stop?.RanIndex ?? 0,
+        };
         var group = new GroupRuntime(loop, setup, parts.CreateDriver) { CommitProof = parts.Frontiers.Proof };
         if (!group.Context.IsInternal)
         {

@@ -27,6 +27,10 @@ internal sealed class GroupReleases : IReleaseStage
     private readonly StateComparison _comparison;
     private readonly RebuildRequests _rebuilds;
     private readonly int _version;
+
+    /// <summary>The tokens in effect. A command that ran here may have been acknowledged, and skipping it in the replay
+    /// would make the replicas agree on a state without it.</summary>
+    private readonly string[] _skipped;
     private ReleaseLedger _ledger = new();
 
     /// <summary>A snapshot should cover this index soon, so that a replay need not pass it again; 0 if none.</summary>
@@ -37,8 +41,16 @@ internal sealed class GroupReleases : IReleaseStage
     {
         (_group, _machine, _applier, _snapshots, _driver) = (group, machine, applier, snapshots, driver);
         _version = machine.Version;
-        Gate = machine.Attach(
-            text => group.Report(LogEvent.CommandFailed, text), group.Options.SkipCommands, group.Options.ProposalsMax);
+        _skipped = [.. group.Options.SkipCommands.Where(token => SkipToken.IndexOf(token) > group.RanIndex)];
+        foreach (string token in group.Options.SkipCommands.Except(_skipped))
+        {
+            group.Report(
+                LogEvent.CommandFailed,
+                $"\"{token}\" in GroupOptions.SkipCommands is ignored, because this replica has already run that "
+                + "entry. Replicas that skip it will differ from this one, and may lack an acknowledged write");
+        }
+
+        Gate = machine.Attach(text => group.Report(LogEvent.CommandFailed, text), _skipped, group.Options.ProposalsMax);
         _outbox = new ReleaseOutbox(group, driver);
         _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox);
         _comparison = new StateComparison(group, _outbox);
@@ -82,6 +94,14 @@ internal sealed class GroupReleases : IReleaseStage
     /// <summary>Any thread: a state is compared before it is copied. With HotStuff, a quorum signs it instead.
     /// </summary>
     internal bool ChecksSource => _ledger.IsStrict && _group.Options is { Byzantine: null, DigestEvery: not 0 };
+
+    /// <summary>Any thread.</summary>
+    internal bool IsHashing => _comparison.IsHashing;
+
+    /// <summary>This replica has run every command up to this index, and skipped none.</summary>
+    internal ulong RanIndex => ulong.Max(
+        _group.RanIndex,
+        _skipped.Select(static it => SkipToken.IndexOf(it) - 1).Append(_group.Frontiers.Applied).Min());
 
     internal long Deadline => _outbox.Deadline;
 
@@ -164,7 +184,7 @@ internal sealed class GroupReleases : IReleaseStage
 
     public ReadOnlyMemory<byte> Capture() => _ledger.Capture();
 
-    public bool TryRestore(ReadOnlySpan<byte> section, ulong index, Exception? error)
+    public bool TryRestore(ReadOnlySpan<byte> section, ulong index, bool isFromPeer, Exception? error)
     {
         if (ReleaseLedger.Read(section) is not { } ledger)
         {
@@ -181,7 +201,7 @@ internal sealed class GroupReleases : IReleaseStage
         }
 
         _ledger = ledger;
-        _comparison.Restored();
+        _comparison.Restored(ledger, isFromPeer && _group.Options.Byzantine is null ? index : 0);
         Publish();
         if (ledger.Version > _version)
         {
@@ -306,6 +326,7 @@ internal sealed class GroupReleases : IReleaseStage
         }
 
         _ledger.Execute(entry, index);
+        _comparison.TrackCopy(_ledger);
         switch (entry.Action)
         {
             case ReleaseAction.Announce:
@@ -334,7 +355,7 @@ internal sealed class GroupReleases : IReleaseStage
 
     private bool TryRaise(ReleaseEntry entry, CommandContext context)
     {
-        if (_group.Options.SkipCommands.Contains(SkipToken.Of(context.Index, context.Stamp)))
+        if (_skipped.Contains(SkipToken.Of(context.Index, context.Stamp)))
         {
             _ledger.SkipRaise(context.Index);
         }
@@ -358,8 +379,9 @@ internal sealed class GroupReleases : IReleaseStage
         return _group.Pause is null;
     }
 
-    private static string SkipAdvice(in CommandContext entry) =>
-        $"add \"{SkipToken.Of(entry.Index, entry.Stamp)}\" to GroupOptions.SkipCommands on every replica";
+    private string SkipAdvice(in CommandContext entry) => entry.Index <= _group.RanIndex
+        ? "go back to the release that has already run this entry here"
+        : $"add \"{SkipToken.Of(entry.Index, entry.Stamp)}\" to GroupOptions.SkipCommands on every replica";
 
     private string Unsupported(int version, ulong index) =>
         $"the group entered application version {version} at index {index}, and this release declares {_version}. "

@@ -38,6 +38,16 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     /// <summary>The state was restored or replayed, and has not been compared since.</summary>
     private bool _isUnchecked = true;
 
+    /// <summary>The index of the last snapshot that a Raft leader sent; 0 if none since the start.</summary>
+    private ulong _copiedAt;
+
+    /// <summary>The state is a copy that the others have not confirmed. It would side with its source, right or wrong,
+    /// so its reports are inconclusive, and form no majority with the source's.</summary>
+    private bool _isCopy;
+
+    /// <summary>Any thread.</summary>
+    internal bool IsHashing => _probe is { Report: null };
+
     /// <summary>The group has had a command, or began from a snapshot.</summary>
     internal bool HasData { get; private set; }
 
@@ -48,10 +58,22 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
 
     internal void Count(int commands) => (_commands, HasData) = (_commands + commands, HasData || commands > 0);
 
-    internal void Restored()
+    /// <param name="copiedAt">The snapshot's index if a Raft leader sent it; otherwise 0.</param>
+    internal void Restored(ReleaseLedger ledger, ulong copiedAt)
     {
         Cancel();
         (HasData, _isUnchecked, _probe, IsDisputed) = (true, true, null, false);
+        (_copiedAt, _isCopy) = (copiedAt, copiedAt != 0);
+        TrackCopy(ledger);
+    }
+
+    /// <summary>Follows this replica's own reports, also in a replay, so that a restart confirms no copy.</summary>
+    internal void TrackCopy(ReleaseLedger ledger)
+    {
+        if (ledger.ComparedAt > _copiedAt && ledger.Find(_shard.Replica)?.Report is { } own)
+        {
+            _isCopy = !own.IsConclusive && !VerdictRule.ConfirmsCopy(ledger, group.Configuration, own);
+        }
     }
 
     internal void Cancel() => _probe?.Cancel();
@@ -82,7 +104,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
         // A faulty HotStuff member could ask at every entry.
         bool isTooSoon = group.Options.Byzantine is not null && _shard.Now - _probedNs < PauseNs / 8;
         (_commands, _comparedNs) = (0, _shard.Now);
-        if (isCurrent && !isTooSoon && group.Options.DigestEvery != 0 && _probe is not { Report: null })
+        if (isCurrent && !isTooSoon && group.Options.DigestEvery != 0 && !IsHashing)
         {
             (_uncaptured, _probedNs, _isUnchecked) = (_probe = new StateProbe(group, index), _shard.Now, false);
         }
@@ -109,6 +131,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
             }
             else if (outbox.IsDue(ReleaseAction.Report, probe.Index))
             {
+                report = _isCopy ? report with { IsConclusive = false } : report;
                 outbox.Propose(
                     new(ReleaseAction.Report, _shard.Replica, probe.Index, members.Length) { Report = report });
             }

@@ -418,7 +418,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         applier.Sessions.Restore(ended.Sessions);
         bool isValid = ended.AreSessionsValid;
         isValid &= Signed?.TryRestore(ended.Checkpoints.Span, manifest.Index) ?? true;
-        isValid &= applier.Releases?.TryRestore(ended.Releases.Span, manifest.Index, ended.MachineError) ?? true;
+        isValid &= applier.Releases?.TryRestore(ended.Releases.Span, manifest.Index, _isFromPeer, ended.MachineError)
+            ?? true;
         isValid &= group.Core.Install(manifest.Certificate, ended.Configuration, group.Outputs);
         if (!isValid)
         {

@@ -45,6 +45,8 @@ internal sealed record Release(int Version = 0, string Unit = "")
 
     internal int? HeldAt { get; init; }
 
+    internal SnapshotOptions Snapshots { get; init; } = new();
+
     internal bool Rebuilds { get; init; }
 
     internal string? Skips { get; init; }

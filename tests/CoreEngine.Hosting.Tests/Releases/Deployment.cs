@@ -147,6 +147,7 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys)
         {
             DigestEvery = 4,
             MaxApplicationVersion = release.HeldAt,
+            Snapshots = release.Snapshots,
             Rebuild = release.Rebuilds,
             SkipCommands = release.Skips is null ? [] : [release.Skips],
         };

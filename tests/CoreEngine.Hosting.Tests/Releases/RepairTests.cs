@@ -29,22 +29,81 @@ public class RepairTests
     }
 
     [Fact]
-    public async Task No_newcomer_is_added_to_replicas_that_differ()
+    public async Task No_newcomer_is_added_to_replicas_that_differ() =>
+        Assert.Matches("Nothing was changed.*differ", await AddToDifferingAsync(secondReports: true));
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task No_newcomer_is_added_after_an_unfinished_comparison() =>
+        Assert.Matches("Nothing was changed: replica 2 did not", await AddToDifferingAsync(secondReports: false));
+
+    [Fact]
+    public async Task A_lagging_replicas_copy_outvotes_nobody_until_it_is_confirmed()
     {
-        await using var cluster = new HostCluster(3, static engine =>
-        {
-            engine.Services.AddKeyedSingleton("account", new MemoryAccount<Change>(new()));
-            engine.AddGroup<MemoryAccount<Change>>("account");
-        });
-        cluster.Peers = [1, 2];
-        await Task.WhenAll(cluster.StartAsync(1), cluster.StartAsync(2));
-        cluster.Group<MemoryAccount<Change>>(1).Machine.Drift = 7;
-        _ = await HostCluster.CommitAsync<Change, string>(cluster.Group<MemoryAccount<Change>>(2), new Deposit(1));
-        (cluster.Peers, cluster.Settings["Join"]) = (null, "true");
-        await cluster.StartAsync(3);
-        Engine first = cluster[1].GetRequiredService<Engine>();
-        ReplicaChangeResult result = await first.ChangeReplicasAsync([cluster.PeerOf(3)], []);
-        Assert.Matches("Nothing was changed.*differ", result.Message);
+        await using Deployment service =
+            await StartAsync(StateKind.Sqlite, new() { Snapshots = new() { KeptLogBytes = 0 } });
+        await LeadAsync(service, 1);
+        await service.StopAsync(3);
+        Assert.Equal("15", (await service.SendAsync(1, new Deposit(5))).Reply);
+        await EditAsync(service, 1);
+        Assert.Equal("100", (await service.SendAsync(1, new Deposit(1))).Reply);
+        Assert.True((await service[1].SnapshotAsync()).IsTaken);
+        await service.StopAsync(2);
+        await service.DeployAsync<Change>(new(), 3);
+        await service.ExpectAsync(100, 3);
+
+        // The copy is still one after a restart.
+        Assert.Null(await CompareAsync(service, 3));
+        await service.DeployAsync<Change>(new(), 3, 2);
+        await service.KeepBusyAsync(
+            1, new Deposit(0), () => service[2].Fault is not null || service.HasLogged(2, "no replica stops"));
+        await service.ExpectAsync(16, 2);
+
+        await LeadAsync(service, 2);
+        await service.RebuildAsync(1);
+        await service.RebuildAsync(3);
+        await service.ExpectAsync(16);
+        await service.KeepBusyAsync(2, new Deposit(0), () => service[1].Problems.Count == 0);
+        Assert.Null(await CompareAsync(service, 1));
+        await EditAsync(service, 3);
+        _ = await CompareAsync(service, 1);
+        Assert.Matches("diverged", await service.FaultAsync(3));
+    }
+
+    [Theory]
+    [InlineData(StateKind.Memory)]
+    [InlineData(StateKind.Sqlite)]
+    public async Task A_replica_does_not_skip_what_it_has_applied_and_the_difference_is_noticed(StateKind kind)
+    {
+        await using Deployment service = await StartAsync(kind, new());
+        await service.DeployAsync<Change>(new() { Unlucky = 5 }, 2, 3);
+        await LeadAsync(service, 1);
+        Assert.Equal("15", (await service.SendAsync(1, new Deposit(5))).Reply);
+        string token = (await service.FaultAsync(2)).Split('"')[1];
+        Assert.Matches(token, await service.FaultAsync(3));
+
+        await service.DeployAsync<Change>(new() { Skips = token }, service.Replicas);
+        Assert.Matches("diverged", await service.FaultAsync(1));
+        Assert.True(service.HasLogged(1, "has already run"));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_group_does_not_remove_its_last_replica_that_serves(bool isByzantine)
+    {
+        await using Deployment service = await StartAsync(StateKind.Memory, new(Version: 1), isByzantine);
+        await service.DeployAsync<Change>(new(), service.Replicas[1..]);
+        await Task.WhenAll(service.Replicas[1..].Select(service.UntilPausedAsync));
+        Assert.All(await RemoveAsync(), static it => Assert.Equal("LastServingMember", $"{it.Refusal.Code}"));
+
+        await service.DeployAsync<Change>(new(Version: 1), service.Replicas[1..]);
+        await UntilAsync(async () => (await RemoveAsync()).Any(static it => it.Outcome == Outcome.Committed)
+            || service[2].Members.Members.All(static it => it.Replica != 1));
+
+        Task<MembershipOutcome[]> RemoveAsync() => Task.WhenAll(service.Replicas[..2].Select(id => isByzantine
+            ? service[id].ReconfigureAsync(new MembershipChange { Remove = [1] })
+            : service[id].RemoveAsync(1)));
     }
 
     [Fact]
@@ -156,6 +215,27 @@ public class RepairTests
         Assert.Equal(CommandStatus.Applied, (await service.SendAsync(1, new Deposit(10))).Status);
         return service;
     }
+
+    private static async Task<string> AddToDifferingAsync(bool secondReports)
+    {
+        await using var cluster = new HostCluster(3, static engine =>
+        {
+            engine.Services.AddKeyedSingleton("account", new MemoryAccount<Change>(new()));
+            engine.AddGroup<MemoryAccount<Change>>("account");
+        });
+        cluster.Peers = [1, 2];
+        await cluster.StartAsync(1);
+        cluster.Settings["Groups:account:DigestEvery"] = secondReports ? "4096" : "0";
+        await cluster.StartAsync(2);
+        cluster.Group<MemoryAccount<Change>>(1).Machine.Drift = 7;
+        _ = await HostCluster.CommitAsync<Change, string>(cluster.Group<MemoryAccount<Change>>(2), new Deposit(1));
+        (cluster.Peers, cluster.Settings["Join"]) = (null, "true");
+        await cluster.StartAsync(3);
+        return (await cluster[1].GetRequiredService<Engine>().ChangeReplicasAsync([cluster.PeerOf(3)], [])).Message;
+    }
+
+    private static Task<string?> CompareAsync(Deployment service, uint replica) =>
+        GroupRebuild.CheckAsync(service.EngineOf(replica), service[replica], default);
 
     private static Task LeadAsync(Deployment service, uint replica) => UntilAsync(async () =>
         (await service[replica].TransferLeadershipAsync(replica, TimeSpan.FromSeconds(5))).Refusal == default);

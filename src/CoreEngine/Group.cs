@@ -4,6 +4,7 @@ using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.Diagnostics;
 using CoreEngine.Feed;
 using CoreEngine.IO.Ring;
@@ -442,7 +443,7 @@ public sealed partial class Group
             return default;
         }
 
-        long second = Environment.TickCount64 / 1000;
+        long second = HeapBudget.NowMs / 1000;
         return Interlocked.Exchange(ref _keyPassedAt, second) == second ? full : default;
     }
 

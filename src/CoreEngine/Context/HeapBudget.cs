@@ -2,6 +2,7 @@ using System;
 using System.Collections.Concurrent;
 using System.Threading;
 using CoreEngine.IO.Pools;
+using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Context;
 
@@ -36,11 +37,13 @@ internal sealed class HeapBudget(long? configuredBytes)
     /// <summary>The largest recent forecast. No refusal reads it, so a torn read is harmless.</summary>
     private (long Bytes, long UntilMs) _expected;
 
+    internal static long NowMs => MonotonicClock.Now() / 1_000_000;
+
     /// <summary>The default leaves space for tables that double, snapshots, recovery and the collector.</summary>
     internal long Bytes { get; } =
         configuredBytes ?? (HeapLimit.Bytes / 2) + long.Min(HeapLimit.Bytes / 8, 32 * MiB);
 
-    /// <summary>The peers that recently reported a full budget, and when, in system ticks.</summary>
+    /// <summary>The peers that recently reported a full budget, and when.</summary>
     internal ConcurrentDictionary<uint, (int Percent, long AtMs)> FullPeers { get; } = new();
 
     /// <summary>Saves writers from enumerating <see cref="FullPeers"/>.</summary>
@@ -51,7 +54,7 @@ internal sealed class HeapBudget(long? configuredBytes)
             + "100%. Delete data, or raise the heap limit or MemoryBudgetBytes"
         : null;
 
-    private long Expected => Environment.TickCount64 < _expected.UntilMs ? _expected.Bytes : 0;
+    private long Expected => NowMs < _expected.UntilMs ? _expected.Bytes : 0;
 
     internal int PercentOf(long bytes) => int.CreateSaturating(100.0 * bytes / Bytes);
 
@@ -66,7 +69,7 @@ internal sealed class HeapBudget(long? configuredBytes)
     {
         if (PercentOf(Volatile.Read(ref _used) + bytes) >= WarningPercent && bytes >= Expected)
         {
-            _expected = (bytes, Environment.TickCount64 + ForecastMs);
+            _expected = (bytes, NowMs + ForecastMs);
         }
 
         return PercentOf(Volatile.Read(ref _used) + bytes);
@@ -104,11 +107,11 @@ internal sealed class HeapBudget(long? configuredBytes)
 
         long heap = GC.GetTotalMemory(forceFullCollection: false);
         bool isOutdated = PercentOf(_used + Expected) >= WarningPercent
-            && Environment.TickCount64 - _collectedMs > long.Max(1000, heap / CollectedBytesPerMs);
+            && NowMs - _collectedMs > long.Max(1000, heap / CollectedBytesPerMs);
         if (heap > grown || isOutdated)
         {
             GC.Collect(2, GCCollectionMode.Forced, blocking: heap > grown && Bytes <= BlockingBytesMax);
-            (_lowest, _collectedMs) = (GC.GetTotalMemory(forceFullCollection: false), Environment.TickCount64);
+            (_lowest, _collectedMs) = (GC.GetTotalMemory(forceFullCollection: false), NowMs);
         }
     }
 }

@@ -1,5 +1,4 @@
 using System;
-using System.Diagnostics;
 using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.IO.Ring;
@@ -22,8 +21,8 @@ internal static class LoneStart
     internal static async Task<bool> HasClusterAsync(EngineOptions options, PeerIncarnations peers, TimeSpan wait)
     {
         bool isRemembered = File.Exists(Path.Combine(options.Directory, JoinFile));
-        long start = Stopwatch.GetTimestamp();
-        while (!isRemembered && MustListen(peers, wait, Stopwatch.GetElapsedTime(start)))
+        long start = MonotonicClock.Now();
+        while (!isRemembered && MustListen(peers, wait, new((MonotonicClock.Now() - start) / 100)))
         {
             await Task.Delay(options.Heartbeat).ConfigureAwait(false);
         }

@@ -1,7 +1,6 @@
 using System;
 using System.Buffers.Binary;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO;
@@ -24,15 +23,14 @@ internal static class MemoryWatch
         {
             if (BinaryPrimitives.TryReadInt32LittleEndian(report.Span, out int percent))
             {
-                budget.FullPeers[peer] = (percent, Environment.TickCount64);
+                budget.FullPeers[peer] = (percent, HeapBudget.NowMs);
                 budget.HasFullPeers = true;
             }
 
             return default;
         });
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(IntervalMs));
         bool hasWarned = false;
-        while (await timer.WaitForNextTickAsync().ConfigureAwait(false) && !host.IsDisposed)
+        for (; !host.IsDisposed; await Task.Delay(IntervalMs).ConfigureAwait(false))
         {
             int percent = budget.PercentOf(budget.Measure());
             hasWarned &= percent >= HeapBudget.AmplePercent || budget.Problem is not null;
@@ -67,7 +65,7 @@ internal static class MemoryWatch
     private static void ExpireReports(HeapBudget budget)
     {
         foreach (var old in budget.FullPeers
-            .Where(static report => Environment.TickCount64 - report.Value.AtMs > ReportLifetimeMs))
+            .Where(static report => HeapBudget.NowMs - report.Value.AtMs > ReportLifetimeMs))
         {
             _ = budget.FullPeers.TryRemove(old);
         }

@@ -270,6 +270,7 @@ internal sealed class DeliverySchedule(
         bool isOutage =
             result.Status is DeliveryStatus.Unavailable or DeliveryStatus.Fenced or DeliveryStatus.Untrusted;
         StoredEffect? culprit = result.FailedIndex is { } index ? batch.ElementAtOrDefault(index) : null;
+        bool isCulprit = culprit?.Key == lane.Key;
 
         // An effect that breaks the connection looks like an outage, and must not hold up its batch for good.
         if ((culprit ?? (isOutage ? null : run[^1])) is { } suspect && suspect.Key == lane.Key)
@@ -283,13 +284,13 @@ internal sealed class DeliverySchedule(
             bool isUpForOthers = batch.Count == 1 && result.RetryAfter.Ticks <= 0 && lane.Successes < _successes;
             Fail(lane, run[0], result, isOutage && !isUpForOthers, now);
         }
-        else if (culprit?.Key == lane.Key && result.Hold.Ticks > 0)
+        else if (isCulprit && result.Hold.Ticks > 0)
         {
             Fail(lane, run[0], result with { Status = DeliveryStatus.Unavailable }, isOutage: true, now);
         }
         else
         {
-            lane.Standing = culprit?.Key == lane.Key ? Standing.Retrying : lane.Standing;
+            lane.Standing = isCulprit ? Standing.Retrying : lane.Standing;
             Release(lane.Key, now);
         }
     }

@@ -165,9 +165,7 @@ public sealed class SqlEffectSink : IEffectSink
         (ulong writer, ulong next) = (EffectPosition.HistoryOf(row.Fence), EffectPosition.HistoryOf(fence));
         if (fence < row.Fence)
         {
-            _ = Interlocked.Increment(ref _fenced);
-            string cause = $"The fencing token is {fence}, but the database has seen {row.Fence}.";
-            return new(DeliveryStatus.Fenced, writer != next ? $"{cause} {ReplacedAdvice}" : cause);
+            return Fence(fence, row.Fence, isReplaced: writer != next);
         }
 
         if (await FindRenamingAsync(tables, row, batch).ConfigureAwait(false) is { } advice)
@@ -204,6 +202,13 @@ public sealed class SqlEffectSink : IEffectSink
         row = row with { Fence = fence, Applied = row.Applied + fresh.Count };
         await guard.BeginAsync(transaction).ConfigureAwait(false);
         return await ApplyAsync(batch, fresh, tables, row, guard, cancellationToken).ConfigureAwait(false);
+    }
+
+    private DeliveryResult Fence(ulong token, ulong seen, bool isReplaced)
+    {
+        _ = Interlocked.Increment(ref _fenced);
+        string cause = $"The fencing token is {token}, but the database has seen {seen}.";
+        return new(DeliveryStatus.Fenced, isReplaced ? $"{cause} {ReplacedAdvice}" : cause);
     }
 
     /// <summary>After a restore under a new cluster ID, effects that the database has would look new.</summary>

@@ -15,7 +15,12 @@ namespace CoreEngine.Recipes.Transactions;
 /// <param name="Participants">The entry that prepared each participant. The last one is <paramref name="Decision"/>,
 /// because the anchor's group prepares and decides in one entry.</param>
 public sealed record TransactionCertificate(
-    TransactionId Id, ulong Timestamp, EntryCoordinate Decision, IReadOnlyList<EntryCoordinate> Participants);
+    TransactionId Id, ulong Timestamp, EntryCoordinate Decision, IReadOnlyList<EntryCoordinate> Participants)
+{
+    /// <summary>Formats the certificate with the entry of each participant.</summary>
+    public override string ToString() => $"TransactionCertificate {{ Id = {Id}, Timestamp = {Timestamp}, "
+        + $"Decision = {Decision}, Participants = [{string.Join(", ", Participants)}] }}";
+}
 
 /// <summary>The outcome of a transaction or a plain write.</summary>
 public sealed record TransactionResult

@@ -71,6 +71,7 @@ public sealed class SingleKeyTests
         KeyVersion only = Assert.Single(bank.GroupOf("b").Data.Store.State.Versions.Chains.Find("b")!.Value.Versions);
         Assert.Equal((result.Timestamp, 7), (only.Timestamp, Number(only.Value)));
         Assert.Equal(result.Certificate!.Decision, (await user.Store.ResolveAsync(result.Id)).Certificate!.Decision);
+        Assert.Equal($"[{result.Certificate.Decision}] }}", $"{result.Certificate}".Split("Participants = ")[1]);
     });
 
     [Theory]

@@ -45,13 +45,20 @@ public static class DataProtectionExtensions
         services.AddSingleton(provider => new KeyRepository(provider.GetRequiredService<IGroup<KeyRingMachine>>()))
             .AddSingleton<IApplicationDiscriminator>(static provider => provider.GetRequiredService<KeyRepository>())
             .AddKeyedSingleton<IXmlRepository>(name, static (it, _) => it.GetRequiredService<KeyRepository>())
-            .AddSingleton(provider => LiveKeyRing.For(
-                provider.GetRequiredService<KeyRepository>(),
-                provider.GetRequiredService<IOptions<KeyManagementOptions>>().Value,
-                options => (IKeyRingProvider)ActivatorUtilities.CreateInstance(
-                    provider, standard, Options.Create(options))))
+            .AddSingleton(provider => CreateKeyRing(provider, options =>
+                (IKeyRingProvider)ActivatorUtilities.CreateInstance(provider, standard, Options.Create(options))))
             .AddOptions<KeyManagementOptions>()
             .Configure<KeyRepository>(static (options, repository) => options.XmlRepository = repository);
         return builder;
+    }
+
+    /// <summary>Returns the standard provider if the application has chosen another repository.</summary>
+    private static IKeyRingProvider CreateKeyRing(
+        IServiceProvider services, Func<KeyManagementOptions, IKeyRingProvider> create)
+    {
+        KeyManagementOptions options = services.GetRequiredService<IOptions<KeyManagementOptions>>().Value;
+        return options.XmlRepository is KeyRepository repository
+            ? new LiveKeyRing(repository, services.GetRequiredService<IKeyManager>(), options, create)
+            : create(options);
     }
 }

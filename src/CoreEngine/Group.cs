@@ -16,6 +16,7 @@ using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Reads;
+using CoreEngine.Threading;
 
 namespace CoreEngine;
 
@@ -142,7 +143,8 @@ public sealed partial class Group
         CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var terms = new ProposalTerms(default, Resumption: resumption);
+        var terms = new ProposalTerms(
+            default, Mode: resumption == Resumption.Inline ? ResumeMode.Inline : ResumeMode.Pool);
         return _runtime.Inbox.ProposeAsync(command, reply, terms, out _, cancellationToken);
     }
 
@@ -162,7 +164,7 @@ public sealed partial class Group
     {
         OptionsCheck.Verify(durability);
         cancellationToken.ThrowIfCancellationRequested();
-        var terms = new ProposalTerms(default, Level: durability);
+        var terms = new ProposalTerms(default, Level: durability, Mode: BlockingCall.Mode);
         return _runtime.Inbox.ProposeAsync(command, reply, terms, out _, cancellationToken);
     }
 

@@ -3,6 +3,7 @@ using System.IO;
 using System.Linq;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Threading;
 using System.Threading.Tasks;
 using System.Xml.Linq;
 using CoreEngine.Hosting.DataProtection;
@@ -10,6 +11,7 @@ using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.AspNetCore.DataProtection.Repositories;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Xunit;
 
@@ -208,6 +210,88 @@ public class KeyRingTests
         await cluster.StopAsync(2);
         await cluster.StartAllAsync();
         AllRead(cluster, cookie, Protect(cluster[2]));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_revoked_key_is_replaced_by_a_new_one_without_a_warning(bool hasExpiredKey)
+    {
+        using var log = new WarningLog("Microsoft.AspNetCore.DataProtection.KeyManagement.KeyRingProvider");
+        await using var cluster = new HostCluster(
+            1, engine => engine.AddDataProtectionKeys().Services.AddSingleton<ILoggerProvider>(log));
+        await cluster.StartAllAsync();
+        _ = Protect(cluster[1]);
+        (IKeyManager keys, DateTimeOffset now) = (Keys(cluster[1]), DateTimeOffset.UtcNow);
+        keys.RevokeKey(keys.GetAllKeys().Single().KeyId);
+        _ = hasExpiredKey ? keys.CreateNewKey(now.AddYears(-2), now.AddYears(-1)) : null;
+
+        _ = Protect(cluster[1]);
+
+        Assert.Single(keys.GetAllKeys(), key => !key.IsRevoked && key.ExpirationDate > now);
+        Assert.Empty(log.Lines);
+    }
+
+    [Fact]
+    public async Task Every_caller_with_a_new_key_waits_for_a_lagging_replica()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddDataProtectionKeys());
+        await cluster.StartAllAsync();
+        AllRead(cluster, Protect(cluster[1]));
+        int leader = 0;
+        await UntilAsync(() => (leader = (int)cluster.Group<KeyRingMachine>().Group.Status.Leader) != 0);
+        int follower = 1 + (leader % 3);
+        using SemaphoreSlim released = await HoldAsync(cluster, follower);
+        Keys(cluster[leader]).RevokeAllKeys(DateTimeOffset.UtcNow);
+        string cookie = Protect(cluster[leader]);
+
+        var errors = new Exception?[24];
+        Thread[] callers = [.. errors.Select((_, i) =>
+            new Thread(() => errors[i] = Record.Exception(() => Unprotect(cluster[follower], cookie))))];
+        Array.ForEach(callers, static caller => caller.Start());
+        await UntilAsync(() => callers.All(static it => it.ThreadState != ThreadState.Running));
+        released.Release();
+
+        await UntilAsync(() => callers.All(static it => !it.IsAlive));
+        Assert.All(errors, Assert.Null);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Without_a_key_or_a_quorum_only_the_first_call_waits(bool hadKey)
+    {
+        await using var cluster = new HostCluster(2, static engine => engine.AddDataProtectionKeys());
+        await (hadKey ? cluster.StartAllAsync() : cluster.StartAsync(1));
+        if (hadKey)
+        {
+            _ = Protect(cluster[1]);
+            Keys(cluster[1]).RevokeAllKeys(DateTimeOffset.UtcNow);
+            await cluster.StopAsync(2);
+        }
+
+        // If each waited for a read, these calls would take longer than the poll allows.
+        int failures = 0;
+        await UntilAsync(() =>
+        {
+            Exception error = Assert.Throws<CryptographicException>(() => Protect(cluster[1]));
+            Assert.Contains("quorum of group 'keys'", error.InnerException!.Message, StringComparison.Ordinal);
+            return ++failures == 70;
+        });
+
+        await cluster.StartAllAsync();
+        Assert.Equal("ada", Unprotect(cluster[1], Protect(cluster[2])));
+    }
+
+    /// <summary>The replica applies nothing until the result is released.</summary>
+    private static async Task<SemaphoreSlim> HoldAsync(HostCluster cluster, int replica)
+    {
+        using var entered = new SemaphoreSlim(0);
+        var released = new SemaphoreSlim(0);
+        _ = cluster.Group<KeyRingMachine>(replica)
+            .QueryAsync(_ => entered.Release() == 0 && released.Wait(TimeSpan.FromMinutes(1)), Read.Local).AsTask();
+        await entered.WaitAsync();
+        return released;
     }
 
     private static void AllRead(HostCluster cluster, params string[] cookies) =>

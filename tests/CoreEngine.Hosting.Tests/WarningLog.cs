@@ -5,15 +5,15 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace CoreEngine.Hosting.Tests;
 
-/// <summary>Records the warnings and errors of CoreEngine, without those of the health check service.</summary>
-internal sealed class WarningLog : ILoggerProvider, ILogger
+/// <summary>Records the warnings and errors of the categories that have a prefix.</summary>
+internal sealed class WarningLog(string category = "CoreEngine") : ILoggerProvider, ILogger
 {
     internal ConcurrentQueue<string?> Events { get; } = new();
 
     internal ConcurrentQueue<string> Lines { get; } = new();
 
     public ILogger CreateLogger(string categoryName) =>
-        categoryName.StartsWith("CoreEngine", StringComparison.Ordinal) ? this : NullLogger.Instance;
+        categoryName.StartsWith(category, StringComparison.Ordinal) ? this : NullLogger.Instance;
 
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;

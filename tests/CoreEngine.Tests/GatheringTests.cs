@@ -115,7 +115,7 @@ public sealed class GatheringTests
         var workers = new HeldWorkers();
         var completions = new Completions(workers, static _ => { });
         var host = new Host();
-        completions.Add(host, isInline: true);
+        completions.Add(host, ResumeMode.Inline);
         completions.Dispatch();
         Assert.Equal((0, 0), (host.Resumed, workers.Items.Count));
         Assert.True(completions.EndTurn(1000));
@@ -124,12 +124,12 @@ public sealed class GatheringTests
         Assert.False(completions.EndTurn(1000));
 
         // One among them that wants a worker takes all with it, and so do many.
-        completions.Add(host, isInline: true);
-        completions.Add(host, isInline: false);
+        completions.Add(host, ResumeMode.Inline);
+        completions.Add(host, ResumeMode.Pool);
         Assert.False(completions.EndTurn(1000));
         for (int i = 0; i < 100; i++)
         {
-            completions.Add(host, isInline: true);
+            completions.Add(host, ResumeMode.Inline);
         }
 
         Assert.False(completions.EndTurn(1000));
@@ -142,7 +142,7 @@ public sealed class GatheringTests
         Assert.Equal(103, host.Resumed);
 
         // Outside of a turn nobody may go on here.
-        completions.Add(host, isInline: true);
+        completions.Add(host, ResumeMode.Inline);
         completions.Flush(1000);
         Assert.Equal((103, 1), (host.Resumed, workers.Items.Count));
     }

@@ -9,6 +9,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Model;
+using CoreEngine.Threading;
 using Microsoft.Extensions.Hosting;
 
 namespace CoreEngine.Hosting.Caching;
@@ -37,37 +38,40 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     private Task _turn = Task.CompletedTask;
     private int _lastCount;
 
-    /// <summary>Log time minus the local clock, as of the last write. Its latency makes this slightly high.</summary>
+    /// <summary>Log time minus the local clock, which changes only if a receipt contradicts it.</summary>
     private long _skew;
 
     private static long WallTime => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
     /// <summary>Estimates the timestamp that a command would get now.</summary>
-    private long LogTime => long.Max(WallTime + Volatile.Read(ref _skew), machine.ExtrapolatedTime);
+    internal long LogTime => long.Max(WallTime + Volatile.Read(ref _skew), machine.ExtrapolatedTime);
 
     /// <summary>Finds an entry, and makes sure that a sliding one lives for another period.</summary>
     /// <param name="key">The key.</param>
     /// <param name="select">Makes the result, so that callers need no task of their own.</param>
-    /// <param name="token">Stops the wait.</param>
-    internal async Task<T> ReadAsync<T>(string key, Func<byte[]?, T> select, CancellationToken token)
+    /// <param name="call">How to wait.</param>
+    internal async Task<T> ReadAsync<T>(string key, Func<byte[]?, T> select, CacheCall call)
     {
-        token.ThrowIfCancellationRequested();
-        long start = Stopwatch.GetTimestamp();
+        call.Token.ThrowIfCancellationRequested();
+        call = Begin(call) with { IsRead = true };
         int renewals = 0;
         long usedAt = long.MaxValue;
         bool wasRefused = false;
         while (true)
         {
-            (CacheQuery query, int position) = wasRefused ? (Retry(new(key), start), 0) : Join(new(key));
-            Task wait = ((Task)query.Result).WaitAsync(token);
+            // After a renewal, this replica is at least as fresh as the first read found it.
+            (CacheQuery query, int position) = wasRefused || renewals > 0 || call.IsBlocking
+                ? (SendAlone(new(key), renewals > 0 ? Read.Local : _level, call), 0)
+                : Join(new(key));
+            Task wait = ((Task)query.Result).WaitAsync(call.Token);
             await wait.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             query.Leave();
-            token.ThrowIfCancellationRequested();
+            call.Token.ThrowIfCancellationRequested();
             CacheAnswer answer = await query.Result.ConfigureAwait(false);
             wasRefused = answer.Hits is null;
             if (wasRefused)
             {
-                await PauseAsync(answer.Refusal, start, token).ConfigureAwait(false);
+                await PauseAsync(answer.Refusal, call).ConfigureAwait(false);
                 continue;
             }
 
@@ -81,8 +85,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             }
 
             // Only the log decides whether the entry has expired, and a renewal advances its time.
-            Task<Exception?> renewal = _renewals.GetOrAdd(key, NewRenewal).Value;
-            if (answer.IsDegraded || !await IsRenewedAsync(renewal, start, token).ConfigureAwait(false))
+            if (!await TryRenewAsync(key, answer.IsDegraded, call).ConfigureAwait(false))
             {
                 // The application chose reads that do not wait for a quorum. The next one repeats a failed renewal.
                 return select(deadline > usedAt ? value : null);
@@ -94,10 +97,10 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
 
     /// <summary>Commits a command, after the leading parts of a large value. It takes effect at most once.</summary>
     /// <returns>The command's log time.</returns>
-    internal async Task<long> WriteAsync(CacheCommand command, ReadOnlySequence<byte> value, CancellationToken token)
+    internal async Task<long> WriteAsync(CacheCommand command, ReadOnlySequence<byte> value, CacheCall call)
     {
-        token.ThrowIfCancellationRequested();
-        long start = Stopwatch.GetTimestamp();
+        call.Token.ThrowIfCancellationRequested();
+        call = call.IsRead ? call : Begin(call);
         Writer writer = _idleWriters.TryDequeue(out Writer? idle) ? idle : new Writer();
         command = command with { Writer = writer.Id, SizeLimit = SizeLimitFor((int)value.Length) };
         try
@@ -105,17 +108,17 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             if (value.Length > CacheCommand.PartBytes)
             {
                 command = command with { Part = (byte)((value.Length - 1) / CacheCommand.PartBytes) };
-                await StorePartsAsync(command, value, writer, start, token).ConfigureAwait(false);
+                await StorePartsAsync(command, value, writer, call).ConfigureAwait(false);
                 value = value.Slice(command.Part * CacheCommand.PartBytes);
             }
 
             // After a start, this replica's log time is old, and the deadline would leave no time for repeats.
             if (command.HasDeadline && LogTime - machine.EarliestTime(WallTime) > options.Timeout.TotalMilliseconds / 4)
             {
-                await TickAsync(writer, start, token).ConfigureAwait(false);
+                await TickAsync(writer, call).ConfigureAwait(false);
             }
 
-            return await CommitAsync(command, value, writer, start, token).ConfigureAwait(false);
+            return await CommitAsync(command, value, writer, call).ConfigureAwait(false);
         }
         finally
         {
@@ -151,7 +154,8 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
                 long time = long.Max(WallTime, LogTime);
                 while (machine.NextDeadline <= time && group.Status.Leader == group.Replica)
                 {
-                    time = await WriteAsync(new(CacheOperation.Tick, ""), default, stoppingToken).ConfigureAwait(false);
+                    time = await WriteAsync(new(CacheOperation.Tick, ""), default, CacheCall.Async(stoppingToken))
+                        .ConfigureAwait(false);
                 }
             }
             catch (Exception error) when (error is TimeoutException or InvalidOperationException)
@@ -170,6 +174,9 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         long least = long.Max(budget.Bytes / 16, ShortSizeLimitMin);
         return mayGrow ? options.SizeLimit : long.Min(options.SizeLimit, long.Max(machine.Table.Size, least));
     }
+
+    private CacheCall Begin(CacheCall call) =>
+        call with { Start = Stopwatch.GetTimestamp(), Timeout = options.Timeout };
 
     /// <summary>Adds a key to a query that has not been sent yet, so that the read stays linearizable.</summary>
     private (CacheQuery Query, int Position) Join(CacheKey key)
@@ -190,12 +197,12 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     }
 
     /// <summary>Sends a query of its own, which ends with the call's timeout.</summary>
-    private CacheQuery Retry(CacheKey key, long start)
+    private CacheQuery SendAlone(CacheKey key, Read level, CacheCall call)
     {
-        TimeSpan left = options.Timeout - Stopwatch.GetElapsedTime(start);
+        TimeSpan left = call.Left;
         left = left > RetryDelay ? left : RetryDelay;
         var query = new CacheQuery(key);
-        _ = query.SendAsync(group, left < _level.Timeout ? _level.Within(left) : _level, LogTime);
+        _ = query.SendAsync(group, level.Timeout <= left ? level : level.Within(left), LogTime, call.IsBlocking);
         return query;
     }
 
@@ -213,24 +220,31 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         await query.SendAsync(group, _level, LogTime).ConfigureAwait(false);
     }
 
-    /// <summary>Waits for a renewal as long as the read level waits for a quorum.</summary>
-    private async Task<bool> IsRenewedAsync(Task<Exception?> renewal, long start, CancellationToken token)
+    /// <summary>Starts a renewal, and waits for it as long as the read level waits for a quorum.</summary>
+    private async Task<bool> TryRenewAsync(string key, bool isDegraded, CacheCall call)
     {
-        if (_level.Level != ReadLevel.Linearizable)
+        bool waits = _level.Level == ReadLevel.Linearizable && !isDegraded;
+        call = _level.FallbackAge is not null && _level.Timeout < call.Timeout
+            ? call with { Timeout = _level.Timeout.Value }
+            : call;
+
+        // A shared renewal continues on the thread pool.
+        Task<Exception?> renewal = waits && call.IsBlocking
+            ? RenewAsync(key, call)
+            : _renewals.GetOrAdd(key, NewRenewal).Value;
+        if (!waits)
         {
             return false;
         }
 
         if (_level.FallbackAge is not null)
         {
-            TimeSpan left = _level.Timeout!.Value - Stopwatch.GetElapsedTime(start);
-            Task wait = ((Task)renewal).WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, token);
-            await wait.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            token.ThrowIfCancellationRequested();
+            await call.WaitAsync(renewal, call.Timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            call.Token.ThrowIfCancellationRequested();
             return renewal.IsCompleted && await renewal.ConfigureAwait(false) is null;
         }
 
-        return await renewal.WaitAsync(token).ConfigureAwait(false) switch
+        return await renewal.WaitAsync(call.Token).ConfigureAwait(false) switch
         {
             null => true,
             TimeoutException error => throw new TimeoutException(error.Message, error),
@@ -238,14 +252,15 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         };
     }
 
-    private Lazy<Task<Exception?>> NewRenewal(string key) => new(() => RenewAsync(key));
+    private Lazy<Task<Exception?>> NewRenewal(string key) =>
+        new(() => RenewAsync(key, Begin(new() { IsRead = true })));
 
     /// <summary>Returns its failure, because no reader may be waiting for it.</summary>
-    private async Task<Exception?> RenewAsync(string key)
+    private async Task<Exception?> RenewAsync(string key, CacheCall call)
     {
         try
         {
-            await WriteAsync(new(CacheOperation.Renew, key), default, CancellationToken.None).ConfigureAwait(false);
+            await WriteAsync(new(CacheOperation.Renew, key), default, call).ConfigureAwait(false);
             return null;
         }
         catch (Exception error) when (error is TimeoutException or InvalidOperationException)
@@ -254,14 +269,16 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         }
         finally
         {
-            _renewals.TryRemove(key, out _);
+            if (!call.IsBlocking)
+            {
+                _renewals.TryRemove(key, out _);
+            }
         }
     }
 
     /// <summary>Proposes the parts together, so that they share their round trips.</summary>
     /// <remarks>A part is repeated with a new sequence, because storing it twice does no harm.</remarks>
-    private async Task StorePartsAsync(
-        CacheCommand set, ReadOnlySequence<byte> value, Writer writer, long start, CancellationToken token)
+    private async Task StorePartsAsync(CacheCommand set, ReadOnlySequence<byte> value, Writer writer, CacheCall call)
     {
         List<int> missing = [.. Enumerable.Range(0, set.Part)];
         CacheCommand part = set with { Operation = CacheOperation.Part, Key = "" };
@@ -273,10 +290,10 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             foreach (int i in missing.TakeWhile(_ => sent is [] || ReceiptOf(sent[^1])?.Outcome != Outcome.Refused))
             {
                 part = part with { Part = (byte)(i + 1), Sequence = writer.Next() };
-                sent.Add(Propose(part, value.Slice(i * CacheCommand.PartBytes, CacheCommand.PartBytes)));
+                sent.Add(Propose(part, value.Slice(i * CacheCommand.PartBytes, CacheCommand.PartBytes), call));
             }
 
-            await WaitInTermAsync(Task.WhenAll(sent), term, start, token).ConfigureAwait(false);
+            await WaitInTermAsync(Task.WhenAll(sent), term, call).ConfigureAwait(false);
             Receipt?[] receipts = [.. sent.Select(ReceiptOf)];
             RemoveStored(missing, receipts);
             if (missing.Count == 0)
@@ -285,25 +302,25 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             }
 
             cause = Array.FindLast(receipts, static it => it is { Outcome: not Outcome.Committed })?.Refusal ?? cause;
-            await PauseAsync(cause, start, token).ConfigureAwait(false);
+            await PauseAsync(cause, call).ConfigureAwait(false);
         }
     }
 
     private static Receipt? ReceiptOf(Task<Receipt> proposal) => proposal.IsCompleted ? proposal.Result : null;
 
     /// <summary>A proposal that was sent to a failed leader can stay undecided for longer than the timeout.</summary>
-    private async Task WaitInTermAsync(Task proposal, ulong term, long start, CancellationToken token)
+    private async Task WaitInTermAsync(Task proposal, ulong term, CacheCall call)
     {
         do
         {
-            await proposal.WaitAsync(TermCheckInterval, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            token.ThrowIfCancellationRequested();
+            await call.WaitAsync(proposal, TermCheckInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            call.Token.ThrowIfCancellationRequested();
         }
-        while (!proposal.IsCompleted && !IsLate(start) && group.Status.Term == term);
+        while (!proposal.IsCompleted && !call.IsLate && group.Status.Term == term);
     }
 
     private async Task<long> CommitAsync(
-        CacheCommand command, ReadOnlySequence<byte> value, Writer writer, long start, CancellationToken token)
+        CacheCommand command, ReadOnlySequence<byte> value, Writer writer, CacheCall call)
     {
         Refusal cause = default;
 
@@ -313,21 +330,22 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         {
             if (open is null or [])
             {
-                long left = (long)(options.Timeout - Stopwatch.GetElapsedTime(start)).TotalMilliseconds;
+                long left = (long)call.Left.TotalMilliseconds;
                 command = command with { Sequence = writer.Next(machine.EarliestTime(WallTime) + left) };
             }
 
             long sentAt = WallTime;
             ulong term = group.Status.Term;
-            Task<Receipt> proposal = Propose(command, value);
-            await WaitInTermAsync(proposal, term, start, token).ConfigureAwait(false);
+            Task<Receipt> proposal = Propose(command, value, call);
+            await WaitInTermAsync(proposal, term, call).ConfigureAwait(false);
             if (proposal.IsCompleted)
             {
                 Receipt receipt = await proposal.ConfigureAwait(false);
                 if (receipt.Outcome == Outcome.Committed)
                 {
+                    // The command got its timestamp at some point between the send and now.
                     long time = CacheMachine.TimeOf(receipt.Stamp);
-                    Volatile.Write(ref _skew, time - sentAt);
+                    Volatile.Write(ref _skew, long.Min(long.Max(_skew, time - WallTime), time - sentAt));
                     return time;
                 }
 
@@ -337,44 +355,46 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             }
 
             (open ??= []).Add(proposal);
-            await PauseAsync(cause, start, token).ConfigureAwait(false);
+            await PauseAsync(cause, call).ConfigureAwait(false);
             open.RemoveAll(static attempt => ReceiptOf(attempt)?.Outcome == Outcome.Refused);
             if ((open.Count, cause.Code, command.HasDeadline) is (0, RefusalCode.LinkFull, true))
             {
                 // It may have been overdue only because this replica's log time is old.
-                await TickAsync(writer, start, token).ConfigureAwait(false);
+                await TickAsync(writer, call).ConfigureAwait(false);
             }
         }
     }
 
-    private Task<long> TickAsync(Writer writer, long start, CancellationToken token) =>
-        CommitAsync(new(CacheOperation.Tick, "") { Writer = writer.Id }, default, writer, start, token);
+    private Task<long> TickAsync(Writer writer, CacheCall call) =>
+        CommitAsync(new(CacheOperation.Tick, "") { Writer = writer.Id }, default, writer, call);
 
-    private Task<Receipt> Propose(in CacheCommand command, in ReadOnlySequence<byte> value)
+    private Task<Receipt> Propose(in CacheCommand command, in ReadOnlySequence<byte> value, in CacheCall call)
     {
         int length = command.ValueOffset + (int)value.Length;
         byte[] buffer = ArrayPool<byte>.Shared.Rent(length);
-        command.Write(value, buffer);
-
-        // With a weaker default for the group, a write could return before reads see it.
-        Task<Receipt> proposal = group.ProposeAsync(buffer.AsSpan(0, length), Durability.QuorumDurable).AsTask();
+        command.RelativeTo(WallTime).Write(value, buffer);
+        (Group, ReadOnlyMemory<byte>) state = (group, buffer.AsMemory(0, length));
+        Task<Receipt> proposal = call.IsBlocking ? BlockingCall.Start(state, Submit) : Submit(state).AsTask();
         ArrayPool<byte>.Shared.Return(buffer);
         return proposal;
+
+        // With a weaker default for the group, a write could return before reads see it.
+        static ValueTask<Receipt> Submit((Group Group, ReadOnlyMemory<byte> Bytes) it) =>
+            it.Group.ProposeAsync(it.Bytes.Span, Durability.QuorumDurable);
     }
 
-    private bool IsLate(long start) => Stopwatch.GetElapsedTime(start) >= options.Timeout;
-
     /// <summary>Waits before the next attempt, or throws if there is none.</summary>
-    private Task PauseAsync(Refusal cause, long start, CancellationToken token)
+    private Task PauseAsync(Refusal cause, CacheCall call)
     {
-        token.ThrowIfCancellationRequested();
+        call.Token.ThrowIfCancellationRequested();
         if (cause.Code != RefusalCode.None && !cause.IsTransient)
         {
             throw new InvalidOperationException($"The cache '{group.Name}' is unavailable. {cause}");
         }
 
-        return !IsLate(start) ? Task.Delay(RetryDelay, token) : throw new TimeoutException(
-            $"The cache '{group.Name}' did not answer within {options.Timeout}; a write may still take effect. "
+        return !call.IsLate ? call.Delay(RetryDelay) : throw new TimeoutException(
+            $"The cache '{group.Name}' did not answer within {options.Timeout}"
+            + (call.IsRead ? ". " : "; a write may still take effect. ")
             + (cause.Code == RefusalCode.None ? "No quorum confirmed it." : $"{cause}.")
             + (group.ExplainProgress() is { Failing: not ProgressCondition.None } stall ? $" {stall}" : ""));
     }

@@ -94,6 +94,13 @@ internal readonly record struct CacheCommand(CacheOperation Operation, string Ke
         };
     }
 
+    /// <summary>Turns the absolute expiration into a duration, because log time can be far from the clock.</summary>
+    internal CacheCommand RelativeTo(long wallTime) => Absolute == 0 ? this : this with
+    {
+        Absolute = 0,
+        Relative = long.Clamp(Absolute - wallTime, 1, Relative == 0 ? DurationMax : Relative),
+    };
+
     internal void Write(in ReadOnlySequence<byte> value, Span<byte> target)
     {
         target[0] = Version;

@@ -2,6 +2,7 @@ using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Hosting.Caching;
 
@@ -30,9 +31,9 @@ internal sealed class CacheQuery(CacheKey firstKey, int expectedKeys = 1)
     /// <summary>Completes once the read has ended and its callers have resumed.</summary>
     internal Task Vacated => _vacated.Task;
 
-    internal async Task SendAsync(Group group, Read level, long time)
+    internal async Task SendAsync(Group group, Read level, long time, bool isBlocking = false)
     {
-        Task<CacheAnswer> read = ReadAsync(group, level, time);
+        Task<CacheAnswer> read = ReadAsync(group, level, time, isBlocking);
         await ((Task)read).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _result.SetFromTask(read);
         Leave();
@@ -65,12 +66,15 @@ internal sealed class CacheQuery(CacheKey firstKey, int expectedKeys = 1)
         return hits;
     }
 
-    private async Task<CacheAnswer> ReadAsync(Group group, Read level, long time)
+    private async Task<CacheAnswer> ReadAsync(Group group, Read level, long time, bool isBlocking)
     {
-        (ReadResult point, CacheHit[]? hits) =
-            await group.QueryAsync<CacheMachine, List<CacheKey>, CacheHit[]>(FindAll, _keys, level)
-                .ConfigureAwait(false);
+        (ReadResult point, CacheHit[]? hits) = isBlocking ? Block() : await Query(level).ConfigureAwait(false);
         return new CacheAnswer(hits, point.Refusal, point.IsDegraded, time);
+
+        QueryResult<CacheHit[]> Block() => BlockingCall.Start(level, Query).GetAwaiter().GetResult();
+
+        ValueTask<QueryResult<CacheHit[]>> Query(Read read) =>
+            group.QueryAsync<CacheMachine, List<CacheKey>, CacheHit[]>(FindAll, _keys, read);
     }
 }
 

@@ -9,48 +9,39 @@ namespace CoreEngine.Hosting.Caching;
 /// <summary>Checks the arguments of ASP.NET Core's cache interfaces and turns the calls into commands.</summary>
 internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings) : IBufferDistributedCache
 {
-    public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
+    public byte[]? Get(string key) => Find(key)?.AsSpan().ToArray();
 
     public Task<byte[]?> GetAsync(string key, CancellationToken token = default) =>
-        client.ReadAsync(Checked(key), static value => value?.AsSpan().ToArray(), token);
+        client.ReadAsync(Checked(key), static value => value?.AsSpan().ToArray(), CacheCall.Async(token));
 
     public bool TryGet(string key, IBufferWriter<byte> destination) =>
-        TryGetAsync(key, destination).AsTask().GetAwaiter().GetResult();
+        CopyAsync(key, destination, CacheCall.Blocking).AsTask().GetAwaiter().GetResult();
 
-    public async ValueTask<bool> TryGetAsync(
-        string key, IBufferWriter<byte> destination, CancellationToken token = default)
-    {
-        ArgumentNullException.ThrowIfNull(destination);
-        byte[]? value = await client.ReadAsync(Checked(key), static value => value, token).ConfigureAwait(false);
-        if (value is { Length: > 0 })
-        {
-            destination.Write(value);
-        }
+    public ValueTask<bool> TryGetAsync(
+        string key, IBufferWriter<byte> destination, CancellationToken token = default) =>
+        CopyAsync(key, destination, CacheCall.Async(token));
 
-        return value is not null;
-    }
-
-    public void Refresh(string key) => RefreshAsync(key).GetAwaiter().GetResult();
+    public void Refresh(string key) => Find(key);
 
     public Task RefreshAsync(string key, CancellationToken token = default) =>
-        client.ReadAsync(Checked(key), static value => value is not null, token);
+        client.ReadAsync(Checked(key), static value => value is not null, CacheCall.Async(token));
 
-    public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
+    public void Remove(string key) => Write(new CacheCommand(CacheOperation.Remove, Checked(key)), default);
 
     public Task RemoveAsync(string key, CancellationToken token = default) =>
-        client.WriteAsync(new CacheCommand(CacheOperation.Remove, Checked(key)), default, token);
+        client.WriteAsync(new CacheCommand(CacheOperation.Remove, Checked(key)), default, CacheCall.Async(token));
 
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options) =>
-        SetAsync(key, value, options).GetAwaiter().GetResult();
+        Set(key, new ReadOnlySequence<byte>(value ?? throw new ArgumentNullException(nameof(value))), options);
 
     public void Set(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options) =>
-        client.WriteAsync(CommandOf(key, value.Length, options), value, default).GetAwaiter().GetResult();
+        Write(CommandOf(key, value.Length, options), value);
 
     public Task SetAsync(
         string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default)
     {
         ArgumentNullException.ThrowIfNull(value);
-        return client.WriteAsync(CommandOf(key, value.Length, options), new ReadOnlySequence<byte>(value), token);
+        return client.WriteAsync(CommandOf(key, value.Length, options), new(value), CacheCall.Async(token));
     }
 
     public ValueTask SetAsync(
@@ -58,7 +49,7 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
         ReadOnlySequence<byte> value,
         DistributedCacheEntryOptions options,
         CancellationToken token = default) =>
-        new(client.WriteAsync(CommandOf(key, value.Length, options), value, token));
+        new(client.WriteAsync(CommandOf(key, value.Length, options), value, CacheCall.Async(token)));
 
     private static string Checked(string key)
     {
@@ -68,6 +59,24 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
     }
 
     private static long Milliseconds(TimeSpan? duration) => (long)Math.Ceiling(duration?.TotalMilliseconds ?? 0);
+
+    private byte[]? Find(string key) =>
+        client.ReadAsync(Checked(key), static value => value, CacheCall.Blocking).GetAwaiter().GetResult();
+
+    private void Write(CacheCommand command, ReadOnlySequence<byte> value) =>
+        client.WriteAsync(command, value, CacheCall.Blocking).GetAwaiter().GetResult();
+
+    private async ValueTask<bool> CopyAsync(string key, IBufferWriter<byte> destination, CacheCall call)
+    {
+        ArgumentNullException.ThrowIfNull(destination);
+        byte[]? value = await client.ReadAsync(Checked(key), static value => value, call).ConfigureAwait(false);
+        if (value is { Length: > 0 })
+        {
+            destination.Write(value);
+        }
+
+        return value is not null;
+    }
 
     private CacheCommand CommandOf(string key, long value, DistributedCacheEntryOptions options)
     {

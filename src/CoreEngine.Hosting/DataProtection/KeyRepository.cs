@@ -1,18 +1,21 @@
 using System;
 using System.Collections.Generic;
 using System.Collections.Immutable;
+using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using System.Xml.Linq;
+using CoreEngine.Threading;
 using Microsoft.AspNetCore.DataProtection.Infrastructure;
 using Microsoft.AspNetCore.DataProtection.Repositories;
 
 namespace CoreEngine.Hosting.DataProtection;
 
 /// <summary>Stores keys in a group. The interface is synchronous, so calls block, for a bounded time.</summary>
+/// <remarks>Once a call has found no quorum, requests stop waiting, or they would occupy the thread pool.</remarks>
 internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXmlRepository, IApplicationDiscriminator
 {
     private const int MaxElementBytes = 32 * 1024;
@@ -20,6 +23,9 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
     private static readonly Read Latest = Read.Linearizable.Within(TimeSpan.FromSeconds(1));
     private static readonly Read Replayed = Read.Local.Within(RetryDelay);
+
+    private readonly Lock _gate = new();
+    private volatile Outage? _outage;
 
     /// <summary>Until a read has been granted, the copy may lack a revocation that it had before a restart.</summary>
     private volatile bool _hasReplayed;
@@ -35,6 +41,11 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
 
     /// <summary>The <see cref="Environment.TickCount64"/> at which this instance last tried to store a key.</summary>
     internal long? KeyOfferedAt { get; private set; }
+
+    private ulong Applied => group.Group.Frontiers.Applied;
+
+    /// <summary>Why the last call found no quorum, or null if there has been a sign of one since.</summary>
+    private string? OutageCause => _outage is { Probe.IsCompleted: false } it && it.Index == Applied ? it.Cause : null;
 
     public IReadOnlyCollection<XElement> GetAllElements() => [.. CatchUp().Select(XElement.Parse)];
 
@@ -52,9 +63,13 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
         {
             RequireNotRevoked(element);
             KeyOfferedAt = Environment.TickCount64;
+            if (OutageCause is { } cause)
+            {
+                throw new IOException($"A new key needs a quorum of group '{group.Group.Name}'. {cause}");
+            }
         }
 
-        Task.Run(() => CommitAsync(new(xml, IsRemoval: false))).GetAwaiter().GetResult();
+        Commit(new(xml, IsRemoval: false));
     }
 
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
@@ -63,24 +78,57 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
         chooseElements(candidates);
         foreach (Candidate chosen in candidates.Where(it => it.DeletionOrder.HasValue).OrderBy(it => it.DeletionOrder))
         {
-            Task.Run(() => CommitAsync(new(chosen.Xml, IsRemoval: true))).GetAwaiter().GetResult();
+            Commit(new(chosen.Xml, IsRemoval: true));
         }
 
         return true;
     }
 
     /// <summary>Returns the latest elements, or without a quorum this replica's copy, if it has one.</summary>
+    /// <remarks>Concurrent callers share a round trip, because the group batches their reads.</remarks>
     internal ImmutableList<string> CatchUp()
     {
-        ReadResult read = group.Group.ReadAsync(Latest).AsTask().GetAwaiter().GetResult();
-        if (!_hasReplayed
-            && (read.IsGranted || group.Group.ReadAsync(Replayed).AsTask().GetAwaiter().GetResult().IsGranted))
+        ulong index = Applied;
+        string? cause = OutageCause;
+        if (cause is null && ReadAt(Latest) is { IsGranted: false } read)
+        {
+            _ = ReadAt(Replayed);
+            BeginOutage(index, cause = $"{read.Refusal}");
+        }
+
+        return cause is null || HasKeys ? Elements : throw new IOException(
+            $"This replica has no keys yet, and needs a quorum of group '{group.Group.Name}'. {cause}");
+    }
+
+    private ReadResult ReadAt(Read level) =>
+        Record(BlockingCall.Start(level, it => group.Group.ReadAsync(it)).GetAwaiter().GetResult());
+
+    private ReadResult Record(ReadResult read)
+    {
+        if (read.IsGranted)
         {
             _hasReplayed = true;
         }
 
-        return read.IsGranted || HasKeys ? Elements : throw new IOException(
-            $"This replica has no keys yet, and needs a quorum of group '{group.Group.Name}'. {read.Refusal}");
+        return read;
+    }
+
+    private void BeginOutage(ulong index, string cause)
+    {
+        lock (_gate)
+        {
+            _outage = new(index, cause, _outage is { Probe.IsCompleted: false } last ? last.Probe : ProbeAsync());
+        }
+    }
+
+    /// <summary>Ends once a quorum answers or the group stops.</summary>
+    private async Task ProbeAsync()
+    {
+        while ((await group.Group.ReadAsync(Latest).ConfigureAwait(false)).Refusal.IsTransient)
+        {
+            _ = Record(await group.Group.ReadAsync(Replayed).ConfigureAwait(false));
+            await Task.Delay(RetryDelay).ConfigureAwait(false);
+        }
     }
 
     /// <summary>Otherwise each request would store another useless key until the revocation's date.</summary>
@@ -96,29 +144,37 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
         }
     }
 
-    private async Task CommitAsync(KeyRingChange change)
+    private void Commit(KeyRingChange change)
     {
-        string cause = "It may still take effect.";
-        using var timeout = new CancellationTokenSource(WriteTimeout);
-        try
+        string cause = "";
+        long start = Stopwatch.GetTimestamp();
+        for (TimeSpan left = WriteTimeout; left > TimeSpan.Zero; left = WriteTimeout - Stopwatch.GetElapsedTime(start))
         {
-            while (await group.ProposeAsync(change, timeout.Token).ConfigureAwait(false)
-                is { Status: not CommandStatus.Applied } result)
+            Task<CommandResult<bool>> proposal = BlockingCall.Start(change, it => group.ProposeAsync(it));
+            if (!proposal.Wait(left))
             {
-                if (result.Status != CommandStatus.Unknown && !result.Receipt.Refusal.IsTransient)
-                {
-                    throw new IOException(result.Error);
-                }
-
-                cause = $"It may still take effect. The last attempt ended with: {result.Error}";
-                await Task.Delay(RetryDelay, timeout.Token).ConfigureAwait(false);
+                break;
             }
+
+            CommandResult<bool> result = proposal.Result;
+            if (result.Status == CommandStatus.Applied)
+            {
+                return;
+            }
+
+            cause = result.Status == CommandStatus.Unknown || result.Receipt.Refusal.IsTransient
+                ? $" The last attempt ended with: {result.Error}"
+                : throw new IOException(result.Error);
+            Thread.Sleep(RetryDelay);
         }
-        catch (OperationCanceledException)
-        {
-            throw new IOException($"No quorum of group '{group.Group.Name}' confirmed the key ring's change. {cause}");
-        }
+
+        BeginOutage(Applied, $"The last change timed out.{cause}");
+        throw new IOException(
+            $"No quorum of group '{group.Group.Name}' confirmed the key ring's change. It may still take effect."
+            + cause);
     }
+
+    private sealed record Outage(ulong Index, string Cause, Task Probe);
 
     private sealed record Candidate(string Xml) : IDeletableElement
     {

@@ -12,6 +12,9 @@ internal sealed class KeyRingMachine() : StateMachine<ImmutableList<string>, Key
 {
     internal const int MaxElements = 4096;
 
+    /// <summary>Its callers block threads of the pool, so it must not wait for one.</summary>
+    public override bool InlineSafe => true;
+
     protected override bool Apply(KeyRingChange command, CommandContext context)
     {
         bool isPresent = State.Contains(command.Xml);

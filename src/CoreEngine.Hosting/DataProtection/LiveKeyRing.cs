@@ -1,6 +1,8 @@
 using System;
+using System.Collections.Generic;
 using System.Collections.Immutable;
 using System.IO;
+using System.Linq;
 using System.Threading;
 using Microsoft.AspNetCore.DataProtection.AuthenticatedEncryption;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
@@ -10,24 +12,16 @@ namespace CoreEngine.Hosting.DataProtection;
 
 /// <summary>Replaces ASP.NET Core's provider, which caches keys for a day, whenever the group's keys change.</summary>
 internal sealed class LiveKeyRing(
-    KeyRepository repository, KeyManagementOptions options, Func<KeyManagementOptions, IKeyRingProvider> create)
-    : IKeyRingProvider
+    KeyRepository repository,
+    IKeyManager manager,
+    KeyManagementOptions options,
+    Func<KeyManagementOptions, IKeyRingProvider> create) : IKeyRingProvider
 {
     private const long KeyPauseMs = 60 * 60 * 1000;
-    private const int MaxWaiters = 8;
+    private const long FailurePauseMs = 1000;
 
     private readonly Lock _gate = new();
     private volatile Providers? _providers;
-    private int _waiters;
-
-    /// <summary>Whether to avoid creating a key. Instances that cannot decrypt each other's keys would otherwise
-    /// answer each new key with another, and a cut-off instance would wait for a quorum in every request.</summary>
-    private bool IsPaused => Environment.TickCount64 - repository.KeyOfferedAt < KeyPauseMs;
-
-    /// <summary>Returns the standard provider if the application has chosen another repository.</summary>
-    internal static IKeyRingProvider For(
-        KeyRepository repository, KeyManagementOptions options, Func<KeyManagementOptions, IKeyRingProvider> create) =>
-        options.XmlRepository == repository ? new LiveKeyRing(repository, options, create) : create(options);
 
     public IKeyRing GetCurrentKeyRing() => new Ring(this, Load());
 
@@ -37,11 +31,12 @@ internal sealed class LiveKeyRing(
         Providers providers = ProvidersOf(repository.HasKeys ? repository.Elements : repository.CatchUp());
         try
         {
-            return (IsPaused ? ExistingKeys(providers) : null) ?? providers.Standard.GetCurrentKeyRing();
+            return (IsPaused(providers) ? ExistingKeys(providers) : null) ?? providers.Standard.GetCurrentKeyRing();
         }
         catch (IOException error)
         {
             // A rotation failed, which the provider has logged. The old keys still work.
+            providers.RetryAt = Environment.TickCount64 + FailurePauseMs;
             return ExistingKeys(providers) ?? throw new IOException($"No key is usable. {error.Message}", error);
         }
     }
@@ -61,12 +56,29 @@ internal sealed class LiveKeyRing(
         }
     }
 
+    /// <summary>Whether to avoid creating a key. Instances that cannot decrypt each other's keys would otherwise
+    /// answer each new key with another, and a cut-off instance would try in every request.</summary>
+    private bool IsPaused(Providers providers)
+    {
+        long now = Environment.TickCount64;
+        return now < providers.RetryAt || (now - repository.KeyOfferedAt < KeyPauseMs
+            && KeysOf(providers).Find(static key => key.ActivationDate <= DateTimeOffset.UtcNow)
+                is { IsRevoked: false } current
+            && current.ExpirationDate > DateTimeOffset.UtcNow);
+    }
+
+    /// <summary>In the order in which ASP.NET Core prefers them.</summary>
+    private List<IKey> KeysOf(Providers providers) => providers.Keys ??=
+        [.. manager.GetAllKeys().OrderByDescending(static key => key.ActivationDate).ThenBy(static key => key.KeyId)];
+
     /// <summary>Null if no existing key can be the default.</summary>
-    private static IKeyRing? ExistingKeys(Providers providers)
+    private IKeyRing? ExistingKeys(Providers providers)
     {
         try
         {
-            return providers.ReadOnly.GetCurrentKeyRing();
+            // Without a candidate, the provider would log that key generation is disabled.
+            bool hasCandidate = KeysOf(providers).Exists(static key => !key.IsRevoked);
+            return hasCandidate ? providers.ReadOnly.GetCurrentKeyRing() : null;
         }
         catch (InvalidOperationException)
         {
@@ -74,26 +86,20 @@ internal sealed class LiveKeyRing(
         }
     }
 
-    /// <summary>This replica may lag. Any client can send an unknown ID, so only a few threads wait.</summary>
+    /// <summary>This replica may lag behind the one that made the key.</summary>
     private IAuthenticatedEncryptor? FindNewKey(Guid keyId, out bool isRevoked)
     {
-        try
-        {
-            if (Interlocked.Increment(ref _waiters) <= MaxWaiters)
-            {
-                _ = repository.CatchUp();
-            }
-        }
-        finally
-        {
-            _ = Interlocked.Decrement(ref _waiters);
-        }
-
+        _ = repository.CatchUp();
         return Load().GetAuthenticatedEncryptorByKeyId(keyId, out isRevoked);
     }
 
     private sealed record Providers(
-        ImmutableList<string> Elements, IKeyRingProvider Standard, IKeyRingProvider ReadOnly);
+        ImmutableList<string> Elements, IKeyRingProvider Standard, IKeyRingProvider ReadOnly)
+    {
+        internal List<IKey>? Keys { get; set; }
+
+        internal long RetryAt { get; set; }
+    }
 
     private sealed class Ring(LiveKeyRing owner, IKeyRing keys) : IKeyRing
     {

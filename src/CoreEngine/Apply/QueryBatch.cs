@@ -39,7 +39,7 @@ internal sealed class QueryBatch(GroupContext group, ReadScheduler reads)
         foreach (ReadyRead read in Items)
         {
             reads.CheckAgain(read);
-            group.Shard.Completions.Add(read.Request);
+            group.Shard.Completions.Add(read.Request, read.Request.Mode);
         }
 
         Items.Clear();
@@ -53,7 +53,7 @@ internal sealed class QueryBatch(GroupContext group, ReadScheduler reads)
         {
             if (i != spared && Items[i].Request.TryAbandon(refusal))
             {
-                group.Shard.Completions.Add(Items[i].Request);
+                group.Shard.Completions.Add(Items[i].Request, Items[i].Request.Mode);
             }
         }
     }

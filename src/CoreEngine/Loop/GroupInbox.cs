@@ -78,7 +78,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         // stores to the queue had finished.
         source.GetCompletion(out ValueTask<Receipt> task);
         source.Cell.Level = level;
-        source.Cell.IsInline = terms.Resumption == Resumption.Inline;
+        source.Cell.Mode = terms.Mode;
         source.Cell.IsSampled = terms.Identity.Kind != EntryFlags.SessionControl && IsSampled(source.Correlation);
         if (!Compressor.TryEnqueue(_queue, source.Correlation, terms.Identity, command, level))
         {

@@ -70,7 +70,7 @@ internal static class FastPathReceipts
         Prefetch.Object(source, ProposalSource.Bytes);
         if (!cell.IsCancellable || source.TrySettle())
         {
-            group.Shard.Completions.Add(source, cell.IsInline);
+            group.Shard.Completions.Add(source, cell.Mode);
         }
 
         return false;

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
 
@@ -154,10 +155,10 @@ internal sealed class GroupProposals
             Context.Monitor!.EndProposal(Context.Name, source.Correlation, receipt);
         }
 
-        bool isInline = source.Cell.IsInline;
+        ResumeMode mode = source.Cell.Mode;
         if (source.Decide(receipt, reply))
         {
-            Shard.Completions.Add(source, isInline);
+            Shard.Completions.Add(source, mode);
         }
     }
 }

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Threading;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
 
@@ -52,8 +53,8 @@ internal struct ProposalCell
     /// <summary>The failures that the stored entry survives. Valid once decided on the fast path.</summary>
     internal MediumClass Medium;
 
-    /// <summary>The caller may be resumed on the shard's thread.</summary>
-    internal bool IsInline;
+    /// <summary>Where the caller is resumed.</summary>
+    internal ResumeMode Mode;
 
     /// <summary>The proposal was selected for a span or a latency measurement.</summary>
     internal bool IsSampled;
@@ -126,7 +127,7 @@ internal struct ProposalCell
         Stage = ProposalStage.Queued;
         IsTicket = isTicket;
         IsCancellable = false;
-        IsInline = false;
+        Mode = ResumeMode.Pool;
         IsSampled = false;
         Level = Durability.QuorumDurable;
         Ticket = isTicket ? generation : TakenMark | generation;

@@ -1,4 +1,5 @@
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
 
@@ -9,10 +10,10 @@ namespace CoreEngine.Proposals;
 /// <param name="Level">
 /// Null for the group's durability. A proposal with an identity always waits for its commit.
 /// </param>
-/// <param name="Resumption">The thread on which the caller resumes.</param>
+/// <param name="Mode">The thread on which the caller resumes.</param>
 internal readonly record struct ProposalTerms(
     EntryIdentity Identity,
     bool IsRetried = false,
     Session? Owner = null,
     Model.Durability? Level = null,
-    Resumption Resumption = Resumption.Pool);
+    ResumeMode Mode = ResumeMode.Pool);

@@ -94,7 +94,7 @@ internal sealed class IndexedReads
         foreach ((IReadRequest request, _) in _waiting)
         {
             request.Run(group.Machine, point);
-            completions.Add(request);
+            completions.Add(request, request.Mode);
         }
 
         _waiting.Clear();

@@ -147,7 +147,7 @@ internal sealed class ReadBatch
         while (TryTake(out IReadRequest? request))
         {
             request.Run(machine, point);
-            completions.Add(request);
+            completions.Add(request, request.Mode);
         }
     }
 

@@ -13,6 +13,8 @@ internal interface IReadRequest : IResumable
     /// <summary>The required freshness.</summary>
     Read Level { get; }
 
+    ResumeMode Mode { get; }
+
     /// <summary>The next read of its <see cref="ReadBatch"/>.</summary>
     IReadRequest? Next { get; set; }
 
@@ -62,6 +64,8 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
 
     public Read Level { get; private set; }
 
+    public ResumeMode Mode { get; private set; }
+
     public IReadRequest? Next { get; set; }
 
     public long DeadlineNs { get; set; }
@@ -74,6 +78,7 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
         source._query = query;
         source._argument = argument;
         source.Level = level;
+        source.Mode = BlockingCall.Mode;
         return source;
     }
 

@@ -285,7 +285,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         foreach ((IReadRequest request, _) in _now)
         {
             request.Run(group.Machine, point);
-            completions.Add(request);
+            completions.Add(request, request.Mode);
         }
 
         _batches.Clear();
@@ -296,7 +296,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         while (Inbox.TryDequeue(out IReadRequest? request))
         {
             request!.Run(group.Machine, point);
-            completions.Add(request);
+            completions.Add(request, request.Mode);
         }
     }
 

@@ -14,6 +14,14 @@ internal interface IResumable
     void Resume();
 }
 
+/// <summary>A <see cref="Resumption"/>, or at once for a <see cref="BlockingCall"/>.</summary>
+internal enum ResumeMode : byte
+{
+    Pool,
+    Inline,
+    AtOnce,
+}
+
 /// <summary>Resumes callers on workers, up to 256 per work item.</summary>
 /// <remarks>
 /// A continuation may block, even on a proposal in the same chunk. So a chunk that is unfinished after
@@ -72,11 +80,16 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     }
 
     /// <summary>Adds a waiting caller whose result is ready.</summary>
-    /// <param name="isInline">It may be resumed on the shard's thread.</param>
-    internal void Add(IResumable source, bool isInline = false)
+    internal void Add(IResumable source, ResumeMode mode = ResumeMode.Pool)
     {
+        if (mode == ResumeMode.AtOnce)
+        {
+            source.Resume();
+            return;
+        }
+
         _filling ??= Take();
-        _filling.Add(source, isInline);
+        _filling.Add(source, mode == ResumeMode.Inline);
         if (_filling.IsFull)
         {
             SendAll();

@@ -1,9 +1,9 @@
 using System;
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Locks;
 using Xunit;
+using static CoreEngine.TestSupport.Threads;
 
 namespace CoreEngine.Recipes.Tests.Locks;
 
@@ -58,34 +58,4 @@ public sealed class LockStarvationTests
     }
 
     private static void Until(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, LockCluster.Limit));
-
-    private static Task<T> OnThread<T>(Func<T> work) =>
-        Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-
-    private static Task<bool> WithoutPoolAsync(Action test) => OnThread(() =>
-    {
-        ThreadPool.GetMaxThreads(out int max, out int ports);
-        ThreadPool.GetMinThreads(out int min, out _);
-        var isOver = new TaskCompletionSource();
-        WaitHandle over = ((IAsyncResult)isOver.Task).AsyncWaitHandle;
-        Assert.True(ThreadPool.SetMaxThreads(int.Max(min, Environment.ProcessorCount), ports));
-        try
-        {
-            Task[] blockers = [.. Enumerable.Range(0, 1000).Select(_ => Task.Run(over.WaitOne))];
-            Task probe = Task.Run(static () => { });
-            Task<bool> run = OnThread(() =>
-            {
-                test();
-                return true;
-            });
-            Assert.True(SpinWait.SpinUntil(() => run.IsCompleted, LockCluster.Limit * 2), "a call waits for the pool");
-            Assert.False(probe.IsCompleted || blockers.Any(static blocker => blocker.IsCompleted));
-            return run.GetAwaiter().GetResult();
-        }
-        finally
-        {
-            isOver.SetResult();
-            _ = ThreadPool.SetMaxThreads(max, ports);
-        }
-    });
 }

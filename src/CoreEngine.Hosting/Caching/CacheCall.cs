@@ -1,0 +1,38 @@
+using System;
+using System.Diagnostics;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Hosting.Caching;
+
+/// <summary>How a call waits. A blocking one awaits only completed tasks, so it stays on its own thread.</summary>
+internal readonly record struct CacheCall(bool IsBlocking, CancellationToken Token)
+{
+    internal static CacheCall Blocking => new(IsBlocking: true, CancellationToken.None);
+
+    internal long Start { get; init; }
+
+    internal TimeSpan Timeout { get; init; }
+
+    internal bool IsRead { get; init; }
+
+    internal TimeSpan Left => Timeout - Stopwatch.GetElapsedTime(Start);
+
+    internal bool IsLate => Left <= TimeSpan.Zero;
+
+    internal static CacheCall Async(CancellationToken token) => new(IsBlocking: false, token);
+
+    /// <summary>Ends with the task, the limit or the call. Await it with SuppressThrowing.</summary>
+    internal Task WaitAsync(Task task, TimeSpan limit)
+    {
+        int milliseconds = (int)Math.Ceiling(Math.Clamp(Left.TotalMilliseconds, 0, limit.TotalMilliseconds));
+        return IsBlocking
+            ? Task.FromResult(Block(task, milliseconds))
+            : task.WaitAsync(TimeSpan.FromMilliseconds(milliseconds), Token);
+    }
+
+    internal Task Delay(TimeSpan time) =>
+        IsBlocking ? WaitAsync(new TaskCompletionSource().Task, time) : Task.Delay(time, Token);
+
+    private static bool Block(Task task, int milliseconds) => task.Wait(milliseconds);
+}

@@ -71,6 +71,32 @@ public sealed class ClientLimitTests
     }
 
     [Fact]
+    public async Task A_retry_brings_back_the_nodes_that_only_the_refusal_put_in_the_trash()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document drive = await cluster.Engine(1).Documents.OpenAsync("drive");
+        _ = await drive.Counter("n").AddAsync(long.MaxValue);
+        var client = new LocalDocument("drive");
+        DocumentTree tree = client.Tree("files");
+        (ItemId folder, ItemId removed, ItemId moved) = (ItemId.New(), ItemId.New(), ItemId.New());
+        Commit(client, new DocumentChange().Insert(tree, folder, ItemPosition.Last(), "f").Add(client.Counter("n"), 1));
+        Commit(client, new DocumentChange().Insert(tree, ItemId.New(), ItemPosition.Last(folder), "second"));
+        Commit(client, new DocumentChange().Insert(tree, ItemId.New(), ItemPosition.First(folder), "first"));
+        Commit(client, new DocumentChange().Insert(tree, moved, ItemPosition.Last(folder), "moved"));
+        Commit(client, new DocumentChange().Insert(tree, removed, ItemPosition.Last(folder), "removed"));
+        Commit(client, new DocumentChange().Remove(tree, removed));
+        _ = await drive.ImportAsync(client.ExportPending());
+        _ = await drive.CommitAsync(new DocumentChange().Move(drive.Tree("files"), moved, ItemPosition.Last()));
+        Assert.Equal(1, client.Import((await drive.ExportAsync(client.Version())).Value).RefusedChanges);
+
+        client = LocalDocument.Load(client.Save());
+        Assert.True(client.RetryRefused(0, skipOrdered: true).IsApplied);
+        await SyncAsync(client, drive);
+        Assert.Equal(["first", "second"], client.View.Children(tree, folder).Select(static node => node.Text));
+        Assert.Equal(removed, Assert.Single(client.View.Children(tree, ItemId.Trash)).Id);
+    }
+
+    [Fact]
     public async Task A_large_removal_takes_what_its_author_saw_and_nothing_else()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);

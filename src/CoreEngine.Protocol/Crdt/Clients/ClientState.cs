@@ -296,7 +296,7 @@ internal sealed class ClientState
         if (confirmed is not null)
         {
             Join(confirmed);
-            _ = changes.RemoveAll(TrySettle);
+            Settle(changes);
             _heads.Clear();
             _writers.Clear();
         }
@@ -333,17 +333,23 @@ internal sealed class ClientState
         _clock = ulong.Max(_clock, _confirmedTimestamp);
     }
 
-    /// <summary>Whether the ledger has a change. It is kept if the replica refused it.</summary>
-    private bool TrySettle(ClientChange change)
+    /// <summary>Removes the changes that the ledger has, and keeps those of them that a replica refused.</summary>
+    private void Settle(List<ClientChange> changes)
     {
-        bool isSettled = StatusIn(State.Store, change.Id) == ChangeStatus.Applied;
-        if (isSettled && ClientLedger.RefusalOf(State.Store, ClientLedger.Find(State.Store, 0), change.Id)
-            is not RefusalCode.None and var code)
+        DependentMoves? moves = null;
+        foreach (ClientChange change in changes.FindAll(change => RefusalOf(change) != RefusalCode.None))
         {
-            Refused.Add((code, change));
+            moves ??= new(changes.FindAll(other => RefusalOf(other) == RefusalCode.None));
+            Refused.Add((RefusalOf(change), moves.AppendTo(change)));
         }
 
-        return isSettled;
+        _ = changes.RemoveAll(IsSettled);
+
+        bool IsSettled(ClientChange change) => StatusIn(State.Store, change.Id) == ChangeStatus.Applied;
+
+        RefusalCode RefusalOf(ClientChange change) => IsSettled(change)
+            ? ClientLedger.RefusalOf(State.Store, ClientLedger.Find(State.Store, 0), change.Id)
+            : RefusalCode.None;
     }
 
     private void Push(ClientChange change)

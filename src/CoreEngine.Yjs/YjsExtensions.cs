@@ -19,6 +19,8 @@ public static class YjsExtensions
     /// the room's name. List and delete rooms there, but do not write to them.</summary>
     public const string DocumentPrefix = "yjs/";
 
+    private const int UserLengthMax = 1024;
+
     /// <summary>Maps the WebSocket endpoint. Call it once, on every replica. It needs no <c>UseWebSockets</c>.
     /// </summary>
     /// <param name="endpoints">An application whose services include an <see cref="Engine"/>.</param>
@@ -44,7 +46,7 @@ public static class YjsExtensions
         var server = new RoomServer(engine, options, services);
         _ = services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(server.Dispose);
         IApplicationBuilder pipeline = endpoints.CreateApplicationBuilder().UseWebSockets();
-        pipeline.Run(server.ServeAsync);
+        pipeline.Run(new Admission(server, options).ServeAsync);
         return endpoints.Map(pattern, pipeline.Build()).WithDisplayName("Yjs");
     }
 
@@ -58,19 +60,77 @@ public static class YjsExtensions
     {
         ArgumentNullException.ThrowIfNull(engine);
         ArgumentException.ThrowIfNullOrEmpty(room);
-        if (!await engine.Documents.ExistsAsync(DocumentPrefix + room, cancellationToken).ConfigureAwait(false))
+        if (await FindAsync(engine, room, cancellationToken).ConfigureAwait(false) is not { } name)
         {
-            // A slash that the client encoded stays encoded in the document's name.
-            string encoded = room.Replace("/", "%2F", StringComparison.Ordinal);
-            return encoded == room || Encoding.UTF8.GetByteCount(encoded) > RoomServer.NameBytesMax
-                ? null
-                : await engine.ReadYjsRoomAsync(encoded, cancellationToken).ConfigureAwait(false);
+            return null;
         }
 
-        Document document = await engine.Documents.OpenAsync(DocumentPrefix + room, cancellationToken)
+        Document document = await engine.Documents.OpenAsync(DocumentPrefix + name, cancellationToken)
             .ConfigureAwait(false);
-        var store = new RoomStore(document);
+        bool keeps = await RoomStore.KeepsDeletedAsync(document, false, cancellationToken).ConfigureAwait(false);
+        var store = new RoomStore(document, keepsDeleted: keeps);
         _ = await store.LoadAsync(default, cancellationToken).ConfigureAwait(false);
         return store.Read(static content => content.Encode());
+    }
+
+    /// <summary>Stores an update and sends it to the room's clients, as if a client had made it. Creates the room if
+    /// it does not exist. Repeating the call is harmless.</summary>
+    /// <param name="engine">An engine for which <see cref="MapYjs"/> was called.</param>
+    /// <param name="room">The room's name.</param>
+    /// <param name="update">As from <c>Y.encodeStateAsUpdate</c>. It is copied before the call returns.</param>
+    /// <param name="user">The author that <see cref="YjsOptions.OnChange"/> reports.</param>
+    /// <param name="cancellationToken">Cancels the wait. The update may still be stored.</param>
+    /// <exception cref="ArgumentException">The name or update is invalid or too large.</exception>
+    /// <exception cref="InvalidOperationException"><see cref="MapYjs"/> was not called.</exception>
+    /// <exception cref="EngineOpenException">The replica has not joined the cluster in time.</exception>
+    /// <exception cref="System.IO.IOException">The room is full or was deleted meanwhile, or the write failed or has
+    /// too few copies.</exception>
+    public static async Task ApplyYjsUpdateAsync(
+        this Engine engine,
+        string room,
+        ReadOnlyMemory<byte> update,
+        string? user = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(room);
+        RoomServer server = ServerFor(engine, room);
+        byte[] copy = server.CopyValid(update.Span);
+        string name = await FindAsync(engine, room, cancellationToken).ConfigureAwait(false) ?? room;
+        await server.ApplyAsync(name, copy, user).WaitAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Closes a user's connections at every replica, with code 4403. Change what
+    /// <see cref="YjsOptions.Authorize"/> answers first, or the user can connect again.</summary>
+    /// <param name="engine">An engine for which <see cref="MapYjs"/> was called.</param>
+    /// <param name="user">As from <see cref="YjsOptions.IdentifyUser"/>; 1 to 1,024 characters.</param>
+    /// <param name="room">Null for all rooms.</param>
+    /// <param name="cancellationToken">Cancels the wait. Connections may still be closed.</param>
+    /// <returns>The number of connections that were closed.</returns>
+    /// <exception cref="ArgumentException">The user or the name is invalid.</exception>
+    /// <exception cref="InvalidOperationException"><see cref="MapYjs"/> was not called.</exception>
+    /// <exception cref="System.IO.IOException">A replica did not confirm. The others have closed theirs.</exception>
+    public static Task<int> CloseYjsConnectionsAsync(
+        this Engine engine, string user, string? room = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(user);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(user.Length, UserLengthMax);
+        return ServerFor(engine, room).CloseAsync(user, room, cancellationToken);
+    }
+
+    private static RoomServer ServerFor(Engine engine, string? room)
+    {
+        ArgumentNullException.ThrowIfNull(engine);
+        return room is not null && Admission.CheckName(room) is { } error
+            ? throw new ArgumentException(error, nameof(room))
+            : RoomServer.Of(engine);
+    }
+
+    /// <summary>The name under which a room exists, or null. A slash that the client encoded stays encoded.</summary>
+    private static async Task<string?> FindAsync(Engine engine, string room, CancellationToken token)
+    {
+        string encoded = room.Replace("/", "%2F", StringComparison.Ordinal);
+        return await engine.Documents.ExistsAsync(DocumentPrefix + room, token).ConfigureAwait(false) ? room
+            : encoded == room || Encoding.UTF8.GetByteCount(encoded) > RoomServer.NameBytesMax ? null
+            : await FindAsync(engine, encoded, token).ConfigureAwait(false);
     }
 }

@@ -1,5 +1,7 @@
 using System;
 using System.Collections.Generic;
+using System.Security.Claims;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Yjs.Rooms;
 using Microsoft.AspNetCore.Http;
@@ -9,7 +11,7 @@ namespace CoreEngine.Yjs;
 /// <summary>What a connection may do in a room.</summary>
 public enum YjsAccess
 {
-    /// <summary>The request is answered with status 403.</summary>
+    /// <summary>The connection is closed with code 4403.</summary>
     Denied = 0,
 
     /// <summary>The client receives edits and shares its presence. It cannot edit or create the room.</summary>
@@ -19,6 +21,19 @@ public enum YjsAccess
     ReadWrite = 2,
 }
 
+/// <summary>An update that this replica has stored.</summary>
+public sealed class YjsChange(string room, ReadOnlyMemory<byte> update, string? user)
+{
+    /// <summary>The room's name.</summary>
+    public string Room => room;
+
+    /// <summary>One or more edits, for <c>Y.applyUpdate</c>. The receiver may keep the bytes.</summary>
+    public ReadOnlyMemory<byte> Update => update;
+
+    /// <summary>The user who sent the update, or null if there is none.</summary>
+    public string? User => user;
+}
+
 /// <summary>Settings of <see cref="YjsExtensions.MapYjs"/>.</summary>
 public sealed record YjsOptions
 {
@@ -26,6 +41,24 @@ public sealed record YjsOptions
     /// the endpoint can read and write every room.</summary>
     public Func<HttpContext, string, ValueTask<YjsAccess>> Authorize { get; init; } =
         static (_, _) => new(YjsAccess.ReadWrite);
+
+    /// <summary>Names a connection's user, after <see cref="Authorize"/>. By default it is the name identifier claim,
+    /// the <c>sub</c> claim or the identity's name, in that order.</summary>
+    public Func<HttpContext, string?> IdentifyUser { get; init; } = static context =>
+        (context.User.FindFirst(ClaimTypes.NameIdentifier) ?? context.User.FindFirst("sub"))?.Value
+        ?? context.User.Identity?.Name;
+
+    /// <summary>Returns the first update of an empty room, or null, within 30 seconds. Several replicas may call it,
+    /// and one result is stored, which needs a majority. The room's clients wait for that.</summary>
+    public Func<string, CancellationToken, ValueTask<byte[]?>>? Seed { get; init; }
+
+    /// <summary>Runs at the replica that received a new update, once it is stored. Its sender waits for up to 30
+    /// seconds. Calls for different senders run concurrently, and a failure is logged.</summary>
+    public Func<YjsChange, ValueTask>? OnChange { get; init; }
+
+    /// <summary>Whether a room keeps deleted content, as <c>gc: false</c> does in Yjs. Once it is true for a room, that
+    /// is stored with the room. By default none does.</summary>
+    public Func<string, bool>? KeepDeleted { get; init; }
 
     /// <summary>Origins such as <c>https://app.example.com</c> whose pages may connect, in addition to the endpoint's
     /// own. A request without an <c>Origin</c> header does not come from a page, and is allowed.</summary>
@@ -48,6 +81,7 @@ public sealed record YjsOptions
     internal void Validate()
     {
         ArgumentNullException.ThrowIfNull(Authorize);
+        ArgumentNullException.ThrowIfNull(IdentifyUser);
         ArgumentNullException.ThrowIfNull(AllowedOrigins);
         ArgumentOutOfRangeException.ThrowIfLessThan(Copies, 1);
         ValidateSize(MaxRoomBytes, nameof(MaxRoomBytes));

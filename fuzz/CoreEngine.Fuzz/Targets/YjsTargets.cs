@@ -38,7 +38,10 @@ internal static class YjsTargets
         bool contains = forward.Contains(bytes);
         byte[] merged = forward.Encode();
         bool agrees = merged.AsSpan().SequenceEqual(Merge(bytes, Stored).Encode());
-        return contains && agrees && YjsUpdate.TryValidate(merged, out _)
+        forward.Collect();
+        UpdateSet history = Merge(Stored, bytes, keepsDeleted: true);
+        return contains && agrees && forward.Contains(bytes) && history.Contains(bytes)
+            && Array.TrueForAll([merged, forward.Encode(), history.Encode()], it => YjsUpdate.TryValidate(it, out _))
             ? true
             : throw new InvalidDataException("the merged update is incomplete, invalid or depends on the order");
     }
@@ -66,9 +69,9 @@ internal static class YjsTargets
         }
     }
 
-    private static UpdateSet Merge(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
+    private static UpdateSet Merge(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second, bool keepsDeleted = false)
     {
-        var set = new UpdateSet();
+        var set = new UpdateSet(keepsDeleted);
         _ = set.Add(first);
         _ = set.Add(second);
         return set;

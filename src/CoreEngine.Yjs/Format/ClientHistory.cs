@@ -4,7 +4,7 @@ using System.Collections.Generic;
 namespace CoreEngine.Yjs.Format;
 
 /// <summary>The structs of one Yjs client, and the ranges of its clocks that anyone has deleted.</summary>
-internal sealed class ClientHistory
+internal sealed class ClientHistory(bool keepsDeleted)
 {
     // The members of each set are disjoint, and ranges that overlap compare as equal.
     private static readonly Comparer<Run> ByClock =
@@ -21,6 +21,10 @@ internal sealed class ClientHistory
 
     /// <summary>The first clock that is missing.</summary>
     internal int Clock { get; private set; }
+
+    internal IEnumerable<Run> Runs => _runs;
+
+    internal Run? Find(int clock) => clock < int.MaxValue && _runs.TryGetValue(At(clock), out Run? run) ? run : null;
 
     internal bool IsDeleted(int start, int end) =>
         Deleted.TryGetValue((start, start), out (int Start, int End) range) && end <= range.End;
@@ -45,12 +49,8 @@ internal sealed class ClientHistory
     /// <summary>Returns true if the run changes the history. Makes the change only if told to apply it.</summary>
     internal bool Merge(Run run, bool apply)
     {
-        bool changed = false;
-        if (apply && run.Kind <= Kind.Deleted)
-        {
-            changed = Delete(run.Start, run.End);
-        }
-
+        bool changed = run.Kind <= Kind.Deleted
+            && (apply ? Delete(run.Start, run.End) : !IsDeleted(run.Start, run.End));
         for (int start = run.Start, end; start < run.End; start = end)
         {
             Run? held = FirstIn(start, run.End);
@@ -67,8 +67,8 @@ internal sealed class ClientHistory
                 end = branches ? start + 1 : Math.Min(held!.End, run.End);
             }
 
-            Run? before = overlaps ? held!.Slice(start, end).WithoutContent(IsDeleted(start, end)) : null;
-            Run after = before?.Resolve(run.Slice(start, end)) ?? run.Slice(start, end);
+            Run? before = overlaps ? Retained(held!.Slice(start, end), IsDeleted(start, end)) : null;
+            Run after = before?.Resolve(run.Slice(start, end), keepsDeleted) ?? run.Slice(start, end);
             changed |= !ReferenceEquals(before, after);
             if (apply && !ReferenceEquals(before, after))
             {
@@ -91,7 +91,7 @@ internal sealed class ClientHistory
         }
     }
 
-    /// <summary>Lists the runs from a clock on, in order, without the content of deleted clocks.</summary>
+    /// <summary>Lists the runs from a clock on, in order, with the content that is retained.</summary>
     internal IEnumerable<Run> From(int clock)
     {
         using SortedSet<(int Start, int End)>.Enumerator deleted = Deleted.GetEnumerator();
@@ -107,12 +107,14 @@ internal sealed class ClientHistory
 
                 bool dead = range.Start <= start;
                 end = Math.Min(run.End, dead ? range.End : range.Start);
-                yield return run.Slice(start, end).WithoutContent(dead);
+                yield return Retained(run.Slice(start, end), dead);
             }
         }
     }
 
     private static Run At(int clock) => new(0, clock, clock + 1, Kind.Skip);
+
+    private Run Retained(Run run, bool isDeleted) => run.WithoutContent(isDeleted && !keepsDeleted);
 
     private Run? FirstIn(int start, int end) =>
         start < _runs.Max?.End ? _runs.GetViewBetween(At(start), At(end - 1)).Min : null;

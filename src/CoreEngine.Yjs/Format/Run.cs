@@ -39,6 +39,13 @@ internal sealed record Run(long Client, int Start, int End, Kind Kind)
 
     internal ReadOnlySpan<char> Characters => Text.AsSpan(Offset, Length);
 
+    /// <summary>The item that holds the parent type. None for a root type, or if an origin implies it.</summary>
+    internal (long Client, int Clock) ParentItem()
+    {
+        var reader = new Lib0Reader(Parent);
+        return Parent.Length > 0 && reader.ReadNumber() == 0 ? (reader.ReadNumber(), (int)reader.ReadNumber()) : None;
+    }
+
     internal ReadOnlySpan<byte> ValuesAt(int index, int count) =>
         Values.AsSpan(Bounds[Offset + index]..Bounds[Offset + index + count]);
 
@@ -73,8 +80,14 @@ internal sealed record Run(long Client, int Start, int End, Kind Kind)
 
     /// <summary>Takes the lesser of two versions of the same clocks; this instance if nothing changes.</summary>
     /// <remarks>Position ranks before content, so that dropping deleted content does not change the choice.</remarks>
-    internal Run Resolve(Run other)
+    internal Run Resolve(Run other, bool keepsDeleted = false)
     {
+        if (keepsDeleted && Kind != other.Kind && (Kind <= Kind.Deleted || other.Kind <= Kind.Deleted))
+        {
+            // A client that collects garbage must not erase the room's history.
+            return Kind > other.Kind ? this : other;
+        }
+
         int order = (Kind != Kind.Collected, RightOrigin, Origin, HasKey)
             .CompareTo((other.Kind != Kind.Collected, other.RightOrigin, other.Origin, other.HasKey));
         order = order != 0 ? order : Parent.AsSpan().SequenceCompareTo(other.Parent);

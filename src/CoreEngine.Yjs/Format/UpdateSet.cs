@@ -8,7 +8,7 @@ namespace CoreEngine.Yjs.Format;
 
 /// <summary>The union of Yjs updates. Its encoding does not depend on their order, or on duplicates.</summary>
 /// <remarks>Not thread-safe. Keeps no reference to the bytes that it is given.</remarks>
-internal sealed class UpdateSet
+internal sealed class UpdateSet(bool keepsDeleted = false)
 {
     private const int RebuildBytesMin = 4096;
 
@@ -55,7 +55,7 @@ internal sealed class UpdateSet
             return null;
         }
 
-        UpdateSet rest = new();
+        UpdateSet rest = new(keepsDeleted);
         foreach ((Run piece, _) in runs.SelectMany(Align).Where(static it => it.Held is null))
         {
             rest.HistoryOf(piece.Client, create: true)!.Merge(piece, apply: true);
@@ -70,6 +70,34 @@ internal sealed class UpdateSet
 
         IEnumerable<(Run Piece, Run? Held)> Align(Run run) =>
             HistoryOf(run.Client, create: false)?.Align(run) ?? [(run, null)];
+    }
+
+    /// <summary>Forgets the items of deleted types, as a Yjs client does when it loads them.</summary>
+    internal void Collect()
+    {
+        Dictionary<Run, bool> isOrphan = new(ReferenceEqualityComparer.Instance);
+        List<Run> siblings = [];
+        foreach (Run first in keepsDeleted ? [] : _clients.Values.SelectMany(static history => history.Runs))
+        {
+            // Origins lead to the sibling that names the parent. Marking each run at once ends a cycle.
+            Run? run = first;
+            for (siblings.Clear(); run is not null && isOrphan.TryAdd(run, false);)
+            {
+                siblings.Add(run);
+                (long client, int clock) = run.Origin == Run.None ? run.RightOrigin : run.Origin;
+                run = HistoryOf(client, create: false)?.Find(clock);
+            }
+
+            if (run is null ? HasDeletedParent(siblings[^1]) : isOrphan[run])
+            {
+                siblings.ForEach(sibling => isOrphan[sibling] = true);
+            }
+        }
+
+        foreach ((Run run, _) in isOrphan.Where(static pair => pair.Value))
+        {
+            _clients[run.Client].Merge(new(run.Client, run.Start, run.End, Kind.Collected), apply: true);
+        }
     }
 
     /// <summary>Encodes each client's first missing clock.</summary>
@@ -107,6 +135,10 @@ internal sealed class UpdateSet
         return reader.Error is null;
     }
 
+    private bool HasDeletedParent(Run run) => run.Kind == Kind.Collected
+        || (run.ParentItem() is (long client, < int.MaxValue and int clock)
+            && HistoryOf(client, create: false)?.IsDeleted(clock, clock + 1) == true);
+
     private bool Merge(ReadOnlySpan<byte> update, bool apply)
     {
         List<Run> runs = [];
@@ -142,7 +174,7 @@ internal sealed class UpdateSet
     {
         if (!_clients.TryGetValue(client, out ClientHistory? history) && create)
         {
-            history = new ClientHistory();
+            history = new ClientHistory(keepsDeleted);
             _clients.Add(client, history);
         }
 

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.Linq;
 using System.Text;
 using System.Text.Json;
 
@@ -20,6 +21,8 @@ internal static class YjsUpdate
     internal const int PartsMax = 1_000_000;
 
     internal const string TooManyParts = "it has more than 1,000,000 clients, structs and deleted ranges";
+
+    internal const string TooDeep = "a value is nested too deeply";
 
     private const byte BytesTag = 116;
     private const byte ArrayTag = 117;
@@ -50,6 +53,14 @@ internal static class YjsUpdate
     {
         error = Read(update, null, null, PartsMax);
         return error is null;
+    }
+
+    /// <summary>Validates an update, and counts the clocks whose content it holds.</summary>
+    internal static long CountContent(ReadOnlySpan<byte> update, out string? error)
+    {
+        List<Run> runs = [];
+        error = Read(update, runs, null);
+        return runs.Sum(static run => run.Kind > Kind.Deleted ? run.Length : 0L);
     }
 
     /// <summary>Adds the update's structs and deleted ranges to the lists. Returns the error, if any.</summary>
@@ -234,7 +245,7 @@ internal static class YjsUpdate
 
     private static void SkipAny(ref Lib0Reader reader, int depth)
     {
-        reader.Require(depth <= ValueDepthMax, "a value is nested too deeply");
+        reader.Require(depth <= ValueDepthMax, TooDeep);
         byte tag = reader.ReadByte();
         switch (tag)
         {

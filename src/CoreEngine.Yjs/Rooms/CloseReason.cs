@@ -11,6 +11,8 @@ internal enum CloseReason
     Unavailable = 1013,
     Malformed = 1007,
     SlowReader = 1008,
+    Invalid = 4400,
+    Denied = 4403,
     RoomDeleted = 4404,
     TooLarge = 4413,
 }
@@ -20,4 +22,7 @@ internal enum CloseReason
 internal sealed class CloseException(CloseReason reason, string message) : IOException(message)
 {
     internal CloseReason Reason => reason;
+
+    /// <summary>The write is on this replica's disk, and lacks only its copies.</summary>
+    internal bool IsStored { get; init; }
 }

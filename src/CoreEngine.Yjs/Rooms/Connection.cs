@@ -170,9 +170,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
     {
         if (!YjsUpdate.TryAccept(update, out string? error))
         {
-            throw error == YjsUpdate.TooManyParts
-                ? new CloseException(CloseReason.TooLarge, $"The update is too large: {error}.")
-                : Messages.Malformed(error);
+            throw Messages.Refused(error);
         }
 
         _batch.Add(update);
@@ -186,7 +184,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
             return _batch[0];
         }
 
-        UpdateSet merged = new();
+        UpdateSet merged = new(room.Store.KeepsDeleted);
         foreach (byte[] update in _batch)
         {
             _ = merged.Add(room.Store.KeepFirst(merged, update));
@@ -217,7 +215,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         {
             if (access == YjsAccess.ReadWrite)
             {
-                await room.Store.AddAsync(update, room.Server.Options).ConfigureAwait(false);
+                await room.AddAsync(update, outbox.User).ConfigureAwait(false);
             }
             else if (!room.Store.Read(content => content.Contains(update)))
             {

@@ -48,6 +48,11 @@ internal static class Messages
     internal static CloseException Malformed(string? error) =>
         new(CloseReason.Malformed, $"The message is malformed: {error}.");
 
+    /// <summary>For content that the client would send again after each reconnection.</summary>
+    internal static CloseException Refused(string? error) => new(
+        error is YjsUpdate.TooManyParts or YjsUpdate.TooDeep ? CloseReason.TooLarge : CloseReason.Invalid,
+        $"The content is refused: {error}.");
+
     internal static (MessageType Type, SyncStep Step) Read(ReadOnlySpan<byte> message, out byte[] payload)
     {
         var reader = new Lib0Reader(message);

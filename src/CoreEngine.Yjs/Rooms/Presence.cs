@@ -86,11 +86,11 @@ internal sealed class Presence(Action<byte[]> broadcast, TimeSpan renewal)
             long client = reader.ReadNumber();
             long clock = reader.ReadNumber();
             ReadOnlySpan<byte> json = reader.ReadString().Trim(" \t\r\n"u8);
-            reader.Require(YjsUpdate.IsJson(json), "a state is not JSON");
+            reader.Require(YjsUpdate.IsJson(json), "a state is not JSON, or is nested too deeply");
             states.Add(new(client, clock, json.ToArray(), json.SequenceEqual("null"u8) ? null : owner, owner));
         }
 
-        return reader.Finish() ? states : throw Messages.Malformed(reader.Error);
+        return reader.Finish() ? states : throw Messages.Refused(reader.Error);
     }
 
     private static byte[] Encode(List<State> states)

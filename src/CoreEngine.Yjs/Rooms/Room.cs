@@ -13,22 +13,24 @@ internal sealed class Room
     /// <summary>y-websocket reconnects after 30 s without a message. This is at most 15 s.</summary>
     private const int KeepAliveTicks = 5;
 
+    /// <summary>A room that stays open drops all deleted content about every ten minutes.</summary>
+    private const int PurgeTicks = 240;
+
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _closed = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile ImmutableList<SendQueue> _clients;
     private Task _compaction = Task.CompletedTask;
 
-    internal Room(RoomServer server, string name, Document document, SendQueue first)
+    internal Room(RoomServer server, string name, RoomStore store, SendQueue first)
     {
         Server = server;
         Name = name;
         _clients = [first];
-        Store = new RoomStore(document, () => server.Telemetry.RewriteDropped(name));
+        Store = store;
         Presence = new Presence(Broadcast, server.Options.Timeouts.Renewal);
         Exchange = new PresenceExchange(server.Engine, name, Presence, server.Options.Timeouts.Peer);
-        _ = Task.Run(() => RunAsync(
-            () => Store.FollowAsync(_loaded, update => Broadcast(Messages.Update(update)), _closed.Token)));
+        _ = Task.Run(() => RunAsync(FollowAsync));
         _ = Task.Run(() => RunAsync(MaintainAsync));
     }
 
@@ -42,7 +44,7 @@ internal sealed class Room
 
     internal PresenceExchange Exchange { get; }
 
-    internal int Count => _clients.Count;
+    internal ImmutableList<SendQueue> Clients => _clients;
 
     /// <summary>Completes when the stored updates have been read, or the room has closed.</summary>
     internal Task Loaded => _loaded.Task;
@@ -90,6 +92,56 @@ internal sealed class Room
         }
     }
 
+    /// <summary>Stores a valid update, and notifies the application if it was new.</summary>
+    internal async Task AddAsync(byte[] update, string? user)
+    {
+        Task notified = Task.CompletedTask;
+        try
+        {
+            await Store.AddAsync(update, Server.Options, stored => notified = NotifyAsync(stored, user))
+                .ConfigureAwait(false);
+        }
+        finally
+        {
+            await notified.ConfigureAwait(false);
+        }
+    }
+
+    private async Task NotifyAsync(byte[] update, string? user)
+    {
+        try
+        {
+            if (Server.Options.OnChange is { } onChange)
+            {
+                await onChange(new(Name, update, user)).AsTask().WaitAsync(Server.Options.Timeouts.Callback)
+                    .ConfigureAwait(false);
+            }
+        }
+        catch (Exception error)
+        {
+            // The change is stored, so closing the connection would not repeat the call.
+            Server.Telemetry.CallbackFailed(error, Name);
+        }
+    }
+
+    private async Task FollowAsync()
+    {
+        if (Server.Options.Seed is not null)
+        {
+            await Store.SeedAsync(CreateSeedAsync, _closed.Token).ConfigureAwait(false);
+        }
+
+        await Store.FollowAsync(_loaded, update => Broadcast(Messages.Update(update)), _closed.Token)
+            .ConfigureAwait(false);
+    }
+
+    private async Task<byte[]?> CreateSeedAsync()
+    {
+        byte[]? seed = await Server.Options.Seed!(Name, _closed.Token).AsTask()
+            .WaitAsync(Server.Options.Timeouts.Callback).ConfigureAwait(false);
+        return seed is null ? null : Server.CopyValid(seed);
+    }
+
     private void Broadcast(byte[] message)
     {
         foreach (SendQueue client in _clients)
@@ -111,7 +163,7 @@ internal sealed class Room
         catch (Exception error)
         {
             // Nobody awaits a room. Whatever stops it must disconnect its clients, or they would miss edits.
-            if (error is not OperationCanceledException)
+            if (error is not OperationCanceledException || !_closed.IsCancellationRequested)
             {
                 Server.Telemetry.RoomFailed(error, Name);
             }
@@ -129,9 +181,10 @@ internal sealed class Room
             await Task.Delay(RandomNumberGenerator.GetInt32(2000, 3000), _closed.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Exchange.Tick();
-            if (_compaction.IsCompleted)
+            if (_compaction.IsCompleted && !_closed.IsCancellationRequested)
             {
-                _compaction = RunAsync(CompactAsync);
+                bool purges = tick % PurgeTicks == 0;
+                _compaction = RunAsync(() => CompactAsync(purges));
             }
 
             if (tick % KeepAliveTicks == 0)
@@ -139,20 +192,22 @@ internal sealed class Room
                 Broadcast(Messages.Awareness(Presence.NoStates));
             }
         }
+
+        await _compaction.ConfigureAwait(false);
+        await CompactAsync(purges: true).ConfigureAwait(false);
     }
 
-    private async Task CompactAsync()
+    private async Task CompactAsync(bool purges)
     {
         try
         {
             // The watch ends with the last connection, and may not have reported the latest changes.
-            bool isLast = _clients.IsEmpty;
-            if (isLast)
+            if (_closed.IsCancellationRequested)
             {
                 _ = await Store.LoadAsync(default, default).ConfigureAwait(false);
             }
 
-            await Store.CompactAsync(isLast).ConfigureAwait(false);
+            await Store.CompactAsync(purges).ConfigureAwait(false);
         }
         catch (CloseException error) when (error.Reason == CloseReason.Unavailable)
         {

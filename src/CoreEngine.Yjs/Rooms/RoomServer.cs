@@ -1,26 +1,37 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics;
+using System.IO;
 using System.Linq;
-using System.Net.WebSockets;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
-using Microsoft.AspNetCore.Http;
+using CoreEngine.Yjs.Format;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
 namespace CoreEngine.Yjs.Rooms;
 
-/// <summary>Admits requests, and keeps each room in memory while it has connections. Thread-safe.</summary>
+/// <summary>Keeps each room in memory while it has connections. Thread-safe.</summary>
 internal sealed class RoomServer : IDisposable
 {
     internal const int NameBytesMax = Limits.GroupNameBytesMax - 4;
     private const int RoomConnectionsMax = 1024;
+    private const int RevocationSlots = 1024;
+    private const string CloseHandler = "coreengine.yjs.close";
+
+    private static readonly ConditionalWeakTable<Engine, RoomServer> Servers = [];
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Room> _rooms = [];
     private readonly IDisposable _handler;
+    private readonly IDisposable _closeHandler;
+    private readonly long _startedMs = Environment.TickCount64;
+
+    /// <summary>When connections were last closed, by the hash of their target. A collision costs a retry.</summary>
+    private readonly long[] _revoked = new long[RevocationSlots];
     private int _connections;
     private bool _isStopping;
 
@@ -31,6 +42,7 @@ internal sealed class RoomServer : IDisposable
         try
         {
             _handler = engine.Calls.Register(PresenceExchange.Handler, AnswerPeerAsync);
+            _closeHandler = engine.Calls.Register(CloseHandler, CloseLocalAsync);
         }
         catch (ArgumentException error)
         {
@@ -39,6 +51,7 @@ internal sealed class RoomServer : IDisposable
 
         Telemetry = new(
             services.GetRequiredService<ILoggerFactory>(), engine.Replica, () => _rooms.Count, () => _connections);
+        Servers.AddOrUpdate(engine, this);
 
         // The cluster's first document needs every member to join, including those that no client has reached.
         // Joining continues after this call times out, and a lasting failure is reported to each request.
@@ -65,89 +78,49 @@ internal sealed class RoomServer : IDisposable
         }
 
         _handler.Dispose();
+        _closeHandler.Dispose();
         Telemetry.Dispose();
     }
 
-    internal async Task ServeAsync(HttpContext context)
-    {
-        (int Status, string Detail)? rejection;
-        string name = context.Request.RouteValues["room"] as string ?? "";
-        try
-        {
-            rejection = CheckRequest(context, name) ?? await AdmitAsync(context, name).ConfigureAwait(false);
-        }
-        catch (Exception error) when (error is EngineOpenException or ObjectDisposedException)
-        {
-            Telemetry.RoomFailed(error, name);
-            rejection = (503, "This replica cannot open the room now. Its log has the cause.");
-        }
+    internal static RoomServer Of(Engine engine) => Servers.TryGetValue(engine, out RoomServer? server)
+        ? server
+        : throw new InvalidOperationException("Call MapYjs for this engine first: its options apply to the room.");
 
-        if (rejection is (int status, string detail))
-        {
-            Telemetry.Rejected(status, detail);
-            context.Response.StatusCode = status;
-            context.Response.ContentType = "text/plain; charset=utf-8";
-            await context.Response.WriteAsync(detail).ConfigureAwait(false);
-        }
+    /// <summary>Closes a user's connections at every replica, and returns their number.</summary>
+    internal async Task<int> CloseAsync(string user, string? room, CancellationToken token)
+    {
+        uint[] replicas = [.. Engine.Replicas.Union([Engine.Replica])];
+        byte[] request = Encoding.UTF8.GetBytes(TargetOf(room, user));
+        CallResult[] results = await Task.WhenAll(replicas.Select(
+            id => Engine.Calls.CallAsync(id, CloseHandler, request, Options.Timeouts.Peer, token)))
+            .ConfigureAwait(false);
+        string failures = string.Join(", ", replicas.Zip(results)
+            .Where(static it => it.Second is not { Status: CallStatus.Replied, Reply.Length: sizeof(int) })
+            .Select(static it => $"replica {it.First} ({it.Second.Status})"));
+        return failures.Length == 0
+            ? results.Sum(static result => BitConverter.ToInt32(result.Reply.Span))
+            : throw new IOException(
+                $"The user's connections are closed, except perhaps at {failures}. Call again unless it is down.");
     }
 
-    private static bool IsPrintable(string text) => !text.Any(c => char.IsControl(c) || c is '\u2028' or '\u2029');
-
-    private (int, string)? CheckRequest(HttpContext context, string name)
+    internal byte[] CopyValid(ReadOnlySpan<byte> update)
     {
-        if (!context.WebSockets.IsWebSocketRequest)
-        {
-            return (400, "This endpoint accepts only WebSocket requests. Connect with y-websocket.");
-        }
-
-        if (Encoding.UTF8.GetByteCount(name) is 0 or > NameBytesMax || !IsPrintable(name))
-        {
-            return (400, $"A room name has 1 to {NameBytesMax} bytes of UTF-8 and no control characters.");
-        }
-
-        // Behind a proxy that ends TLS, a page of the same origin has https while its request has http.
-        HttpRequest request = context.Request;
-        string[] allowed = [$"https://{request.Host}", $"{request.Scheme}://{request.Host}", .. Options.AllowedOrigins];
-        string? origin = request.Headers.Origin;
-        return origin is null || allowed.Contains(origin, StringComparer.OrdinalIgnoreCase)
-            ? null
-            : (403, $"The origin '{(IsPrintable(origin) ? origin : "?")}' is not in YjsOptions.AllowedOrigins.");
+        string? error = $"it exceeds {Options.MaxRoomBytes} bytes (MaxRoomBytes)";
+        return update.Length <= Options.MaxRoomBytes && YjsUpdate.TryAccept(update, out error)
+            ? update.ToArray()
+            : throw new ArgumentException($"The Yjs update (format 1) is refused: {error}.", nameof(update));
     }
 
-    /// <summary>Serves a connection until it ends, or returns why it is rejected.</summary>
-    private async Task<(int, string)?> AdmitAsync(HttpContext context, string name)
+    /// <summary>Writes as a client does, so that the same seed, limits and compaction apply.</summary>
+    internal async Task ApplyAsync(string name, byte[] update, string? user)
     {
-        YjsAccess access = await Options.Authorize(context, name).ConfigureAwait(false);
-        if (access is not (YjsAccess.ReadOnly or YjsAccess.ReadWrite))
-        {
-            return (403, $"Access to room '{name}' is denied.");
-        }
-
-        string path = YjsExtensions.DocumentPrefix + name;
-        if (access == YjsAccess.ReadOnly
-            && !await Engine.Documents.ExistsAsync(path, context.RequestAborted).ConfigureAwait(false))
-        {
-            return (404, $"Room '{name}' does not exist, and a read-only client cannot create it.");
-        }
-
-        Document document = await Engine.Documents.OpenAsync(path, context.RequestAborted).ConfigureAwait(false);
         using var outbox = new SendQueue(Options.MaxQueuedBytes, Options.Timeouts.Close);
-        if (Join(name, document, outbox) is not { } room)
-        {
-            return (503, $"The replica is stopping, or room '{name}' has {RoomConnectionsMax} connections here.");
-        }
-
+        RoomStore? store = await OpenAsync(name, YjsAccess.ReadWrite, default).ConfigureAwait(false);
+        Room room = Join(name, store!, outbox, long.MaxValue);
         try
         {
-            using WebSocket socket = await context.WebSockets.AcceptWebSocketAsync(new WebSocketAcceptContext
-            {
-                KeepAliveInterval = TimeSpan.FromSeconds(15),
-                KeepAliveTimeout = TimeSpan.FromSeconds(60),
-            }).ConfigureAwait(false);
-            await Task.WhenAll(outbox.SendAsync(socket), new Connection(socket, outbox, room, access).ReceiveAsync())
-                .ConfigureAwait(false);
-            Telemetry.Closed(name, outbox.Closure!.Reason, outbox.Closure.Message);
-            return null;
+            await room.Loaded.ConfigureAwait(false);
+            await room.AddAsync(outbox.Closure is null ? update : throw outbox.Closure, user).ConfigureAwait(false);
         }
         finally
         {
@@ -155,18 +128,51 @@ internal sealed class RoomServer : IDisposable
         }
     }
 
-    private Room? Join(string name, Document document, SendQueue outbox)
+    /// <summary>Opens a room's document with what reachable peers have. Null if a reader would create it.</summary>
+    internal async Task<RoomStore?> OpenAsync(string name, YjsAccess access, CancellationToken token)
+    {
+        string path = YjsExtensions.DocumentPrefix + name;
+        if (await TryOpenAsync().ConfigureAwait(false) is { } stale)
+        {
+            await CatchUpAsync(stale, token).ConfigureAwait(false);
+        }
+
+        // Peers may have deleted the room and created it again, which ends the first handle.
+        if (await TryOpenAsync().ConfigureAwait(false) is not { } document)
+        {
+            return null;
+        }
+
+        bool keeps = await RoomStore.KeepsDeletedAsync(document, Options.KeepDeleted?.Invoke(name) == true, token)
+            .ConfigureAwait(false);
+        return new RoomStore(document, () => Telemetry.RewriteDropped(name), keeps);
+
+        async Task<Document?> TryOpenAsync() =>
+            access == YjsAccess.ReadWrite || await Engine.Documents.ExistsAsync(path, token).ConfigureAwait(false)
+                ? await Engine.Documents.OpenAsync(path, token).ConfigureAwait(false)
+                : null;
+    }
+
+    /// <summary>Adds a client whose authorization began at a timestamp. An open room keeps its own store.</summary>
+    internal Room Join(string name, RoomStore store, SendQueue outbox, long authorized)
     {
         lock (_gate)
         {
-            if (_isStopping || _rooms.GetValueOrDefault(name)?.Count >= RoomConnectionsMax)
+            if (_isStopping || _rooms.GetValueOrDefault(name)?.Clients.Count >= RoomConnectionsMax)
             {
-                return null;
+                throw new CloseException(
+                    CloseReason.Unavailable,
+                    $"The replica is stopping, or room '{name}' has {RoomConnectionsMax} connections here.");
+            }
+
+            if (TargetsOf(name, outbox).Any(target => _revoked[SlotOf(target)] >= authorized))
+            {
+                throw new CloseException(CloseReason.Unavailable, "Access changed during the request. Connect again.");
             }
 
             if (!_rooms.TryGetValue(name, out Room? room) || !room.TryAdd(outbox))
             {
-                room = new Room(this, name, document, outbox);
+                room = new Room(this, name, store, outbox);
                 _rooms[name] = room;
             }
 
@@ -175,7 +181,7 @@ internal sealed class RoomServer : IDisposable
         }
     }
 
-    private void Leave(Room room, SendQueue outbox)
+    internal void Leave(Room room, SendQueue outbox)
     {
         lock (_gate)
         {
@@ -185,6 +191,44 @@ internal sealed class RoomServer : IDisposable
             {
                 _ = _rooms.Remove(room.Name);
             }
+        }
+    }
+
+    /// <summary>Names a user's connections to one room or to all. It is only compared, never parsed.</summary>
+    private static string TargetOf(string? room, string user) =>
+        $"{room?.Replace("%2F", "/", StringComparison.Ordinal)}\n{user}";
+
+    private static string[] TargetsOf(string room, SendQueue client) =>
+        client.User is { } user ? [TargetOf(null, user), TargetOf(room, user)] : [];
+
+    private static int SlotOf(string target) => target.GetHashCode(StringComparison.Ordinal) & (RevocationSlots - 1);
+
+    private async Task CatchUpAsync(Document document, CancellationToken token)
+    {
+        // A replica that has just started does not know yet which peers it can reach.
+        bool isStarting = Environment.TickCount64 - _startedMs < Options.Timeouts.CatchUp.TotalMilliseconds;
+        int members = document.Control.Members.Members.Count;
+        int peers = int.Max(Engine.Peers.Count(static peer => peer.IsReachable), isStarting ? members / 2 : 0);
+        if (int.Min(1 + peers, members) is > 1 and int replicas)
+        {
+            // Rooms work offline, so the local state is served if the peers take longer.
+            Task reached = document.WaitAsync(DocumentRead.Quorum(replicas), token).AsTask();
+            await reached.WaitAsync(Options.Timeouts.CatchUp, token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private ValueTask<ReadOnlyMemory<byte>> CloseLocalAsync(
+        uint caller, ReadOnlyMemory<byte> request, CancellationToken cancellationToken)
+    {
+        string target = Encoding.UTF8.GetString(request.Span);
+        lock (_gate)
+        {
+            _revoked[SlotOf(target)] = Stopwatch.GetTimestamp();
+            List<SendQueue> clients = [.. _rooms.Values.SelectMany(room => room.Clients
+                .Where(client => client.Closure is null && TargetsOf(room.Name, client).Contains(target)))];
+            clients.ForEach(static client => client.Close(new(CloseReason.Denied, "Access was revoked.")));
+            return new(BitConverter.GetBytes(clients.Count));
         }
     }
 

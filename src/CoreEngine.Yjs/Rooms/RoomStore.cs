@@ -14,7 +14,7 @@ using CoreEngine.Yjs.Format;
 namespace CoreEngine.Yjs.Rooms;
 
 /// <summary>A room's updates in its document, and their union in memory (docs/internals/yjs.md). Thread-safe.</summary>
-internal sealed class RoomStore(Document document, Action? onConflict = null)
+internal sealed class RoomStore(Document document, Action? onConflict = null, bool keepsDeleted = false)
 {
     private const int PartBytes = 192 << 10;
     private const int RemovalsMax = 1024;
@@ -24,6 +24,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
     // An entry's key starts with its kind. That of a part continues with ".TIME.COUNT/INDEX".
     private const char UpdateKind = 'u';
     private const char UnionKind = 'm';
+    private const char SeedKind = 's';
     private const string NoEntry = "-";
     private const int TimeField = 1;
     private const int CountField = 2;
@@ -35,10 +36,11 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
     private readonly DocumentFields _fields = document.Fields("updates");
 
     /// <summary>Holds only what is stored: an update that it contains need not be stored again.</summary>
-    private UpdateSet _content = new();
+    private UpdateSet _content = new(keepsDeleted);
 
-    /// <summary>The stored entries that <see cref="_content"/> includes, with their sizes.</summary>
-    private readonly Dictionary<string, int> _entries = [];
+    /// <summary>The stored entries that <see cref="_content"/> includes, with their bytes and clocks of content.
+    /// </summary>
+    private readonly Dictionary<string, (int Size, long Clocks)> _entries = [];
 
     /// <summary>The parts of incomplete updates, by the part of their keys before the slash.</summary>
     private readonly Dictionary<string, SortedList<string, byte[]>> _parts = [];
@@ -51,11 +53,26 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
     private bool _hasConflict;
     private Action<byte[]>? _relay;
 
+    internal bool KeepsDeleted => keepsDeleted;
+
     private static long Now => DateTimeOffset.UtcNow.ToUnixTimeSeconds();
 
     private int MemberCount => document.Control.Members.Members.Count;
 
     private bool IsWasteful => _hasConflict || _storedBytes > (_encoded.Size * 3 / 2) + (2 * EntryOverheadBytes);
+
+    /// <summary>Whether a room keeps deleted content. It is stored, so that no replica's options drop it.</summary>
+    internal static async Task<bool> KeepsDeletedAsync(Document document, bool turnsOn, CancellationToken token)
+    {
+        DocumentFlag flag = document.Flag("keepsDeleted");
+        bool isOn = Granted(await flag.ReadAsync(default, token).ConfigureAwait(false));
+        if (turnsOn && !isOn)
+        {
+            Require(await flag.SetAsync(true, 1, token).ConfigureAwait(false));
+        }
+
+        return isOn || turnsOn;
+    }
 
     internal T Read<T>(Func<UpdateSet, T> reader)
     {
@@ -121,15 +138,30 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
         throw new CloseException(CloseReason.Stopping, "The replica is stopping or has left the cluster.");
     }
 
-    /// <summary>Stores a valid update unless it brings nothing new.</summary>
-    internal Task AddAsync(byte[] update, YjsOptions options)
+    /// <summary>Stores the first content of an empty room, unless another replica does so first.</summary>
+    internal async Task SeedAsync(Func<Task<byte[]?>> create, CancellationToken token)
+    {
+        _ = await LoadAsync(default, token).ConfigureAwait(false);
+        if (Read(_ => _entries.Count) == 0 && await create().ConfigureAwait(false) is { } seed)
+        {
+            await WriteAsync(SeedKind + Hash(seed), seed, copies: 1).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Stores a valid update unless it brings nothing new, and reports what it has stored.</summary>
+    internal async Task AddAsync(byte[] update, YjsOptions options, Action<byte[]>? onStored = null)
     {
         int copies = int.Min(options.Copies, MemberCount);
         update = Read(content => KeepFirst(content, update));
         if (Read(content => content.Contains(update)))
         {
             // An earlier write may still lack its copies. A change without effect waits for those of the whole state.
-            return copies > 1 ? CommitAsync(new DocumentChange().Remove(_fields, NoEntry), copies) : Task.CompletedTask;
+            if (copies > 1)
+            {
+                await CommitAsync(new DocumentChange().Remove(_fields, NoEntry), copies).ConfigureAwait(false);
+            }
+
+            return;
         }
 
         lock (_gate)
@@ -144,11 +176,20 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
             }
         }
 
-        return WriteAsync(UpdateKind + Hash(update), update, copies);
+        try
+        {
+            await WriteAsync(UpdateKind + Hash(update), update, copies).ConfigureAwait(false);
+            onStored?.Invoke(update);
+        }
+        catch (CloseException failure) when (failure.IsStored)
+        {
+            onStored?.Invoke(update);
+            throw;
+        }
     }
 
     /// <summary>Replaces the entries by their union if that saves a third, and removes abandoned parts.</summary>
-    /// <param name="isLast">Whether to look for deleted content now, however large the room is.</param>
+    /// <param name="isLast">Whether to drop all deleted content now, however little that saves.</param>
     internal async Task CompactAsync(bool isLast)
     {
         (byte[]? union, string[] replaced) = PlanCompaction(isLast);
@@ -178,10 +219,19 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
 
     private static T? Granted<T>(Reading<T> read) => read.IsGranted ? read.Value : throw Failure(read.Refusal, null);
 
+    private static void Require(DocumentReceipt receipt)
+    {
+        if (receipt.Outcome is not (Outcome.Acknowledged or Outcome.Committed))
+        {
+            throw Failure(receipt.Refusal, $"The write failed: {receipt}");
+        }
+    }
+
     private static CloseException Failure(Refusal refusal, string? outcome) => refusal.Code switch
     {
         RefusalCode.DocumentDeleted => new(CloseReason.RoomDeleted, "The room was deleted."),
         RefusalCode.Closing => new(CloseReason.Stopping, "The replica is stopping."),
+        RefusalCode.TooFewCopies => new(CloseReason.Unavailable, outcome!) { IsStored = true },
         _ => new(CloseReason.Unavailable, outcome ?? refusal.ToString()),
     };
 
@@ -197,7 +247,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
 
             // Only encoding shows how much was deleted. Each tick pays for a part of that work.
             bool isPaidFor = _encoded.Ticks * EncodedBytesPerTick >= _encoded.Size;
-            bool isDue = _encoded.Added > 0 && (isLast || isPaidFor);
+            bool isDue = isLast || (_encoded.Added > 0 && isPaidFor);
             if (!IsWasteful && !isDue)
             {
                 return (null, []);
@@ -205,7 +255,9 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
 
             // Encoding updates the size that IsWasteful compares with.
             byte[] union = Encode();
-            return IsWasteful ? (union, [.. _entries.Keys]) : (null, []);
+            bool holdsDeleted = isLast
+                && _entries.Values.Sum(static entry => entry.Clocks) > YjsUpdate.CountContent(union, out _);
+            return IsWasteful || holdsDeleted ? (union, [.. _entries.Keys]) : (null, []);
         }
     }
 
@@ -224,7 +276,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
         }
 
         // The update may repeat much of the room, as a client's saved copy does.
-        UpdateSet union = new();
+        UpdateSet union = new(keepsDeleted);
         _ = union.Add(current);
         _ = union.Add(update);
         return union.Encode().Length <= limit;
@@ -232,6 +284,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
 
     private byte[] Encode()
     {
+        _content.Collect();
         byte[] all = _content.Encode();
         _encoded = (Size: all.Length, Added: 0, Ticks: 0);
         return all;
@@ -246,13 +299,34 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
             // Changes replicate in order, so the copies of the last part imply those of the others.
             string key = count == 1 ? id : FormattableString.Invariant($"{id}.{started}.{count}/{index:D4}");
             var change = new DocumentChange { FreesMemory = id[0] == UnionKind || update[0] == 0 };
-            await CommitAsync(change.Set(_fields, key, part), index == count - 1 ? copies : 1).ConfigureAwait(false);
+            _ = change.Set(_fields, key, part);
+            if (id[0] == SeedKind && index == count - 1)
+            {
+                await CompleteSeedAsync(change).ConfigureAwait(false);
+                return;
+            }
+
+            await CommitAsync(change, index == count - 1 ? copies : 1).ConfigureAwait(false);
             if (count > 1 && Now - started > AbandonedSeconds / 2)
             {
                 throw new CloseException(CloseReason.Unavailable, "Storing a large update took too long.");
             }
 
             Apply(key, part);
+        }
+    }
+
+    /// <summary>Only a seed's last part is ordered, because the others do not count without it.</summary>
+    private async Task CompleteSeedAsync(DocumentChange last)
+    {
+        DocumentFlag seeded = document.Flag("seeded");
+        DocumentReceipt receipt = await document.CommitInOrderAsync(
+            last.Set(seeded, true),
+            view => !view.Read(seeded) && view.Keys(_fields).All(static key => key[0] == SeedKind))
+            .ConfigureAwait(false);
+        if (receipt.Refusal.Code != RefusalCode.ConditionFailed)
+        {
+            Require(receipt);
         }
     }
 
@@ -269,14 +343,8 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
         }
     }
 
-    private async Task CommitAsync(DocumentChange change, int copies)
-    {
-        DocumentReceipt receipt = await document.CommitAsync(change, copies).ConfigureAwait(false);
-        if (receipt.Outcome != Outcome.Acknowledged)
-        {
-            throw Failure(receipt.Refusal, $"The write failed: {receipt}");
-        }
-    }
+    private async Task CommitAsync(DocumentChange change, int copies) =>
+        Require(await document.CommitAsync(change, copies).ConfigureAwait(false));
 
     /// <summary>Starts again from the stored entries, so that all replicas keep the same version of a clock.</summary>
     /// <remarks>An entry that was written since they were read comes back with its notice.</remarks>
@@ -285,7 +353,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
         lock (_gate)
         {
             Action<byte[]>? relay = _relay;
-            (_relay, _content, _encoded, _storedBytes, _hasConflict) = (null, new(), default, 0, false);
+            (_relay, _content, _encoded, _storedBytes, _hasConflict) = (null, new(keepsDeleted), default, 0, false);
             _entries.Clear();
             _parts.Clear();
             ApplyInOrder(all);
@@ -327,9 +395,9 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
 
     private void Forget(string id, string key)
     {
-        if (_entries.Remove(key, out int size))
+        if (_entries.Remove(key, out (int Size, long Clocks) entry))
         {
-            _storedBytes -= size;
+            _storedBytes -= entry.Size;
         }
 
         if (_parts.TryGetValue(id, out SortedList<string, byte[]>? parts))
@@ -345,7 +413,8 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
     private void Include(SortedList<string, byte[]> parts)
     {
         byte[] update = parts.Count == 1 ? parts.Values[0] : [.. parts.Values.SelectMany(static part => part)];
-        if (!YjsUpdate.TryValidate(update, out string? error))
+        long clocks = YjsUpdate.CountContent(update, out string? error);
+        if (error is not null)
         {
             throw new IOException($"Entry '{parts.Keys[0]}' of document '{document.Name}' is no Yjs update: {error}.");
         }
@@ -371,7 +440,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null)
         foreach ((string key, byte[] part) in parts)
         {
             int size = part.Length + EntryOverheadBytes;
-            _entries[key] = size;
+            _entries[key] = (size, key == parts.Keys[0] ? clocks : 0);
             _storedBytes += size;
         }
     }

@@ -37,7 +37,8 @@ internal sealed partial class RoomTelemetry : IDisposable
     internal void Closed(string room, CloseReason reason, string detail)
     {
         _closes.Add(1, _replica, new("reason", reason.ToString()));
-        bool isRoutine = reason is CloseReason.ClientLeft or CloseReason.Stopping or CloseReason.RoomDeleted;
+        bool isRoutine = reason is CloseReason.ClientLeft or CloseReason.Stopping or CloseReason.RoomDeleted
+            or CloseReason.Denied;
         LogClosed(isRoutine ? LogLevel.Debug : LogLevel.Warning, room, reason, detail);
     }
 
@@ -67,6 +68,9 @@ internal sealed partial class RoomTelemetry : IDisposable
     [LoggerMessage(5205, LogLevel.Warning, "Dropped a second version of stored edits in room '{Room}'. "
         + "Do not reuse a Yjs client ID for other content.")]
     internal partial void RewriteDropped(string room);
+
+    [LoggerMessage(5206, LogLevel.Error, "OnChange threw or timed out for room '{Room}'. The change is stored.")]
+    internal partial void CallbackFailed(Exception error, string room);
 
     [LoggerMessage(EventId = 5200, Message = "Closed a connection to room '{Room}' ({Reason}): {Detail}")]
     private partial void LogClosed(LogLevel level, string room, CloseReason reason, string detail);

@@ -24,6 +24,8 @@ internal sealed class SendQueue(int bytesMax, TimeSpan closeTimeout) : IDisposab
     /// <summary>The largest message since the queue was last empty. It is exempt, so that any room can load.</summary>
     private long _largest;
 
+    internal string? User { get; init; }
+
     /// <summary>Null while the connection is open.</summary>
     internal CloseException? Closure { get; private set; }
 

@@ -11,4 +11,10 @@ internal sealed record Timeouts(TimeSpan Close, TimeSpan Peer, TimeSpan Renewal)
 {
     internal static Timeouts Default { get; } =
         new(Close: TimeSpan.FromSeconds(5), Peer: TimeSpan.FromSeconds(5), Renewal: TimeSpan.FromSeconds(30));
+
+    /// <summary>For what reachable peers have of a room.</summary>
+    internal TimeSpan CatchUp { get; init; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>For the application's Seed and OnChange.</summary>
+    internal TimeSpan Callback { get; init; } = TimeSpan.FromSeconds(30);
 }

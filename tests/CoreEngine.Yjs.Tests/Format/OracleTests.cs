@@ -65,6 +65,9 @@ public sealed class OracleTests(ITestOutputHelper output)
         byte[][] some = shuffled[..(shuffled.Length / 8)];
         Assert.Equal(Merge(history.Updates).Encode(), all.Encode());
         Assert.Equal(all.Encode(), Merge([Merge(some).Encode(), .. shuffled[some.Length..]]).Encode());
+        UpdateSet partial = Merge(some);
+        partial.Collect();
+        all.Collect();
         return new
         {
             History = history,
@@ -72,7 +75,7 @@ public sealed class OracleTests(ITestOutputHelper output)
             Vector = all.StateVector(),
             Answers = history.Vectors.Select(vector => Since(all, vector)),
             Some = some,
-            SomeMerged = Merge(some).Encode(),
+            SomeMerged = partial.Encode(),
             SomeVector = Merge(some).StateVector(),
             Others = history.Updates.Except(some),
         };

@@ -94,6 +94,17 @@ public sealed class UpdateSetTests
         Assert.InRange((GC.GetAllocatedBytesForCurrentThread() - before) / keys.Length, 0, 2000);
     }
 
+    [Theory]
+    [InlineData("02 01 02 00 84 0100 01 61  01 01 00 84 0200 01 62  00")]
+    [InlineData("01 01 01 00 84 02 ffffffff07 01 61  01 02 01 00 01")]
+    [InlineData("01 01 01 00 04 00 02 ffffffff07 01 61  01 02 01 00 01")]
+    public void Items_with_cyclic_or_missing_references_are_not_collected(string update)
+    {
+        UpdateSet set = Merge(Hex(update));
+        set.Collect();
+        Assert.Equal(Hex(update), set.Encode());
+    }
+
     private static byte[] Conflicting(Random random)
     {
         byte clock = (byte)random.Next(6);

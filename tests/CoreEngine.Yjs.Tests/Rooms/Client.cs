@@ -117,6 +117,13 @@ internal sealed class Client : IDisposable
         return (int)_socket.CloseStatus!;
     }
 
+    internal Task<int> ReadUntilClosedAsync()
+    {
+        Assert.Equal(101, Status);
+        StartReading();
+        return ClosedAsync();
+    }
+
     internal async Task LeaveAsync()
     {
         await _socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, default);

@@ -27,8 +27,8 @@ public sealed class GuardTests
     public async Task A_denied_or_read_only_client_cannot_create_or_change_a_room()
     {
         await using Site site = await Site.StartAsync(1, ByQuery);
-        Assert.Equal(403, (await site.ConnectAsync(1, "room?as=Denied")).Status);
-        Assert.Equal(403, (await site.ConnectAsync(1, "room?as=7")).Status);
+        Assert.Equal(4403, await (await site.ConnectAsync(1, "room?as=Denied")).ReadUntilClosedAsync());
+        Assert.Equal(4403, await (await site.ConnectAsync(1, "room?as=7")).ReadUntilClosedAsync());
         Assert.Equal(404, (await site.ConnectAsync(1, "room?as=ReadOnly")).Status);
         Assert.Empty(await site.Engine(1).Documents.ListAsync());
 
@@ -71,9 +71,33 @@ public sealed class GuardTests
         };
         await site.StartAsync(1);
         Assert.Equal(401, (await site.ConnectAsync(1)).Status);
-        Assert.Equal(403, (await site.ConnectAsync(1, "room?user=bob")).Status);
+        Assert.Equal(4403, await (await site.ConnectAsync(1, "room?user=bob")).ReadUntilClosedAsync());
         Assert.Empty(await site.Engine(1).Documents.ListAsync());
         Assert.Equal(101, (await site.ConnectAsync(1, "room?user=ann")).Status);
+    }
+
+    [Fact]
+    public async Task The_first_subprotocol_is_echoed()
+    {
+        await using Site site = await Site.StartAsync(1);
+        using var socket = new ClientWebSocket();
+        socket.Options.AddSubProtocol("bearer");
+        socket.Options.AddSubProtocol("token");
+        await socket.ConnectAsync(new Uri($"{site.Url(1)}/room"), default);
+        Assert.Equal("bearer", socket.SubProtocol);
+    }
+
+    [Fact]
+    public async Task Only_a_page_whose_connection_broke_gets_time_to_renew_its_token()
+    {
+        YjsAccess access = YjsAccess.ReadWrite;
+        await using Site site = await Site.StartAsync(1, new() { Authorize = (_, _) => new(access) });
+        (await site.ConnectAsync(1, "room?token=a")).Dispose();
+        await (await site.JoinAsync(1, "room?token=b")).LeaveAsync();
+        await UntilAsync(() => site.Lines.Count(static it => it.Contains("ClientLeft", StringComparison.Ordinal)) == 2);
+        access = YjsAccess.Denied;
+        Assert.Equal(403, (await site.ConnectAsync(1, "room?token=a")).Status);
+        Assert.Equal(4403, await (await site.ConnectAsync(1, "room?token=b")).ReadUntilClosedAsync());
     }
 
     [Fact]
@@ -146,11 +170,13 @@ public sealed class GuardTests
     {
         await using Site site = await Site.StartAsync(1, new() { MaxRoomBytes = 100_000 });
         Client bystander = await site.JoinAsync(1);
+        byte[] nestedArrays = [.. Enumerable.Repeat<byte[]>([117, 1], 300).SelectMany(static level => level)];
         (byte[] Message, int Code)[] cases =
         [
             ([], 1007), ([9], 1007), ([0], 1007), ([0, 3, 0], 1007), ([0, 2, 200], 1007), ([3, 0], 1007),
-            ([0, 0, 1, 5], 1007), (Frame([0, 2], Typing("cut").AsSpan(..^2)), 1007),
-            ([.. Frame([0, 2], Typing("trailing")), 0], 1007), (Presence(7, 1, "{"), 1007), (Frame([1], [9]), 1007),
+            ([0, 0, 1, 5], 1007), (Frame([0, 2], Typing("cut").AsSpan(..^2)), 4400),
+            ([.. Frame([0, 2], Typing("trailing")), 0], 1007), (Presence(7, 1, "{"), 4400), (Frame([1], [9]), 4400),
+            (Frame([0, 2], [1, 1, 1, 0, 8, 1, 1, 116, 1, .. nestedArrays, 126, 0]), 4413),
             (Frame([0, 2], Typing(new string('x', 100_000))), 4413),
             (Frame([0, 1], Typing(new string('x', 2_000_000))), 4413),
         ];

@@ -183,6 +183,48 @@ public sealed class StorageTests
     }
 
     [Fact]
+    public async Task A_small_deletion_and_the_items_of_a_deleted_type_leave_the_stored_room()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        Document document = await cluster[1].Documents.OpenAsync("yjs/room");
+        var store = new RoomStore(document);
+        await store.AddAsync(Typing("secret" + new string('x', 9000)), new());
+
+        // Client 2 creates a nested text and types in it. Client 3 appends to it.
+        await store.AddAsync([1, 2, 2, 0, 7, 1, 1, 97, 2, 4, 0, 2, 0, 6, .. "secret"u8, 0], new());
+        await store.AddAsync([1, 1, 3, 0, 0x84, 2, 6, 6, .. "secret"u8, 0], new());
+        Assert.Equal(3, await CompactAndCountAsync());
+        await store.AddAsync(Deleting(1, 0, 6), new());
+        Assert.Equal(2, await CompactAndCountAsync());
+        await store.AddAsync(Deleting(2, 0, 1), new());
+        Assert.Equal(0, await CompactAndCountAsync());
+
+        async Task<int> CompactAndCountAsync()
+        {
+            await store.CompactAsync(isLast: true);
+            return (await document.Fields("updates").ReadAsync()).Value!.Values
+                .Sum(static entry => entry.AsSpan().Count("secret"u8));
+        }
+    }
+
+    [Fact]
+    public async Task A_returning_replica_answers_with_what_its_peers_have()
+    {
+        await using Site site = await Site.StartAsync(timeouts: Site.Patient with { CatchUp = Site.Patient.Peer });
+        await Task.WhenAll(site.Replicas.Select(site.FieldsAsync));
+        await site.StopAsync(3);
+        await site.Engine(1).Documents.DeleteAsync("yjs/room");
+        Client author = await site.JoinAsync(1);
+        byte[] work = Typing(new string('x', 8_000_000));
+        await author.UpdateAsync(work);
+        Client witness = await site.JoinAsync(2);
+        await UntilAsync(() => witness.Has(Typing("x")));
+        await site.StartAsync(3);
+        Client late = await site.JoinAsync(3);
+        Assert.True(late.Messages.Single(static message => message is [0, 1, ..]).Length > work.Length);
+    }
+
+    [Fact]
     public async Task Deleted_content_is_freed_when_the_last_client_leaves()
     {
         await using Site site = await Site.StartAsync(1);

@@ -1,0 +1,151 @@
+using System;
+using System.Diagnostics;
+using System.Linq;
+using System.Net.WebSockets;
+using System.Text;
+using System.Threading;
+using System.Threading.Tasks;
+using Microsoft.AspNetCore.Http;
+
+namespace CoreEngine.Yjs.Rooms;
+
+/// <summary>Checks and authorizes requests, and connects them to their rooms. Thread-safe.</summary>
+internal sealed class Admission(RoomServer server, YjsOptions options)
+{
+    private const int RenewalMs = 30_000;
+    private const int BrokenSlots = 1024;
+
+    /// <summary>Requests whose connection broke, as by <c>Abort</c> when a token expired. If they are denied, their
+    /// pages keep retrying for a while, because pages renew a token without calling <c>connect</c>.</summary>
+    private readonly Broken?[] _broken = new Broken?[BrokenSlots];
+
+    internal static string? CheckName(string name) =>
+        Encoding.UTF8.GetByteCount(name) is 0 or > RoomServer.NameBytesMax || !IsPrintable(name)
+            ? $"A room name has 1 to {RoomServer.NameBytesMax} bytes of UTF-8 and no control characters."
+            : null;
+
+    internal async Task ServeAsync(HttpContext context)
+    {
+        (int Status, string Detail)? rejection;
+        string name = context.Request.RouteValues["room"] as string ?? "";
+        try
+        {
+            rejection = CheckRequest(context, name) ?? await AdmitAsync(context, name).ConfigureAwait(false);
+        }
+        catch (CloseException closure)
+        {
+            rejection = (503, closure.Message);
+        }
+        catch (Exception error) when (error is EngineOpenException or ObjectDisposedException)
+        {
+            server.Telemetry.RoomFailed(error, name);
+            rejection = (503, "This replica cannot open the room now. Its log has the cause.");
+        }
+
+        if (rejection is (int status, string detail))
+        {
+            server.Telemetry.Rejected(status, detail);
+            context.Response.StatusCode = status;
+            context.Response.ContentType = "text/plain; charset=utf-8";
+            await context.Response.WriteAsync(detail).ConfigureAwait(false);
+        }
+    }
+
+    private static bool IsPrintable(string text) => !text.Any(c => char.IsControl(c) || c is '\u2028' or '\u2029');
+
+    private static int HashOf(HttpRequest request) => int.MaxValue & HashCode.Combine(
+        request.Path, request.QueryString, request.Headers.Cookie, request.Headers.SecWebSocketProtocol);
+
+    private static Task<WebSocket> AcceptAsync(HttpContext context)
+    {
+        // A browser that offers subprotocols gives up unless one is chosen. Authorize may have chosen.
+        if (context.Response.Headers.SecWebSocketProtocol.Count == 0)
+        {
+            context.Response.Headers.SecWebSocketProtocol = context.WebSockets.WebSocketRequestedProtocols
+                .FirstOrDefault(static protocol => protocol.All(static c => c is > ' ' and <= '~'));
+        }
+
+        return context.WebSockets.AcceptWebSocketAsync(new WebSocketAcceptContext
+        {
+            KeepAliveInterval = TimeSpan.FromSeconds(15),
+            KeepAliveTimeout = TimeSpan.FromSeconds(60),
+        });
+    }
+
+    private (int, string)? CheckRequest(HttpContext context, string name)
+    {
+        if (!context.WebSockets.IsWebSocketRequest)
+        {
+            return (400, "This endpoint accepts only WebSocket requests. Connect with y-websocket.");
+        }
+
+        if (CheckName(name) is { } error)
+        {
+            return (400, error);
+        }
+
+        // Behind a proxy that ends TLS, a page of the same origin has https while its request has http.
+        HttpRequest request = context.Request;
+        string[] allowed = [$"https://{request.Host}", $"{request.Scheme}://{request.Host}", .. options.AllowedOrigins];
+        string? origin = request.Headers.Origin;
+        return origin is null || allowed.Contains(origin, StringComparer.OrdinalIgnoreCase)
+            ? null
+            : (403, $"The origin '{(IsPrintable(origin) ? origin : "?")}' is not in YjsOptions.AllowedOrigins.");
+    }
+
+    /// <summary>Serves a connection until it ends, or returns why it is rejected.</summary>
+    private async Task<(int, string)?> AdmitAsync(HttpContext context, string name)
+    {
+        long authorized = Stopwatch.GetTimestamp();
+        int hash = HashOf(context.Request);
+        YjsAccess access = await options.Authorize(context, name).ConfigureAwait(false);
+        if (access is not (YjsAccess.ReadOnly or YjsAccess.ReadWrite))
+        {
+            return await DenyAsync(context, hash, $"Access to room '{name}' is denied.").ConfigureAwait(false);
+        }
+
+        if (await server.OpenAsync(name, access, context.RequestAborted).ConfigureAwait(false) is not { } store)
+        {
+            return (404, $"Room '{name}' does not exist, and a read-only client cannot create it.");
+        }
+
+        string? user = options.IdentifyUser(context);
+        using var outbox = new SendQueue(options.MaxQueuedBytes, options.Timeouts.Close) { User = user };
+        Room room = server.Join(name, store, outbox, authorized);
+        try
+        {
+            using WebSocket socket = await AcceptAsync(context).ConfigureAwait(false);
+            await Task.WhenAll(outbox.SendAsync(socket), new Connection(socket, outbox, room, access).ReceiveAsync())
+                .ConfigureAwait(false);
+            if (socket.CloseStatus is null && outbox.Closure!.Reason == CloseReason.ClientLeft)
+            {
+                _broken[hash % BrokenSlots] = new(hash, Environment.TickCount64 + RenewalMs);
+            }
+
+            server.Telemetry.Closed(name, outbox.Closure!.Reason, outbox.Closure.Message);
+            return null;
+        }
+        finally
+        {
+            server.Leave(room, outbox);
+        }
+    }
+
+    /// <summary>Accepts only to send a close code, because a browser hides the status of a failed handshake.</summary>
+    private async Task<(int, string)?> DenyAsync(HttpContext context, int hash, string detail)
+    {
+        if (_broken[hash % BrokenSlots] is { } last && last.Hash == hash && Environment.TickCount64 < last.UntilMs)
+        {
+            return (403, detail);
+        }
+
+        server.Telemetry.Rejected(403, detail);
+        using WebSocket socket = await AcceptAsync(context).ConfigureAwait(false);
+        using var timeout = new CancellationTokenSource(options.Timeouts.Close);
+        await socket.CloseAsync((WebSocketCloseStatus)CloseReason.Denied, "Access is denied.", timeout.Token)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return null;
+    }
+
+    private sealed record Broken(int Hash, long UntilMs);
+}

@@ -1,0 +1,144 @@
+// Goal: an application can seed, change and watch its rooms, close connections and keep history. Method: the public
+// API, beside clients on real sockets.
+using System;
+using System.Collections.Concurrent;
+using System.IO;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Yjs.Tests.Format;
+using Xunit;
+using static CoreEngine.Yjs.Tests.Rooms.Client;
+
+namespace CoreEngine.Yjs.Tests.Rooms;
+
+public sealed class ServerTests
+{
+    private static readonly YjsOptions ByQuery = new() { IdentifyUser = static it => it.Request.Query["user"] };
+
+    [Theory]
+    [InlineData(10)]
+    [InlineData(393_000)]
+    public async Task Replicas_that_seed_at_once_store_one_seed(int length)
+    {
+        int calls = 0;
+        string text = new('x', length);
+        await using Site site = await Site.StartAsync(3, new()
+        {
+            Seed = async (_, _) =>
+            {
+                int id = Interlocked.Increment(ref calls);
+                await UntilAsync(() => Volatile.Read(ref calls) >= 3);
+                return Typing(text, id);
+            },
+        });
+        Client[] clients = await Task.WhenAll(site.Replicas.Select(id => site.JoinAsync(id)));
+        int winner = Assert.Single([1, 2, 3], id => clients.Any(client => client.Has(Typing(text, id))));
+        Assert.All(clients, client => Assert.True(client.Has(Typing(text, winner))));
+
+        await clients[0].UpdateAsync(Deleting(winner, 0, length));
+        await Task.WhenAll(clients.Select(static client => client.LeaveAsync()));
+        await site.JoinAsync(1);
+        Assert.Equal(3, calls);
+    }
+
+    [Fact]
+    public async Task A_room_takes_no_update_until_its_seed_is_valid()
+    {
+        byte[] seed = [9];
+        await using Site site = await Site.StartAsync(1, new() { Seed = (_, _) => new(seed) });
+        await Assert.ThrowsAnyAsync<IOException>(() => site.Engine(1).ApplyYjsUpdateAsync("room", Typing("b", 1, 1)));
+        Assert.Empty(await site.EntriesAsync(1));
+        seed = Typing("a");
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Typing("b", 1, 1));
+        Assert.Equal(Typing("ab"), await site.Engine(1).ReadYjsRoomAsync("room"));
+    }
+
+    [Fact]
+    public async Task Each_new_update_is_reported_once_with_its_author_even_if_the_callback_throws()
+    {
+        ConcurrentQueue<YjsChange> changes = [];
+        await using Site site = await Site.StartAsync(2, ByQuery with
+        {
+            OnChange = change =>
+            {
+                changes.Enqueue(change);
+                throw new InvalidOperationException();
+            },
+        });
+        Client ann = await site.JoinAsync(1, "a%2Fb?user=ann");
+        await ann.UpdateAsync(Typing("page"));
+        await ann.SyncAsync();
+        await site.Engine(1).ApplyYjsUpdateAsync("a/b", Typing("page"), "repeat");
+        await site.Engine(2).ApplyYjsUpdateAsync("a%2Fb", Typing("server", 2), "job");
+        await UntilAsync(() => ann.Has(Typing("server", 2)));
+        Assert.Equal(["a%2Fb ann", "a%2Fb job"], changes.Select(static it => $"{it.Room} {it.User}"));
+        Assert.Equal(Typing("page"), changes.First().Update.ToArray());
+        Assert.Equal(2, site.Lines.Count(static line => line.StartsWith("Error 5206", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public async Task The_server_has_the_limits_of_a_client()
+    {
+        await using Site site = await Site.StartAsync(1, new() { MaxRoomBytes = 1024 });
+        Task ApplyAsync(string room, byte[] update) => site.Engine(1).ApplyYjsUpdateAsync(room, update);
+        await Assert.ThrowsAsync<ArgumentException>(() => ApplyAsync("a\nb", Typing("x")));
+        await Assert.ThrowsAsync<ArgumentException>(() => ApplyAsync("room", []));
+        await Assert.ThrowsAsync<ArgumentException>(() => ApplyAsync("room", Typing(new string('x', 1024))));
+        Assert.Empty(await site.Engine(1).Documents.ListAsync());
+        await ApplyAsync("room", Typing(new string('x', 600)));
+        await Assert.ThrowsAnyAsync<IOException>(() => ApplyAsync("room", Typing(new string('x', 600), 2)));
+    }
+
+    [Fact]
+    public async Task A_user_is_closed_at_every_replica_and_a_missing_replica_is_named()
+    {
+        await using Site site = await Site.StartAsync(3, ByQuery);
+        Client[] ann = await Task.WhenAll(site.JoinAsync(1, "a?user=ann"), site.JoinAsync(2, "a?user=ann"));
+        (Client elsewhere, Client bob) = (await site.JoinAsync(2, "b?user=ann"), await site.JoinAsync(2, "a?user=bob"));
+        Assert.Equal(2, await site.Engine(1).CloseYjsConnectionsAsync("ann", "a"));
+        Assert.Equal((4403, 4403), (await ann[0].ClosedAsync(), await ann[1].ClosedAsync()));
+        await elsewhere.SyncAsync();
+
+        await site.StopAsync(3);
+        IOException error = await Assert.ThrowsAsync<IOException>(() => site.Engine(1).CloseYjsConnectionsAsync("ann"));
+        Assert.Contains("replica 3", error.Message, StringComparison.Ordinal);
+        Assert.Equal(4403, await elsewhere.ClosedAsync());
+        await bob.SyncAsync();
+    }
+
+    [Fact]
+    public async Task A_request_that_was_being_authorized_does_not_escape_a_close()
+    {
+        (TaskCompletionSource entered, TaskCompletionSource<YjsAccess> decided) = (new(), new());
+        await using Site site = await Site.StartAsync(1, ByQuery with
+        {
+            Authorize = (_, _) =>
+            {
+                entered.TrySetResult();
+                return new(decided.Task);
+            },
+        });
+        Task<Client> connecting = site.ConnectAsync(1, "room?user=ann");
+        await entered.Task;
+        Assert.Equal(0, await site.Engine(1).CloseYjsConnectionsAsync("ann"));
+        decided.SetResult(YjsAccess.ReadWrite);
+        Assert.Equal(503, (await connecting).Status);
+        await site.JoinAsync(1, "room?user=ann");
+    }
+
+    [Fact]
+    public async Task Kept_content_survives_a_collecting_client_compaction_and_a_changed_option()
+    {
+        bool keeps = true;
+        await using Site site = await Site.StartAsync(1, new() { KeepDeleted = _ => keeps });
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Typing("price 100"));
+        keeps = false;
+        Client client = await site.JoinAsync(1);
+        await client.UpdateAsync(Updates.Merge(Typing("price 100"), Deleting(1, 6, 3)).Encode());
+        await client.LeaveAsync();
+        await UntilAsync(async () => (await site.EntriesAsync(1)).Keys.ToArray() is [['m', ..]]);
+        byte[] expected = [.. Typing("price 100")[..^1], .. Deleting(1, 6, 3)[1..]];
+        Assert.Equal(expected, await site.Engine(1).ReadYjsRoomAsync("room"));
+    }
+}

@@ -60,13 +60,11 @@ public static class YjsExtensions
     {
         ArgumentNullException.ThrowIfNull(engine);
         ArgumentException.ThrowIfNullOrEmpty(room);
-        if (await FindAsync(engine, room, cancellationToken).ConfigureAwait(false) is not { } name)
+        if (await FindAsync(engine, room, cancellationToken).ConfigureAwait(false) is not { } document)
         {
             return null;
         }
 
-        Document document = await engine.Documents.OpenAsync(DocumentPrefix + name, cancellationToken)
-            .ConfigureAwait(false);
         bool keeps = await RoomStore.KeepsDeletedAsync(document, false, cancellationToken).ConfigureAwait(false);
         var store = new RoomStore(document, keepsDeleted: keeps);
         _ = await store.LoadAsync(default, cancellationToken).ConfigureAwait(false);
@@ -95,7 +93,8 @@ public static class YjsExtensions
         ArgumentNullException.ThrowIfNull(room);
         RoomServer server = ServerFor(engine, room);
         byte[] copy = server.CopyValid(update.Span);
-        string name = await FindAsync(engine, room, cancellationToken).ConfigureAwait(false) ?? room;
+        Document? found = await FindAsync(engine, room, cancellationToken).ConfigureAwait(false);
+        string name = found?.Name[DocumentPrefix.Length..] ?? room;
         await server.ApplyAsync(name, copy, user).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -125,12 +124,13 @@ public static class YjsExtensions
             : RoomServer.Of(engine);
     }
 
-    /// <summary>The name under which a room exists, or null. A slash that the client encoded stays encoded.</summary>
-    private static async Task<string?> FindAsync(Engine engine, string room, CancellationToken token)
+    /// <summary>The document of a room, or null. A slash that the client encoded stays encoded.</summary>
+    private static async Task<Document?> FindAsync(Engine engine, string room, CancellationToken token)
     {
         string encoded = room.Replace("/", "%2F", StringComparison.Ordinal);
-        return await engine.Documents.ExistsAsync(DocumentPrefix + room, token).ConfigureAwait(false) ? room
-            : encoded == room || Encoding.UTF8.GetByteCount(encoded) > RoomServer.NameBytesMax ? null
+        Document? found = await engine.Documents.FindAsync(DocumentPrefix + room, token).ConfigureAwait(false);
+        return found is not null || encoded == room || Encoding.UTF8.GetByteCount(encoded) > RoomServer.NameBytesMax
+            ? found
             : await FindAsync(engine, encoded, token).ConfigureAwait(false);
     }
 }

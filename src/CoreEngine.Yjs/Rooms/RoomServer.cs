@@ -147,10 +147,9 @@ internal sealed class RoomServer : IDisposable
             .ConfigureAwait(false);
         return new RoomStore(document, () => Telemetry.RewriteDropped(name), keeps);
 
-        async Task<Document?> TryOpenAsync() =>
-            access == YjsAccess.ReadWrite || await Engine.Documents.ExistsAsync(path, token).ConfigureAwait(false)
-                ? await Engine.Documents.OpenAsync(path, token).ConfigureAwait(false)
-                : null;
+        async Task<Document?> TryOpenAsync() => access == YjsAccess.ReadWrite
+            ? await Engine.Documents.OpenAsync(path, token).ConfigureAwait(false)
+            : await Engine.Documents.FindAsync(path, token).ConfigureAwait(false);
     }
 
     /// <summary>Adds a client whose authorization began at a timestamp. An open room keeps its own store.</summary>

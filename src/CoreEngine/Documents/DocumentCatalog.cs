@@ -46,6 +46,16 @@ public sealed class DocumentCatalog
             .ConfigureAwait(false);
     }
 
+    /// <summary>Opens a document without creating it. Null if it does not exist on this replica.</summary>
+    /// <exception cref="ArgumentException">The name is invalid.</exception>
+    /// <exception cref="EngineOpenException">The replica has not joined the cluster in time, or has failed.</exception>
+    public async ValueTask<Document?> FindAsync(string name, CancellationToken cancellationToken = default)
+    {
+        byte[] key = KeyOf(name);
+        Document partition = await PartitionAsync(ShardOf(key), cancellationToken).ConfigureAwait(false);
+        return NamedDocuments.Find(partition, name, key, out _);
+    }
+
     /// <summary>Whether a document exists, as far as this replica knows.</summary>
     /// <exception cref="ArgumentException">The name is invalid.</exception>
     /// <exception cref="EngineOpenException">The replica has not joined the cluster in time.</exception>

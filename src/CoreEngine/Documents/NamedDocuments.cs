@@ -19,17 +19,9 @@ internal static class NamedDocuments
         TimeSpan waited = TimeSpan.Zero;
         while (true)
         {
-            if (partition.Fault is { } fault)
+            if (Find(partition, name, key, out ulong generation) is { } document)
             {
-                throw CannotOpen(name, fault.Reason);
-            }
-
-            DocumentDirectory.Entry? entry = DirectoryOf(partition).Find(name);
-            ulong generation = entry?.Generation ?? 0;
-            if (DocumentDirectory.Exists(generation))
-            {
-                var scope = new DocumentScope(entry!, generation, DocumentDirectory.RootOf(key, generation));
-                return new Document(partition, name, scope);
+                return document;
             }
 
             RequireUnregistered(partition, name);
@@ -49,6 +41,20 @@ internal static class NamedDocuments
             await Task.Delay(pause, cancellationToken).ConfigureAwait(false);
             waited += pause;
         }
+    }
+
+    internal static Document? Find(Document partition, string name, byte[] key, out ulong generation)
+    {
+        if (partition.Fault is { } fault)
+        {
+            throw CannotOpen(name, fault.Reason);
+        }
+
+        DocumentDirectory.Entry? entry = DirectoryOf(partition).Find(name);
+        generation = entry?.Generation ?? 0;
+        return DocumentDirectory.Exists(generation)
+            ? new(partition, name, new DocumentScope(entry!, generation, DocumentDirectory.RootOf(key, generation)))
+            : null;
     }
 
     internal static bool Exists(Document partition, string name) =>

@@ -167,6 +167,7 @@ public sealed class StorageTests
         await UntilAsync(async () => await site.Engine(1).ReadYjsRoomAsync("room") is { Length: > 2 });
         await site.Engine(1).Documents.DeleteAsync(YjsExtensions.DocumentPrefix + "room");
         Assert.Equal(4404, await client.ClosedAsync());
+        Assert.Null(await site.Engine(2).Documents.FindAsync("yjs/room"));
         Assert.False((await site.JoinAsync(2)).Has(Typing("old")));
     }
 

@@ -23,7 +23,7 @@ internal sealed class LiveServer : IAsyncDisposable
 
     private LiveServer(ServedEngine engine, Group group, KeyValueMachine machine, ServedDocument document)
     {
-        var memory = new MemoryBudget(machine.Store, long.MaxValue, dataBytesMax: null);
+        var memory = new MemoryBudget(machine.Store, long.MaxValue, dataBytesMax: null) { HeapInUse = static () => 0 };
         _state = new ServerState(engine, group, memory, 1024, line => _error ??= line) { Documents = document };
         _server = RespServer.Start(new IPEndPoint(IPAddress.Loopback, 0), _state);
     }

@@ -6,6 +6,7 @@ using System.Threading.Tasks;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Primitives;
@@ -70,6 +71,12 @@ internal sealed class ConsistencyMiddleware(RequestDelegate next, ILogger logger
 
         public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
             app => next(app.Use(rest => IsEnabled ? http => GuardAsync(http, rest) : rest));
+
+        /// <summary>The output cache ignores Vary and Cache-Control. This policy enables no caching itself.</summary>
+        internal static void VaryByToken(OutputCacheOptions options) => options.AddBasePolicy(
+            static policy => policy.VaryByValue(
+                static http => KeyValuePair.Create(Header, http.Request.Headers[Header].ToString())),
+            excludeDefaultPolicy: true);
 
         private static Task GuardAsync(HttpContext http, RequestDelegate rest)
         {

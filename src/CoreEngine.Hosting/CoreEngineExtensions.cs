@@ -6,6 +6,7 @@ using CoreEngine.Hosting.Backups;
 using CoreEngine.Hosting.Configuration;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -59,6 +60,7 @@ public static class CoreEngineExtensions
             .AddScoped(static provider => new ConsistencyContext(provider.GetRequiredService<Engine>().Cluster))
             .AddSingleton<ConsistencyMiddleware.CacheGuard>(static _ => new())
             .AddSingleton<IStartupFilter>(static all => all.GetRequiredService<ConsistencyMiddleware.CacheGuard>())
+            .Configure<OutputCacheOptions>(ConsistencyMiddleware.CacheGuard.VaryByToken)
             .AddHealthChecks()
             .Add(new("coreengine-live", static provider => new LivenessCheck(provider), null, ["live"]))
             .Add(new("coreengine-ready", static provider => new ReadinessCheck(provider), null, ["ready"]));

@@ -31,6 +31,7 @@ internal sealed class Farm : IAsyncDisposable
         Hosts = new HostCluster(size, engine =>
         {
             engine.AddGroup<Tally>("tally").AddDocument("likes").Services.AddCors().AddResponseCaching()
+                .AddOutputCache()
                 .AddSingleton<Microsoft.Extensions.Logging.ILoggerProvider>(Warnings);
             if (memory is not null)
             {
@@ -78,6 +79,7 @@ internal sealed class Farm : IAsyncDisposable
         app.UseExceptionHandler("/error", createScopeForErrors: true);
         app.UseCors(static policy => policy.WithOrigins(Origin).WithHeaders(Header).WithExposedHeaders(Header));
         app.UseResponseCaching();
+        app.UseOutputCache();
         app.UseCoreEngineConsistency();
         app.MapGet("/cached", static (HttpContext http) =>
         {
@@ -85,6 +87,8 @@ internal sealed class Farm : IAsyncDisposable
             http.Response.Headers.Vary = "Accept-Language";
             return $"for {http.Request.Headers[Header]}";
         });
+        app.MapGet("/output", static () => $"{Guid.NewGuid()}").CacheOutput();
+        app.MapGet("/uncached", static () => $"{Guid.NewGuid()}");
         app.Map("/error", static () => "failed");
         app.MapGet("/plain", static () => "plain");
         app.MapPost("/group/{name}", WriteAsync);

@@ -33,6 +33,19 @@ public sealed class MiddlewareTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public async Task The_output_cache_does_not_answer_a_token_with_an_older_page()
+    {
+        await using var farm = new Farm(1);
+        await farm.StartAsync();
+        string older = (await farm.GetAsync("/output")).Body;
+        string? token = (await farm.PostAsync("/group/a")).Token;
+
+        Assert.NotEqual(older, (await farm.GetAsync("/output", token)).Body);
+        Assert.Equal(older, (await farm.GetAsync("/output")).Body);
+        Assert.NotEqual((await farm.GetAsync("/uncached")).Body, (await farm.GetAsync("/uncached")).Body);
+    }
+
+    [Fact]
     public async Task A_cut_off_instance_is_stale_without_the_header_and_never_with_it()
     {
         await using var memory = await InMemoryCluster.StartAsync(

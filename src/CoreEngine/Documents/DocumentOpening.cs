@@ -1,9 +1,11 @@
 using System;
 using System.Collections.Generic;
+using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -180,6 +182,23 @@ internal sealed class DocumentOpening(
     /// <summary>A corrupt log is discarded if other replicas can supply the document.</summary>
     private async ValueTask<Group> OpenLogAsync()
     {
+        // BeginsAnew that is left set must not discard later writes at every start.
+        string markerName = $"anew-{options.Number}.txt";
+        string? marker = host.Options.Memory is null ? Path.Combine(host.Options.Directory, markerName) : null;
+        bool hasBegun = File.Exists(marker);
+        if (hasBegun && options.BeginsAnew)
+        {
+            host.Options.Report(LogEvent.OptionIgnored, $"{Identity} has begun anew already; remove BeginsAnew");
+        }
+        else if (hasBegun)
+        {
+            File.Delete(marker!);
+        }
+        else if (options.BeginsAnew && marker is not null)
+        {
+            DurableFile.Write(host.Options.Directory, markerName, "Delete this file to let BeginsAnew apply again.");
+        }
+
         GroupOptions local = new()
         {
             Group = options.Number,
@@ -187,7 +206,7 @@ internal sealed class DocumentOpening(
             IsLocal = true,
             DigestEvery = 0,
             Snapshots = options.Snapshots,
-            DiscardsState = options.BeginsAnew,
+            DiscardsState = options.BeginsAnew && !hasBegun,
         };
         try
         {

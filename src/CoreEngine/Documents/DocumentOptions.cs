@@ -27,7 +27,8 @@ public sealed record DocumentOptions
     public TimeSpan ReportEvery { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>Whether to discard this replica's copy on opening and download the document from the other replicas.
-    /// Changes stored only here are lost. The default is false.</summary>
+    /// Changes stored only here are lost. It applies again only after a start without it. The default is false.
+    /// </summary>
     public bool BeginsAnew { get; init; }
 
     /// <summary>The custom object types, each with a unique kind. The default is none.</summary>

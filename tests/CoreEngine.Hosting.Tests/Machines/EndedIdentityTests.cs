@@ -2,6 +2,7 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Transactions;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
 
@@ -27,6 +28,21 @@ public sealed class EndedIdentityTests
         await cluster.UntilAsync(2, "ready", HealthStatus.Unhealthy);
 
         async Task<Document> OpenAsync(int id) => await cluster.Engine(id).Documents.OpenAsync("notes");
+    }
+
+    [Fact]
+    public async Task BeginsAnew_that_is_left_set_discards_no_later_write()
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddDocument("notes"));
+        cluster.Settings["Documents:notes:BeginsAnew"] = "true";
+        for (int start = 1; start <= 2; start++)
+        {
+            await cluster.StartAsync(1);
+            Document notes = await cluster[1].GetRequiredService<HostedDocument>().GetAsync();
+            Assert.Equal(Outcome.Acknowledged, (await notes.Counter("n").AddAsync(1)).Outcome);
+            Assert.Equal(start, (await notes.Counter("n").ReadAsync()).Value);
+            await cluster.StopAsync(1);
+        }
     }
 
     [Fact]

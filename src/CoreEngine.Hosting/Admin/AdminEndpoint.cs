@@ -84,7 +84,7 @@ internal sealed class AdminEndpoint(IServiceProvider services)
     }
 
     /// <summary>Whether metadata asks for more than a login. The default policy is the customers'.</summary>
-    private static bool SelectsUsers(object metadata) => metadata switch
+    internal static bool SelectsUsers(object metadata) => metadata switch
     {
         IAuthorizationRequirementData => true,
         IAuthorizeData data => !string.IsNullOrWhiteSpace(data.Policy + data.Roles),

@@ -8,6 +8,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
+using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 
@@ -20,6 +21,7 @@ internal sealed record DashboardStatus(
 {
     private const int PageSize = 12;
     private const int RangesPerGroupMax = 4;
+    private const string Hidden = "(needs a policy for operators)";
 
     private static readonly TimeSpan ShardTimeout = TimeSpan.FromMilliseconds(500);
 
@@ -32,19 +34,28 @@ internal sealed record DashboardStatus(
     internal static async Task WriteAsync(HttpContext context, Engine engine, ChartHistory history)
     {
         IServiceProvider services = context.RequestServices;
-        DashboardStatus status =
-            await ReadAsync(engine, services, context.Request.Query, history.Points).ConfigureAwait(false);
+
+        // Keys and lock names are users' data. A mere login must not show them.
+        bool showsNames = context.GetEndpoint()!.Metadata
+            .Any(static item => item is IAllowAnonymous || Admin.AdminEndpoint.SelectsUsers(item));
+        DashboardStatus status = await ReadAsync(
+            engine, showsNames ? services : null, context.Request.Query, history.Points).ConfigureAwait(false);
         ShardedStore[] stores = services.GetService<EngineService>()?.Stores ?? [];
         using var timeout = new CancellationTokenSource(ShardTimeout);
         RecipeRow[] recipes = await Task.WhenAll(
             status.Groups.Rows.Select(row => RecipeRow.ReadAsync(row.Group, services, timeout.Token)))
             .ConfigureAwait(false);
-        status = status with { Ranges = [.. RangesOf(stores, status.Groups)], Recipes = recipes };
+        status = status with
+        {
+            Ranges = [.. RangesOf(stores, status.Groups).Select(it => showsNames ? it : it with { Range = Hidden })],
+            Recipes = showsNames ? recipes : Array.ConvertAll(recipes, static it => it.WithoutNames(Hidden)),
+        };
         await context.Response.WriteAsJsonAsync(status, DashboardJson.Default.DashboardStatus).ConfigureAwait(false);
     }
 
     internal static async Task<DashboardStatus> ReadAsync(
-        Engine engine, IServiceProvider services, IQueryCollection query, ChartPoint[] history, int pageSize = PageSize)
+        Engine engine, IServiceProvider? services, IQueryCollection query, ChartPoint[] history,
+        int pageSize = PageSize)
     {
         GroupRow[] all =
         [

@@ -2,9 +2,11 @@ using System;
 using System.Linq;
 using System.Net;
 using System.Net.Http;
+using System.Security.Claims;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Recipes;
+using CoreEngine.Recipes.Locks;
 using CoreEngine.Recipes.Sharding;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
@@ -17,6 +19,33 @@ namespace CoreEngine.Hosting.Tests.Monitoring;
 /// <summary>Checks the dashboard's access rules and data over HTTP.</summary>
 public sealed class DashboardTests
 {
+    [Fact]
+    public async Task A_login_alone_shows_no_lock_names()
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddLocks().Services
+            .AddAuthorization().AddAuthentication().AddCookie())
+        {
+            Map = static app =>
+            {
+                app.Use(static (context, next) =>
+                {
+                    context.User = new(new ClaimsIdentity([new(ClaimTypes.Role, "operator")], "ambient"));
+                    return next(context);
+                });
+                app.UseRouting().UseAuthorization();
+                app.MapCoreEngineDashboard();
+                app.MapCoreEngineDashboard("/ops").RequireAuthorization(static it => it.RequireRole("operator"));
+            },
+        };
+        await cluster.StartAllAsync();
+        await using var held = await cluster[1].GetRequiredService<LockProvider>().CreateLock("secret").AcquireAsync();
+        using var http = new HttpClient { BaseAddress = cluster.UrlOf(1) };
+        await Polling.UntilAsync(async () => (await GetAsync("ops")).Contains("secret", StringComparison.Ordinal));
+        Assert.DoesNotContain("secret", await GetAsync("coreengine"), StringComparison.Ordinal);
+
+        Task<string> GetAsync(string path) => http.GetStringAsync(new Uri($"{path}?format=json", UriKind.Relative));
+    }
+
     [Theory]
     [InlineData(false, "200 403 200")]
     [InlineData(true, "403 403 200")]

@@ -116,6 +116,9 @@ internal sealed class TrialRun
 
         // Long enough for a group to become quiescent, and for its followers to time out.
         _callers.RunFor(Ns((_load.Callers == 0 ? 10 : 3) + (4 * physics.StepSeconds)));
+
+        // A handover that is in flight has not logged its reason yet.
+        _callers.RunFor(_monitors.Terms == terms ? 0 : Second + Ns(2 * physics.StepSeconds));
         bool isQueueFull = 2 * _load.Callers * physics.CallBytes > GroupOptions.Raft().QueueBytes;
         _monitors.StableLeader(terms, physics, isQueueFull || Ns(2 * physics.LoadedSeconds) > Callers.TimeoutNs);
         double written = WrittenBytes;

@@ -343,7 +343,12 @@ public sealed class ReplicaChangeTests
         uint[] members = [.. ids.Select(static id => (uint)id)];
         foreach (int id in ids)
         {
-            await cluster.UntilAsync(id, "ready", HealthStatus.Healthy);
+            // A grown cluster's founder asks for its peers, and for nothing else.
+            bool isFounder = ids.Length > 1 && cluster[id].GetRequiredService<EngineOptions>().Peers.Count == 0;
+            await Polling.UntilAsync(async () => await cluster.CheckAsync(id, "ready") is var ready && isFounder
+                ? ready is { Status: HealthStatus.Degraded, Description: { } text } && text.Split("; ") is [var cause]
+                    && cause.EndsWith(":Peers", StringComparison.Ordinal)
+                : ready.Status == HealthStatus.Healthy);
             _rounds++;
             Assert.Equal((_rounds, _rounds), (await cluster.CountAsync(id, "a"), await cluster.CountAsync(id, "b")));
             await (await cluster[id].GetRequiredService<LockProvider>().CreateLock("l").AcquireAsync()).DisposeAsync();

@@ -13,7 +13,7 @@ namespace CoreEngine.Nemesis.Acceptance;
 /// <remarks>An instance is one history of the cluster, with its own clients.</remarks>
 internal sealed class MachinesRun : IAsyncDisposable
 {
-    private const uint Founder = 1;
+    internal const uint Founder = 1;
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 

@@ -29,10 +29,13 @@ internal sealed class ShopChecks(ServiceCluster cluster, AcceptanceRun orders, S
             await CheckBankAsync(replica, transfers);
             await CheckSalesAsync(replica);
             await CheckVisitsAsync(replica);
+
+            // The founder keeps its first settings, and asks for its peers.
+            string health = replica == MachinesRun.Founder && cluster.InService.Length > 1 ? "Degraded" : "Healthy";
             await UntilNoneAsync(async () =>
-                Encoding.UTF8.GetString(await orders.GetAsync(replica, "/health/ready")) == "Healthy"
+                Encoding.UTF8.GetString(await orders.GetAsync(replica, "/health/ready")) == health
                     ? null
-                    : $"replica {replica} is degraded");
+                    : $"replica {replica} is not {health}");
         }
 
         await UntilNoneAsync(() => FindMisplacedAsync(cluster.InService));

@@ -95,8 +95,7 @@ internal sealed class ClientLogin : IDisposable
     /// <returns>The error reply if the connection may not run the command, or else null.</returns>
     internal string? Deny(CommandEntry? entry) => Access switch
     {
-        Access.None when entry?.Code is not
-            (CommandCode.Auth or CommandCode.Hello or CommandCode.Quit or CommandCode.Reset) => Required,
+        Access.None when entry?.Code is not (CommandCode.Auth or CommandCode.Hello or CommandCode.Quit) => Required,
         Access.Data when entry?.Code == CommandCode.Admin =>
             "NOPERM CE.ADMIN needs the administration password; send AUTH, or use --password-file",
         _ => null,

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
@@ -13,8 +12,6 @@ using CoreEngine.Model;
 using CoreEngine.Model.Modes;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol.Log;
-using CoreEngine.Protocol.Sessions;
-using CoreEngine.Protocol.Wire;
 using CoreEngine.Reads;
 using CoreEngine.Threading;
 
@@ -201,14 +198,7 @@ public sealed partial class Group
         options ??= new SessionOptions();
         OptionsCheck.Verify(options);
         cancellationToken.ThrowIfCancellationRequested();
-        bool namesHistory = _runtime.KnowHistories(Members.Members.Select(static member => member.Replica));
-        ulong flags = (options.Pinned ? 1UL : 0) | (namesHistory ? SessionNumber.OpenFlag : 0);
-        var open = EntryIdentity.OfControl(SessionControl.Open, flags, options.TimeoutMs);
-        Receipt receipt = await _runtime.Inbox.ProposeMemoryAsync(
-            new ProposalTerms(open), default, default, cancellationToken).ConfigureAwait(false);
-        ulong index = receipt.Coordinate.Index;
-        ulong number = namesHistory && index != 0 ? SessionNumber.Of(index, receipt.Coordinate.LeaderEpoch) : index;
-        return new Session(_runtime, options, receipt, number, next: 1);
+        return await Session.OpenAsync(_runtime, Members.Members, options, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Resumes a session after a client restart or on another replica.</summary>

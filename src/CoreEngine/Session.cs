@@ -1,6 +1,7 @@
 using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Loop;
@@ -233,6 +234,19 @@ public sealed class Session : IAsyncDisposable
         {
             _ = RecordOutcome(sequence, Receipts.Refused(new(RefusalCode.SequenceSettled)));
         }
+    }
+
+    internal static async ValueTask<Session> OpenAsync(
+        GroupRuntime runtime, IEnumerable<Member> members, SessionOptions options, CancellationToken cancellationToken)
+    {
+        bool namesHistory = runtime.KnowHistories(members.Select(static member => member.Replica));
+        ulong flags = (options.Pinned ? 1UL : 0) | (namesHistory ? SessionNumber.OpenFlag : 0);
+        var open = EntryIdentity.OfControl(SessionControl.Open, flags, options.TimeoutMs);
+        Receipt receipt = await runtime.Inbox.ProposeMemoryAsync(
+            new ProposalTerms(open), default, default, cancellationToken).ConfigureAwait(false);
+        ulong index = receipt.Coordinate.Index;
+        ulong number = namesHistory && index != 0 ? SessionNumber.Of(index, receipt.Coordinate.LeaderEpoch) : index;
+        return new Session(runtime, options, receipt, number, next: 1);
     }
 
     internal static async ValueTask<Session> ResumeAsync(

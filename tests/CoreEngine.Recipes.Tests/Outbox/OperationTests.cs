@@ -34,7 +34,7 @@ public class OperationTests
             ? new(DeliveryStatus.Rejected, "no")
             : DeliveryResult.Applied));
         _ = await cluster.UntilStatusAsync(status => status is { ParkedEffects: 1, Usage: >= 1 });
-        Assert.Equal(OutboxRefusal.BacklogFull, (await cluster.TrySendAsync(new("b", "b1"))).GetOutboxRefusal());
+        Assert.Equal(OutboxRefusal.KeyFull, (await cluster.TrySendAsync(new("a", "a1"))).GetOutboxRefusal());
 
         await PurgeAsync(cluster.Dispatchers[(await cluster.LeaderAsync() % 3) + 1], "a");
         await cluster.SendAsync("a1", "b1");

@@ -183,12 +183,12 @@ internal sealed class DocumentOpening(
     private async ValueTask<Group> OpenLogAsync()
     {
         // BeginsAnew that is left set must not discard later writes at every start.
-        string markerName = $"anew-{options.Number}.txt";
+        string markerName = $"discarded-{options.Number}.txt";
         string? marker = host.Options.Memory is null ? Path.Combine(host.Options.Directory, markerName) : null;
         bool hasBegun = File.Exists(marker);
         if (hasBegun && options.BeginsAnew)
         {
-            host.Options.Report(LogEvent.OptionIgnored, $"{Identity} has begun anew already; remove BeginsAnew");
+            host.Options.Report(LogEvent.OptionIgnored, $"{Identity} was discarded already; remove BeginsAnew");
         }
         else if (hasBegun)
         {

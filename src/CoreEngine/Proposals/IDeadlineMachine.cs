@@ -5,7 +5,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>A state machine whose commands must not enter the log after their callers have given up.</summary>
+/// <summary>A state machine whose commands must not enter the log after their calls have timed out.</summary>
 internal interface IDeadlineMachine
 {
     /// <summary>A deadline must be within this many bytes from the start of its command.</summary>

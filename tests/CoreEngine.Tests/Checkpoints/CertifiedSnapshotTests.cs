@@ -97,6 +97,8 @@ public sealed class CertifiedSnapshotTests
     {
         (_machines[1].Layout, _machines[2].Layout, _machines[3].Layout) = (1, 2, 3);
         await using SignedCluster cluster = Create();
+        Func<EngineOptions, EngineOptions> usual = cluster.Options;
+        cluster.Options = options => usual(options) with { SegmentBytes = 16 << 20 };
         await cluster.StartAsync(1, 2, 3, 4);
         await cluster.CommitAsync(cluster[1], 1);
 

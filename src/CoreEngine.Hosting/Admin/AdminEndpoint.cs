@@ -9,7 +9,6 @@ using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
 using CoreEngine.Hosting.Configuration;
 using Microsoft.AspNetCore.Authorization;
-using Microsoft.AspNetCore.Authorization.Infrastructure;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
@@ -51,7 +50,7 @@ internal sealed class AdminEndpoint(IServiceProvider services)
                 + "random token, or call RequireAuthorization on its result with a policy for operators.");
         }
 
-        if (Settings.AdminTokenFile is null && !endpoint.Metadata.Any(SelectsUsers))
+        if (Settings.AdminTokenFile is null && !endpoint.Metadata.Any(EndpointPolicy.SelectsUsers))
         {
             _logger.AdminOpenToAll(Settings.Path);
             endpoint.Metadata.Add(new OpenToAll());
@@ -82,16 +81,6 @@ internal sealed class AdminEndpoint(IServiceProvider services)
             await command.FailAsync(error, _logger).ConfigureAwait(false);
         }
     }
-
-    /// <summary>Whether metadata asks for more than a login. The default policy is the customers'.</summary>
-    internal static bool SelectsUsers(object metadata) => metadata switch
-    {
-        IAuthorizationRequirementData => true,
-        IAuthorizeData data => !string.IsNullOrWhiteSpace(data.Policy + data.Roles),
-        AuthorizationPolicy policy => policy.AuthenticationSchemes.Count > 0
-            || policy.Requirements.Any(static it => it is not DenyAnonymousAuthorizationRequirement),
-        _ => false,
-    };
 
     /// <returns>Whether the command does more than show something.</returns>
     private bool Admit(HttpRequest request, string name)

@@ -6,6 +6,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Configuration;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
 using Microsoft.AspNetCore.Authorization;
@@ -37,7 +38,7 @@ internal sealed record DashboardStatus(
 
         // Keys and lock names are users' data. A mere login must not show them.
         bool showsNames = context.GetEndpoint()!.Metadata
-            .Any(static item => item is IAllowAnonymous || Admin.AdminEndpoint.SelectsUsers(item));
+            .Any(static item => item is IAllowAnonymous || EndpointPolicy.SelectsUsers(item));
         DashboardStatus status = await ReadAsync(
             engine, showsNames ? services : null, context.Request.Query, history.Points).ConfigureAwait(false);
         ShardedStore[] stores = services.GetService<EngineService>()?.Stores ?? [];

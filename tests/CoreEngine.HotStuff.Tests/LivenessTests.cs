@@ -161,6 +161,18 @@ public class LivenessTests
     }
 
     [Fact]
+    public void An_overdue_batch_is_neither_relayed_nor_proposed_by_a_member_that_accepted_it_in_time()
+    {
+        var cluster = new Cluster { Deadline = 5 * Timeout, Filter = (from, to, _, _) => from.Index + to.Index == 5 };
+        (uint, ulong) late = cluster[3].Submit([Node.Perishable]);
+        cluster.Run(6 * Timeout);
+        cluster.Filter = null;
+        cluster.Commit(cluster[1].Submit());
+        cluster.Run(50 * Timeout);
+        Assert.DoesNotContain(cluster.Nodes, node => node.Has(late));
+    }
+
+    [Fact]
     public void Bft_L08_Full_queues_share_the_blocks_and_keep_the_leader()
     {
         var cluster = new Cluster { Latency = (_, _) => Timeout / 8 };

@@ -28,13 +28,20 @@ internal sealed class BatchPool
     {
         for (int origin = 0; origin < _queues.Length; origin++)
         {
-            if (!_queues[origin].Following(parent.Sequences[origin]).IsEmpty)
+            if (!Proposable(origin, parent.Sequences[origin]).IsEmpty)
             {
                 return true;
             }
         }
 
         return false;
+    }
+
+    /// <summary>The batch that follows a sequence, or empty if there is none or it is overdue.</summary>
+    internal ReadOnlySpan<byte> Proposable(int origin, ulong sequence)
+    {
+        ReadOnlySpan<byte> batch = _queues[origin].Following(sequence);
+        return batch.IsEmpty || _state.Host.IsOverdue(batch[BatchHeader.Bytes..]) ? [] : batch;
     }
 
     internal bool TrySubmit(ReadOnlySpan<byte> body, out ulong sequence)

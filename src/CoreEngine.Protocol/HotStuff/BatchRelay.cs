@@ -33,6 +33,13 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
                 continue;
             }
 
+            // The origin keeps sending it, so that the others' rejections make it withdraw the batch.
+            if (!isOwn && state.Host.IsOverdue(next[BatchHeader.Bytes..]))
+            {
+                queue.RemoveThrough(new BatchHeader(next).Sequence);
+                continue;
+            }
+
             bool shouldWait = isOwn && next.Length > CoreOptions.SmallBytes;
             if (IsRetryDue(queue, isNewTerm, shouldWait, state.Options.RetryNsFor(next.Length, timeoutNs)))
             {

@@ -36,7 +36,7 @@ internal sealed class BlockBuilder(BatchPool pool, int members)
         int misses = 0;
         for (int origin = _first; misses < members && count < Block.MaxBatches; origin = (origin + 1) % members)
         {
-            ReadOnlySpan<byte> batch = pool[origin].Following(sequences[origin]);
+            ReadOnlySpan<byte> batch = pool.Proposable(origin, sequences[origin]);
             misses++;
             if (!batch.IsEmpty && batch.Length <= space)
             {

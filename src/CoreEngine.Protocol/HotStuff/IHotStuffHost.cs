@@ -38,6 +38,9 @@ internal interface IHotStuffHost
     /// <summary>Validates a batch before it gets a vote. The result must depend on the bytes alone.</summary>
     bool IsValidBatch(ReadOnlySpan<byte> body);
 
+    /// <summary>Whether it is too late to propose or relay a batch. A block that has it still gets votes.</summary>
+    bool IsOverdue(ReadOnlySpan<byte> body) => false;
+
     /// <summary>Whether this replica has itself observed that a member is down. It affects only liveness.</summary>
     bool IsDown(uint replica) => false;
 

@@ -6,6 +6,7 @@ using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model.Signing;
+using CoreEngine.Proposals;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
 
@@ -32,6 +33,7 @@ internal sealed class Consensus : IHotStuffHost
         (_shard, _group, _votes, _dropped, _evidence) = (shard, group, votes, dropped, driver.Evidence);
         (_writes, _ledger, _links, _batches) = (driver.Writes, driver.Ledger, driver.Links, driver.Batches);
         (_reserve, _pace) = (driver.Reserve, driver.Pace);
+        IsTimely = group.Machine is IDeadlineMachine machine ? command => !machine.IsOverdue(command) : null;
         CreateCore();
     }
 
@@ -44,6 +46,9 @@ internal sealed class Consensus : IHotStuffHost
     /// <summary>The recent keys, until a snapshot that they vouch for is installed. No block is accepted before that,
     /// because former keys could have signed it, even in a history that ends with the recent keys.</summary>
     internal KeyRing? JoiningKeys { get; private set; }
+
+    /// <summary>Checks a command's deadline; null if the group's commands have none.</summary>
+    internal Func<ReadOnlySpan<byte>, bool>? IsTimely { get; }
 
     internal HotStuffCore Core { get; private set; }
 
@@ -73,6 +78,8 @@ internal sealed class Consensus : IHotStuffHost
 
     public bool IsValidBatch(ReadOnlySpan<byte> body) =>
         CommandBatch.IsValid(body, _group.Options.Byzantine!.ValidateCommand, _group.Releases);
+
+    public bool IsOverdue(ReadOnlySpan<byte> body) => IsTimely is not null && !CommandBatch.IsValid(body, IsTimely);
 
     public bool IsDown(uint replica) =>
         _links.HasQuorum && (!_links.IsUpAndVoting(replica) || _reserve.IsSuspended(replica));

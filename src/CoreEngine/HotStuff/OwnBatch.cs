@@ -15,8 +15,11 @@ internal readonly record struct Blockade(ulong Absent, int Faults)
     internal bool Blocks(ulong rejectors) => rejectors != 0 && BitOperations.PopCount(rejectors | Absent) > Faults;
 
     /// <summary>The command is called invalid only if an honest member must have said so.</summary>
-    internal Receipt ReceiptFor(ulong rejectors) => BitOperations.PopCount(rejectors) > Faults
-        ? Receipts.Refused(new(RefusalCode.InvalidCommand))
+    /// <param name="hasDeadline">Its caller can set a new deadline only once it knows that this attempt is over.
+    /// </param>
+    internal Receipt ReceiptFor(ulong rejectors, bool hasDeadline) =>
+        BitOperations.PopCount(rejectors) > Faults ? Receipts.Refused(new(RefusalCode.InvalidCommand))
+        : hasDeadline ? Receipts.Refused(new(RefusalCode.LinkFull))
         : Receipts.Unknown();
 }
 
@@ -76,7 +79,8 @@ internal sealed class OwnBatch
             ulong rejectors = _rejectors?[i] ?? 0;
             if (cause.Blocks(rejectors))
             {
-                group.Proposals.Decide(waiters[i].Correlation, cause.ReceiptFor(rejectors), default);
+                Receipt receipt = cause.ReceiptFor(rejectors, group.Machine is IDeadlineMachine);
+                group.Proposals.Decide(waiters[i].Correlation, receipt, default);
                 continue;
             }
 

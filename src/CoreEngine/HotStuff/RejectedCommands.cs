@@ -6,7 +6,6 @@ using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model.Signing;
-using CoreEngine.Proposals;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
 using CoreEngine.Protocol.Wire;
@@ -22,17 +21,13 @@ internal sealed class RejectedCommands(
     private const string Remedy = "ValidateCommand may differ between members; propose a new kind of command only "
         + "after all of them accept it";
 
-    private readonly Func<ReadOnlySpan<byte>, bool>? _isTimely =
-        group.Machine is IDeadlineMachine machine ? command => !machine.IsOverdue(command) : null;
-
     private readonly ByteBuffer _rejection = new();
     private long _nextLogNs;
 
     /// <summary>Passes a batch to the core, and tells its origin which commands are overdue or invalid.</summary>
-    /// <remarks>Deadlines do not apply to relayed batches or to blocks, so they cannot depose a leader.</remarks>
     internal DropReason ReceiveBatch(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (_isTimely is not null && TryReject(header, body, _isTimely))
+        if (consensus.IsTimely is not null && TryReject(header, body, consensus.IsTimely))
         {
             return DropReason.Stale;
         }
@@ -135,7 +130,7 @@ internal sealed class RejectedCommands(
         if (shard.Now >= _nextLogNs)
         {
             _nextLogNs = shard.Now + shard.ProposalTimeoutNs;
-            string cause = _isTimely is null ? Remedy : $"a write has passed its deadline, or {Remedy}";
+            string cause = consensus.IsTimely is null ? Remedy : $"a write has passed its deadline, or {Remedy}";
             group.Context.Report(LogEvent.ValidatorsDisagree, $"{what}: {cause}");
         }
     }

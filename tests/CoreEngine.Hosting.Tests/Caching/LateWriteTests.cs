@@ -56,6 +56,30 @@ public class LateWriteTests
         Assert.Null(await first.ReadAsync("x", static value => value, default));
     }
 
+    /// <summary>The two do not prove the write overdue, but it is withdrawn, so its caller may take a new deadline.
+    /// </summary>
+    [Fact]
+    public async Task A_write_that_one_member_rejects_while_another_is_down_is_refused()
+    {
+        var options = new CacheOptions { Timeout = TimeSpan.FromMinutes(1) };
+        await using var engines = await InMemoryCluster.StartAsync(
+            4, engine => engine with { ProposalTimeout = options.Timeout });
+        CacheMachine[] machines = [new(), new(), new()];
+        Group[] groups = await Task.WhenAll(Ed25519Keys.Generate(1, 2, 3, 4).Take(3).Select(async (keys, i) =>
+            await engines[keys.Replica].OpenGroupAsync(
+                "cache", machines[i], GroupOptions.HotStuff(keys, new() { AllowUnauthenticatedPeers = true }))));
+        using var client = new CacheClient(groups[0], machines[0], options);
+        long now = await client.WriteAsync(new(CacheOperation.Remove, "x"), default, default);
+        await UntilAsync(() => machines.All(machine => machine.ExtrapolatedTime >= now));
+        int writer = (int)groups[0].Status.Leader % groups.Length;
+        await SetTimeAsync(machines[writer], now - 600_000);
+
+        var late = new CacheCommand(CacheOperation.Remove, "x") { Sequence = CacheCommand.SequenceAt(now - 1) };
+        byte[] bytes = new byte[late.ValueOffset];
+        late.Write(default, bytes);
+        Assert.Equal(Outcome.Refused, (await groups[writer].ProposeAsync(bytes)).Outcome);
+    }
+
     [Fact]
     public async Task The_first_write_after_a_start_outlasts_an_election()
     {

@@ -57,6 +57,8 @@ internal sealed class Cluster
 
     internal long DiskLatency { get; init; } = Hop / 10;
 
+    internal long Deadline { get; init; } = long.MaxValue;
+
     internal LinkFilter? Filter { get; set; }
 
     internal Func<Node, MessageType, long>? Latency { get; set; }

@@ -19,6 +19,9 @@ internal sealed class Node : IHotStuffHost
     /// <summary>A batch that starts with this byte ends the epoch.</summary>
     internal const byte EndEpoch = 0xFE;
 
+    /// <summary>A batch of this byte is overdue from <see cref="Cluster.Deadline"/> on.</summary>
+    internal const byte Perishable = 0xFD;
+
     private readonly Cluster _cluster;
     private readonly List<byte[]> _blocks = [];
     private ulong _ticket;
@@ -56,6 +59,8 @@ internal sealed class Node : IHotStuffHost
     internal List<(uint Replica, EvidenceKind Kind, byte[] Bytes)> Reports { get; } = [];
 
     public void Send(uint to, MessageType type, ReadOnlySpan<byte> body) => _cluster.Send(this, to, type, body);
+
+    public bool IsOverdue(ReadOnlySpan<byte> body) => _cluster.Now >= _cluster.Deadline && body is [Perishable];
 
     public void SaveBlock(ulong height, ReadOnlySpan<byte> block) => _blocks.Add(block.ToArray());
 

@@ -45,6 +45,7 @@ internal sealed class ShardContext
         LeaderlessTimeoutNs = 2 * Nanoseconds(setup.Options.ElectionMax);
         CommitStallNs = long.Max(CommitStallNsMin, 4 * Nanoseconds(setup.Options.ElectionMax));
         LogWait = new LogWait(this);
+        ConfirmedClock = new ConfirmedClock(this);
     }
 
     /// <summary>The open groups, in the order in which they were opened.</summary>
@@ -104,6 +105,8 @@ internal sealed class ShardContext
     internal long CommitStallNs { get; }
 
     internal LogWait LogWait { get; }
+
+    internal ConfirmedClock ConfirmedClock { get; }
 
     /// <summary>Monotonic nanoseconds, read once per turn.</summary>
     internal long Now { get; private set; }

@@ -33,7 +33,7 @@ internal sealed class KeyTableWatch(ShardContext shard, GroupContext group, Appl
 
         (_nextNs, _checkedIndex) = (shard.Now + PeriodNs, group.Frontiers.Applied);
         IdempotencyKeys? keys = applier.Sessions.Keys;
-        double use = keys?.EstimateUse(_checkedIndex, (ulong)(shard.WallNs / 1_000_000)) ?? 0;
+        double use = keys?.EstimateUse(_checkedIndex, (ulong)(shard.ConfirmedClock.NowNs / 1_000_000)) ?? 0;
         _isFilling = use >= (_isFilling ? Relieved : Filling);
         if (!_isFilling)
         {

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Runtime.InteropServices;
 using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model.Signing;
@@ -12,12 +13,14 @@ namespace CoreEngine.Loop;
 
 /// <summary>Tracks which peers a shard hears from, for status reports, and measures their round trips.</summary>
 /// <remarks>Followers and idle groups exchange nothing, so each link gets a keep-alive: a call credit of zero, which
-/// older builds ignore. Its term field holds the sender's time, which the peer echoes. It needs no deadline, because
-/// the shard turns at least once a second.</remarks>
+/// older builds ignore. Its term field holds the sender's time, which the peer echoes. An echo's group field holds
+/// the peer's Unix time in seconds. It needs no deadline, because the shard turns at least once a second.</remarks>
 internal sealed class PeerMonitor(ShardContext shard) : IShardService
 {
     private const long PeriodNs = 500_000_000;
     private const long SilenceNs = 3_000_000_000;
+    private const long SecondNs = 1_000_000_000;
+    private const long ClockLifetimeNs = 60 * SecondNs;
     private const ushort Ping = 1;
     private const ushort Echo = 2;
 
@@ -25,6 +28,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     private const int FirstPings = 3;
 
     private readonly Contact _noContact = new(0) { ContactNs = shard.FreshNow() };
+    private readonly List<long> _clockOffsets = [];
     private Contact[] _contacts = [];
     private long _nextNs;
 
@@ -47,7 +51,13 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
 
     public bool Turn()
     {
-        foreach (Contact contact in shard.Now < _nextNs ? [] : _contacts)
+        if (shard.Now < _nextNs)
+        {
+            return false;
+        }
+
+        CompareClocks();
+        foreach (Contact contact in _contacts)
         {
             _nextNs = shard.Now + PeriodNs;
             contact.EndPeriod(shard.Now);
@@ -75,6 +85,8 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         else if (header.Flags == Echo && contact is not null)
         {
             Measure(contact, header.Term);
+            contact.ClockOffsetNs = header.Group == 0 ? null : (header.Group * SecondNs) - shard.Now;
+            CompareClocks();
         }
 
         return true;
@@ -125,6 +137,21 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
             member.Replica == shard.Replica ? group.Fault is null : StatusOf(member.Replica).IsReachable;
     }
 
+    private void CompareClocks()
+    {
+        _clockOffsets.Clear();
+        foreach (Contact contact in shard.IsByzantine ? [] : _contacts)
+        {
+            // A leader that is cut off still appends entries for a moment, so a lost peer counts for a while.
+            if (contact.ClockOffsetNs is { } offsetNs && shard.Now - contact.ContactNs < ClockLifetimeNs)
+            {
+                _clockOffsets.Add(offsetNs);
+            }
+        }
+
+        shard.ConfirmedClock.Compare(CollectionsMarshal.AsSpan(_clockOffsets));
+    }
+
     private void Measure(Contact contact, ulong sentNs)
     {
         if (sentNs > (ulong)shard.Now || (long)sentNs <= contact.EchoedNs)
@@ -143,7 +170,8 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
 
     private void Send(uint replica, ushort kind, ulong sentNs)
     {
-        var header = new FrameHeader((byte)MessageType.Call, kind, 0, shard.Replica, replica, sentNs, 0, 0);
+        uint seconds = kind == Echo ? uint.CreateSaturating(shard.WallNs / SecondNs) : 0;
+        var header = new FrameHeader((byte)MessageType.Call, kind, seconds, shard.Replica, replica, sentNs, 0, 0);
         shard.FlushNeeded |= shard.Transport.TrySend(replica, Lane.Control, header, CallBody.Credit, default);
     }
 
@@ -170,6 +198,9 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         /// <summary>When the newest ping that the peer has echoed was sent.</summary>
         internal long EchoedNs;
         internal int PingsOwed;
+
+        /// <summary>See <see cref="ConfirmedClock"/>. Null until the peer has reported its clock.</summary>
+        internal long? ClockOffsetNs;
 
         /// <summary>The bytes received since <see cref="EndPeriod"/>.</summary>
         internal long PeriodBytes;

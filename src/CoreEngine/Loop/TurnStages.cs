@@ -167,7 +167,7 @@ internal sealed class TurnStages(EngineLoop loop)
     private bool Tick(GroupRuntime group)
     {
         group.Driver.BeginTurn();
-        group.Core.Tick(loop.Shard.Now, loop.Shard.WallNs, group.Outputs);
+        group.Core.Tick(loop.Shard.Now, loop.Shard.ConfirmedClock.NowNs, group.Outputs);
         group.Core.ReportSpace(!loop.Shard.IsLogFull);
         GroupCredits.Assign(loop, group);
         bool any = Persister.Release(loop, group);

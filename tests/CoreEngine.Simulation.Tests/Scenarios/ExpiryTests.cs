@@ -1,10 +1,11 @@
-// Goal: sessions and idempotency keys expire on time after clock jumps and during upgrades.
-// Method: scripted simulations.
 using System;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Scenarios;
+using CoreEngine.Simulation;
 using Xunit;
+// Goal: sessions and idempotency keys expire on time after clock jumps and during upgrades.
+// Method: scripted simulations.
 
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
@@ -58,6 +59,28 @@ public sealed class ExpiryTests
                 SimulatedSessions.ControlAsync(script[2], SessionControl.KeepAlive, session, 0));
             Assert.Equal(Outcome.Committed, kept.Outcome);
         }
+    }
+
+    [Fact]
+    public void A_clock_that_jumps_ahead_expires_keys_only_if_a_majority_follows_it()
+    {
+        using var script = new Script(new WorldOptions { Seed = 1 });
+        script.World.Network.Real = new RealLinks(script.World.Network, 3, 1);
+        script.World.StartAll();
+        script.Elect(1);
+        script.UntilEqual();
+        Assert.Equal(Outcome.Committed, script.ProposeWithKey(3, 1, 1000).Outcome);
+
+        script[1].WallOffsetNs = FiveYears;
+        Assert.Equal(RefusalCode.RepeatDiffers, script.ProposeWithKey(3, 1, 1000).Refusal.Code);
+        script.Restart(1);
+        script.Elect(1);
+        script.UntilEqual();
+        Assert.Equal(RefusalCode.RepeatDiffers, script.ProposeWithKey(3, 1, 1000).Refusal.Code);
+
+        script[2].WallOffsetNs = FiveYears;
+        script.World.RunFor(2 * Script.Second);
+        Assert.Equal(Outcome.Committed, script.ProposeWithKey(3, 1, 1000).Outcome);
     }
 
     [Fact]

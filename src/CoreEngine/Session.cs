@@ -239,13 +239,14 @@ public sealed class Session : IAsyncDisposable
     internal static async ValueTask<Session> OpenAsync(
         GroupRuntime runtime, IEnumerable<Member> members, SessionOptions options, CancellationToken cancellationToken)
     {
-        bool namesHistory = runtime.KnowHistories(members.Select(static member => member.Replica));
-        ulong flags = (options.Pinned ? 1UL : 0) | (namesHistory ? SessionNumber.OpenFlag : 0);
+        // The table stores the history only if every member does so. The number omits it only for an older member.
+        bool? allKnow = runtime.KnowHistories(members.Select(static member => member.Replica));
+        ulong flags = (options.Pinned ? 1UL : 0) | (allKnow == true ? SessionNumber.OpenFlag : 0);
         var open = EntryIdentity.OfControl(SessionControl.Open, flags, options.TimeoutMs);
         Receipt receipt = await runtime.Inbox.ProposeMemoryAsync(
             new ProposalTerms(open), default, default, cancellationToken).ConfigureAwait(false);
         ulong index = receipt.Coordinate.Index;
-        ulong number = namesHistory && index != 0 ? SessionNumber.Of(index, receipt.Coordinate.LeaderEpoch) : index;
+        ulong number = allKnow != false && index != 0 ? SessionNumber.Of(index, receipt.Coordinate.LeaderEpoch) : index;
         return new Session(runtime, options, receipt, number, next: 1);
     }
 
@@ -259,7 +260,7 @@ public sealed class Session : IAsyncDisposable
             new ProposalTerms(alive, IsRetried: true), default, reply, cancellationToken).ConfigureAwait(false);
 
         // After a restore, another client's session may have the same index.
-        if (receipt.Outcome == Outcome.Committed
+        if (receipt.Outcome == Outcome.Committed && SessionNumber.Of(index, receipt.Coordinate.LeaderEpoch) != number
             && BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(sizeof(ulong))) != number)
         {
             return new(runtime, options, Receipts.Refused(new(RefusalCode.SessionExpired, number)), number, next);

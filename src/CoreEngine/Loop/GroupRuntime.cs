@@ -67,10 +67,11 @@ internal sealed class GroupRuntime : IGroupControl
         Snapshots.Transfer = Checkpoints?.SnapshotTransfer ?? Driver.SnapshotTransfer!;
     }
 
-    /// <summary>Any thread: whether the members, or before bootstrap the peers, all know sessions' histories.</summary>
-    internal bool KnowHistories(IEnumerable<uint> members) =>
+    /// <summary>Any thread: whether the members, or before bootstrap the peers, all know sessions' histories. Null if
+    /// that depends on one that has not connected yet.</summary>
+    internal bool? KnowHistories(IEnumerable<uint> members) =>
         (members.ToArray() is [_, ..] known ? known : _loop.Shard.Options.Peers.Select(static peer => peer.Replica))
-        .All(replica => replica == _loop.Shard.Replica || _loop.Peers.KnowsHistories(replica));
+        .Except([_loop.Shard.Replica]).Aggregate((bool?)true, (all, peer) => all & _loop.Peers.KnowsHistories(peer));
 
     internal GroupContext Context { get; }
 

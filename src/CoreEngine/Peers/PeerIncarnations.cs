@@ -68,7 +68,8 @@ internal sealed class PeerIncarnations
     /// <summary>The peers are other processes, so one that has not connected yet may run any release.</summary>
     internal bool AreRemote { get; set; }
 
-    internal bool KnowsHistories(uint replica) => _knowsHistories.GetValueOrDefault(replica, !AreRemote);
+    internal bool? KnowsHistories(uint replica) =>
+        _knowsHistories.TryGetValue(replica, out bool knows) ? knows : AreRemote ? null : true;
 
     internal void RecordFeatures(uint replica, ulong features) =>
         _knowsHistories[replica] = (features & Hello.KnowsHistories) != 0;

@@ -45,24 +45,33 @@ public sealed class EndedIdentityTests
         }
     }
 
-    [Fact]
-    public async Task A_session_of_a_lost_history_is_not_the_new_one_at_its_index()
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task A_session_of_a_lost_history_is_not_the_new_one_at_its_index(int replicas)
     {
-        await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("a"));
-        await cluster.StartAllAsync();
+        await using var cluster = new HostCluster(replicas, static engine => engine.AddGroup<Tally>("a"));
         ulong[] lost = await OpenAsync();
-        await cluster.StopAsync([1], losesDisks: true);
-        await cluster.StartAllAsync();
+        await cluster.StopAsync(replicas == 1 ? [1] : [1, 2], losesDisks: true);
         ulong[] current = await OpenAsync();
 
-        await using Session refused = await cluster.Tally(1, "a").Group.ResumeSessionAsync(lost[5], 1);
+        await using Session refused = await cluster.Tally(1, "a").Group.ResumeSessionAsync(lost[15], 1);
         await using Session resumed = await cluster.Tally(1, "a").Group.ResumeSessionAsync(current[5], 1);
         Assert.Equal((RefusalCode.SessionExpired, true), (refused.Opening.Refusal.Code, resumed.IsOpen));
 
         async Task<ulong[]> OpenAsync()
         {
-            ulong[] numbers = new ulong[10];
-            for (int i = 0; i < numbers.Length; i++)
+            await cluster.StartAllAsync();
+            if (replicas > 1)
+            {
+                // The sessions' replica has not met every member since it started.
+                await cluster.StopAsync([3], losesDisks: true);
+                await cluster.StopAsync(1);
+                await cluster.StartAsync(1);
+            }
+
+            ulong[] numbers = new ulong[30];
+            for (int i = 0; i < numbers.Length; i += numbers[i] == 0 ? 0 : 1)
             {
                 await using Session session = await cluster.Tally(1, "a").Group.OpenSessionAsync();
                 (numbers[i], _) = (session.Number, session.Detach());

@@ -6,6 +6,15 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.Recipes.Outbox;
 
+/// <summary>A batch's effects of one history that a database lacks, and their keys' rows before and after.</summary>
+internal sealed record FreshEffects(
+    ulong History, SinkTables Tables, SourceRow Source, Dictionary<string, EffectPosition> OldRows)
+{
+    internal List<int> Indexes { get; } = [];
+
+    internal Dictionary<string, EffectPosition> NewRows { get; } = [];
+}
+
 /// <summary>Decides which effects a database has not applied yet, with a table that stays small.</summary>
 /// <remarks>A key's effects arrive in order, so one position per key says which of them are done. A key without a row
 /// is done up to the source's horizon. Raising the horizon therefore replaces rows instead of forgetting them.
@@ -18,51 +27,53 @@ internal static class Deduplication
     /// </summary>
     internal const int KeysPerDelivery = 8;
 
-    /// <summary>Marks the batch as applied, and compacts the table if the batch brings a horizon.</summary>
-    /// <returns>The indexes of the effects that were not applied before, and the group's new row.</returns>
-    internal static async Task<(List<int> Fresh, SourceRow Row)> ClaimAsync(
-        SinkTables group, SourceRow row, EffectBatch batch)
+    /// <summary>Finds the effects that were not applied before, for each history in the batch.</summary>
+    internal static async Task<List<FreshEffects>> FindAsync(SinkTables group, SourceRow row, EffectBatch batch)
     {
-        List<int> fresh = [];
-        ILookup<ulong, int> histories =
-            Enumerable.Range(0, batch.Count).ToLookup(i => batch[i].Certificate.Coordinate.History);
-        foreach (IGrouping<ulong, int> indexes in histories)
+        List<FreshEffects> found = [];
+        foreach (var indexes in Enumerable.Range(0, batch.Count).GroupBy(i => batch[i].Certificate.Coordinate.History))
         {
             SinkTables tables = indexes.Key == 0 ? group : group.Of(indexes.Key);
             SourceRow source = tables == group ? row : await tables.ReadSourceAsync().ConfigureAwait(false);
-            await ClaimAsync(tables, source, batch, [.. indexes], fresh).ConfigureAwait(false);
-
-            // An older view does not know all the keys whose rows must stay.
-            if (batch.Horizon is { } view && view.AsOf.History == indexes.Key && view.AsOf > source.CompactedAt)
+            string[] hashes = [.. indexes.Select(i => Hash(batch[i].Key))];
+            var rows = await tables.ReadKeysAsync(hashes.Distinct()).ConfigureAwait(false);
+            var fresh = new FreshEffects(indexes.Key, tables, source, rows);
+            found.Add(fresh);
+            foreach ((int index, string hash) in indexes.Zip(hashes))
             {
-                source = await CompactAsync(tables, source, view).ConfigureAwait(false);
-                await tables.UpdateSourceAsync(source).ConfigureAwait(false);
-                row = tables == group ? source : row with { Oldest = source.Oldest };
+                EffectPosition position = batch[index].Certificate.Position;
+                if (position >= fresh.NewRows.GetValueOrDefault(hash, rows.GetValueOrDefault(hash, source.Horizon)))
+                {
+                    fresh.NewRows[hash] = position.Successor;
+                    fresh.Indexes.Add(index);
+                }
             }
         }
 
-        fresh.Sort();
-        return (fresh, row);
+        return found;
     }
 
-    private static async Task ClaimAsync(
-        SinkTables tables, SourceRow source, EffectBatch batch, int[] indexes, List<int> fresh)
+    /// <summary>Marks the effects as applied, and compacts the table if their batch brings a horizon.</summary>
+    /// <remarks>It follows the handlers, because DDL in one makes MariaDB commit what came before.</remarks>
+    /// <returns>The group's new row.</returns>
+    internal static async Task<SourceRow> MarkAsync(List<FreshEffects> found, SourceRow row, Horizon? horizon)
     {
-        string[] hashes = [.. indexes.Select(i => Hash(batch[i].Key))];
-        Dictionary<string, EffectPosition> rows = await tables.ReadKeysAsync(hashes.Distinct()).ConfigureAwait(false);
-        Dictionary<string, EffectPosition> changed = [];
-        foreach ((int index, string hash) in indexes.Zip(hashes))
+        foreach (FreshEffects fresh in found)
         {
-            EffectPosition position = batch[index].Certificate.Position;
-            if (position >= changed.GetValueOrDefault(hash, rows.GetValueOrDefault(hash, source.Horizon)))
+            SinkTables tables = fresh.Tables;
+            await tables.DeleteKeysAsync(fresh.NewRows.Keys.Where(fresh.OldRows.ContainsKey)).ConfigureAwait(false);
+            await tables.InsertKeysAsync(fresh.NewRows).ConfigureAwait(false);
+
+            // An older view does not know all the keys whose rows must stay.
+            if (horizon is { } view && view.AsOf.History == fresh.History && view.AsOf > fresh.Source.CompactedAt)
             {
-                changed[hash] = position.Successor;
-                fresh.Add(index);
+                SourceRow source = await CompactAsync(tables, fresh.Source, view).ConfigureAwait(false);
+                await tables.UpdateSourceAsync(source).ConfigureAwait(false);
+                row = fresh.History == 0 ? source : row with { Oldest = source.Oldest };
             }
         }
 
-        await tables.DeleteKeysAsync(changed.Keys.Where(rows.ContainsKey)).ConfigureAwait(false);
-        await tables.InsertKeysAsync(changed).ConfigureAwait(false);
+        return row with { Applied = row.Applied + found.Sum(static fresh => fresh.Indexes.Count) };
     }
 
     /// <summary>Raises the horizon and deletes the rows that it covers. Keys with pending effects keep or get a row,

@@ -198,8 +198,8 @@ public sealed class SqlEffectSink : IEffectSink
             await tables.Of(writer).UpdateSourceAsync(ended with { Applied = row.Applied }).ConfigureAwait(false);
         }
 
-        (List<int> fresh, row) = await Deduplication.ClaimAsync(tables, row, batch).ConfigureAwait(false);
-        row = row with { Fence = fence, Applied = row.Applied + fresh.Count };
+        row = row with { Fence = fence };
+        List<FreshEffects> fresh = await Deduplication.FindAsync(tables, row, batch).ConfigureAwait(false);
         await guard.BeginAsync(transaction).ConfigureAwait(false);
         return await ApplyAsync(batch, fresh, tables, row, guard, cancellationToken).ConfigureAwait(false);
     }
@@ -228,14 +228,14 @@ public sealed class SqlEffectSink : IEffectSink
     }
 
     private async Task<DeliveryResult> ApplyAsync(
-        EffectBatch batch, List<int> fresh, SinkTables tables, SourceRow row, RollbackGuard guard,
+        EffectBatch batch, List<FreshEffects> fresh, SinkTables tables, SourceRow row, RollbackGuard guard,
         CancellationToken cancellationToken)
     {
         DbConnection connection = tables.Transaction.Connection!;
         int? current = null;
         try
         {
-            foreach (int index in fresh)
+            foreach (int index in fresh.SelectMany(static it => it.Indexes).Order())
             {
                 current = index;
                 await _apply(batch[index], tables.Transaction, cancellationToken).ConfigureAwait(false);
@@ -243,6 +243,7 @@ public sealed class SqlEffectSink : IEffectSink
 
             // Last, because it fails if a handler swallowed an error. PostgreSQL would turn COMMIT into ROLLBACK.
             current = null;
+            row = await Deduplication.MarkAsync(fresh, row, batch.Horizon).ConfigureAwait(false);
             await tables.UpdateSourceAsync(row).ConfigureAwait(false);
             await guard.VerifyAsync(tables.Transaction).ConfigureAwait(false);
             await tables.Transaction.CommitAsync(cancellationToken).ConfigureAwait(false);

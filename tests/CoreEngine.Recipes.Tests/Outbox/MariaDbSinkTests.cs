@@ -52,6 +52,37 @@ public class MariaDbSinkTests
             string.Join(',', texts), await server.ExecuteAsync("SELECT group_concat(text ORDER BY id) FROM mail"));
     }
 
+    [MariaDbTheory]
+    [InlineData(20)]
+    public async Task An_implicit_commit_does_not_mark_later_effects_as_applied(int count)
+    {
+        await using var server = new MariaDbServer();
+        await server.StartAsync();
+        var log = new LocalLog();
+        bool hasTable = false;
+        var sink = new SqlEffectSink(log.Source.Cluster, 1, () => server.Connect("owner"), async (effect, own, token) =>
+        {
+            if (!hasTable)
+            {
+                hasTable = true;
+                await using DbCommand create = own.Connection!.CreateCommand();
+                create.Transaction = own;
+                create.CommandText = "CREATE TABLE mail (id SERIAL, text TEXT, fence BIGINT)";
+                _ = await create.ExecuteNonQueryAsync(token);
+                throw new System.TimeoutException();
+            }
+
+            await MailDatabase.InsertAsync(effect, own, token);
+        });
+        string[] texts = [.. Enumerable.Range(0, count).Select(i => $"a{i}")];
+        log.TakeOver();
+        log.Emit(texts);
+        await log.LeadUntilAsync(sink, Fast);
+
+        Assert.Equal(
+            string.Join(',', texts), await server.ExecuteAsync("SELECT group_concat(text ORDER BY id) FROM mail"));
+    }
+
     /// <summary>Each batch goes to the database twice at once, so only the lock on the group's row prevents duplicates.
     /// The owner creates the tables, and a user without that right continues.</summary>
     [MariaDbTheory]

@@ -20,12 +20,13 @@ namespace CoreEngine;
 public readonly record struct ProofResult(CommitProof? Proof, Refusal Refusal);
 
 /// <summary>Proves offline that a command was committed, and optionally its outcome. Immutable.</summary>
-/// <remarks>A proof also reveals the commands that were hashed together with this one: up to 8 KiB, plus one.</remarks>
+/// <remarks>Unless it is from <see cref="Group.GetPrivateProofAsync"/>, a proof also reveals the commands that were
+/// hashed together with this one: up to 8 KiB, plus one.</remarks>
 public sealed class CommitProof
 {
     internal CommitProof(InclusionProof content) => Content = content;
 
-    /// <summary>Whether the proof came from <see cref="Group.GetOutcomeProofAsync"/>. Not verified.</summary>
+    /// <summary>Whether the proof has the command's outcome. Not verified.</summary>
     public bool CoversOutcome => Content.Outcome is not null;
 
     internal InclusionProof Content { get; }
@@ -35,6 +36,7 @@ public sealed class CommitProof
     public static CommitProof Parse(ReadOnlySpan<byte> bytes) =>
         new(InclusionProof.Read(bytes) ?? throw new InvalidDataException(
             bytes.StartsWith(InclusionProof.Magic) || bytes.StartsWith(InclusionProof.OutcomeMagic)
+            || bytes.StartsWith(InclusionProof.PrivateMagic)
                 ? "The commit proof is truncated or corrupt. Copy it again, as binary data."
                 : "The data is not a commit proof of a known version. Export one with CommitProof.ToBytes."));
 
@@ -178,7 +180,8 @@ public sealed class CommitProof
             return false;
         }
 
-        if (!Content.LeadsToRoot || ReadCommand(out ulong term) is not { } command)
+        bool isCovered = Content.IsPrivate ? CoversOutcome : Content.LeadsToRoot;
+        if (!isCovered || ReadCommand(out ulong term) is not { } command)
         {
             error = $"The signed checkpoint does not contain this command at index {Content.Index}.";
             return false;
@@ -217,7 +220,7 @@ public sealed class CommitProof
             votes.Signers,
             Content.Certificate.Checkpoint.QuorumOf(ring),
             SignatureDomain.Outcome,
-            SignedOutcome.Statement(Content.Index, outcome),
+            SignedOutcome.Statement(Content.Index, outcome, Content.IsPrivate ? Digest.Of(Content.Leaf) : null),
             votes.Signatures)
             ? VerifiedOutcome.Read(outcome)
             : null;

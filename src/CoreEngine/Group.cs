@@ -385,7 +385,7 @@ public sealed partial class Group
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<ProofResult> GetProofAsync(
         LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
-        Prove(coordinate, coversOutcome: false, cancellationToken);
+        Prove(coordinate, coversOutcome: false, isPrivate: false, cancellationToken);
 
     /// <summary>Returns a proof of a command, its verdict and its reply, for
     /// <see cref="CommitProof.TryVerifyReply"/>.</summary>
@@ -398,7 +398,14 @@ public sealed partial class Group
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<ProofResult> GetOutcomeProofAsync(
         LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
-        Prove(coordinate, coversOutcome: true, cancellationToken);
+        Prove(coordinate, coversOutcome: true, isPrivate: false, cancellationToken);
+
+    /// <summary>Returns a proof of a command and its outcome that reveals no other command, for clients that must not
+    /// see each other's. A quorum and the verifier need a release after 0.3.0.</summary>
+    /// <inheritdoc cref="GetOutcomeProofAsync"/>
+    public ValueTask<ProofResult> GetPrivateProofAsync(
+        LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
+        Prove(coordinate, coversOutcome: true, isPrivate: true, cancellationToken);
 
     /// <summary>Reads the commands that the state machine has applied, in order and once each.</summary>
     /// <param name="after">The last item that the consumer has, from any replica. The default is the start.</param>
@@ -448,7 +455,8 @@ public sealed partial class Group
         }
     }
 
-    private ValueTask<ProofResult> Prove(LineCoordinate coordinate, bool coversOutcome, CancellationToken token)
+    private ValueTask<ProofResult> Prove(
+        LineCoordinate coordinate, bool coversOutcome, bool isPrivate, CancellationToken token)
     {
         if (coordinate.Group != Number || coordinate.Index == 0)
         {
@@ -458,6 +466,6 @@ public sealed partial class Group
         }
 
         token.ThrowIfCancellationRequested();
-        return new ValueTask<ProofResult>(_runtime.Inbox.GetProofAsync(coordinate, coversOutcome).WaitAsync(token));
+        return new(_runtime.Inbox.GetProofAsync(coordinate, coversOutcome, isPrivate).WaitAsync(token));
     }
 }

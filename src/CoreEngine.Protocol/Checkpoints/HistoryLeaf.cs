@@ -81,6 +81,15 @@ internal sealed class HistoryLeaf
         return isValid && kind != LeafItem.Internal;
     }
 
+    /// <summary>Returns a leaf that has only one command of an encoded leaf.</summary>
+    internal static byte[] Isolate(ReadOnlySpan<byte> source, ulong index)
+    {
+        Invariant.Holds(TryFindCommand(source, index, out ulong term, out LeafItem kind, out var payload));
+        var leaf = new HistoryLeaf(index);
+        leaf.Write(term, kind, payload);
+        return leaf.Bytes.ToArray();
+    }
+
     internal void Restart(ulong first)
     {
         First = first;
@@ -95,19 +104,10 @@ internal sealed class HistoryLeaf
     internal int Add(ReadOnlySpan<byte> records, out LeafItem kind)
     {
         Invariant.Holds(RecordHeader.IndexOf(records) == Next);
-        Next++;
-        if (RecordHeader.TermOf(records) != _term)
-        {
-            _term = RecordHeader.TermOf(records);
-            _bytes.Byte((byte)LeafItem.Term);
-            _bytes.Varint(_term);
-        }
-
         kind = EntryCodec.TryReadCommand(records, out int size, out ReadOnlySpan<byte> payload)
             ? LeafItem.Command
             : Classify(records, out payload);
-        _bytes.Varint(((ulong)payload.Length << KindBits) | (ulong)kind);
-        _bytes.Raw(payload);
+        Write(RecordHeader.TermOf(records), kind, payload);
         return size;
     }
 
@@ -133,6 +133,20 @@ internal sealed class HistoryLeaf
         Next += (ulong)added;
         count = added;
         return size - records.Length;
+    }
+
+    private void Write(ulong term, LeafItem kind, ReadOnlySpan<byte> payload)
+    {
+        Next++;
+        if (term != _term)
+        {
+            _term = term;
+            _bytes.Byte((byte)LeafItem.Term);
+            _bytes.Varint(_term);
+        }
+
+        _bytes.Varint(((ulong)payload.Length << KindBits) | (ulong)kind);
+        _bytes.Raw(payload);
     }
 
     private static LeafItem Classify(ReadOnlySpan<byte> records, out ReadOnlySpan<byte> payload)

@@ -19,7 +19,12 @@ internal sealed record InclusionProof(
 
     internal static ReadOnlySpan<byte> OutcomeMagic => "CoreEngine proof2\n"u8;
 
+    internal static ReadOnlySpan<byte> PrivateMagic => "CoreEngine proof3\n"u8;
+
     internal SignedOutcome? Outcome { get; init; }
+
+    /// <summary>The leaf has no other command and no path. The outcome's signatures cover it instead.</summary>
+    internal bool IsPrivate { get; private init; }
 
     internal bool LeadsToRoot => HistoryTree.Fold(Digest.Of(Leaf), Path) == Certificate.Checkpoint.History;
 
@@ -27,12 +32,13 @@ internal sealed record InclusionProof(
     {
         var reader = new FieldReader(source);
         ReadOnlySpan<byte> magic = reader.Fixed(Magic.Length);
-        bool hasOutcome = magic.SequenceEqual(OutcomeMagic);
+        bool isPrivate = magic.SequenceEqual(PrivateMagic);
+        bool hasOutcome = isPrivate || magic.SequenceEqual(OutcomeMagic);
         bool hasMagic = hasOutcome || magic.SequenceEqual(Magic);
         ulong index = reader.Number(long.MaxValue);
         byte[] leaf = reader.Bytes(HistoryLeaf.BytesMax).ToArray();
         List<PathStep> path = [];
-        for (ulong left = reader.Number(StepsMax); left > 0; left--)
+        for (ulong left = reader.Number(isPrivate ? 0UL : StepsMax); left > 0; left--)
         {
             path.Add(new PathStep(reader.Flag(), reader.Digest()));
         }
@@ -41,14 +47,18 @@ internal sealed record InclusionProof(
             index, leaf, path, CheckpointCertificate.Read(ref reader), reader.Bytes(ThresholdBytes).ToArray())
         {
             Outcome = hasOutcome ? SignedOutcome.Read(ref reader) : null,
+            IsPrivate = isPrivate,
         };
         return hasMagic && reader.IsComplete && proof.Threshold.Length is 0 or ThresholdBytes ? proof : null;
     }
 
+    internal InclusionProof ToPrivate() =>
+        this with { Leaf = HistoryLeaf.Isolate(Leaf, Index), Path = [], IsPrivate = true };
+
     internal byte[] ToBytes()
     {
         var target = new ByteBuffer();
-        target.Raw(Outcome is null ? Magic : OutcomeMagic);
+        target.Raw(Outcome is null ? Magic : IsPrivate ? PrivateMagic : OutcomeMagic);
         target.Varint(Index);
         target.Bytes(Leaf);
         target.Varint((ulong)Path.Count);

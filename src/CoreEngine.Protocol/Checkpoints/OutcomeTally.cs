@@ -6,9 +6,9 @@ using CoreEngine.Model.Signing;
 namespace CoreEngine.Protocol.Checkpoints;
 
 /// <summary>Counts the signers' answers about one outcome. Only a member's first answer is checked.</summary>
-internal sealed class OutcomeTally(KeyRing ring, int quorum, ulong index, byte[] outcome)
+internal sealed class OutcomeTally(KeyRing ring, int quorum, ulong index, byte[] outcome, Digest? command = null)
 {
-    private readonly byte[] _statement = SignedOutcome.Statement(index, outcome);
+    private readonly byte[] _statement = SignedOutcome.Statement(index, outcome, command);
     private readonly byte[]?[] _signatures = new byte[ring.Count][];
     private ulong _answered;
     private ulong _agreeing;

@@ -13,9 +13,11 @@ internal sealed record SignedOutcome(byte[] Outcome, SignatureSet Votes)
 
     /// <summary>Returns the bytes that members sign. A checkpoint of the same signers says which command is at the
     /// index.</summary>
-    internal static byte[] Statement(ulong index, ReadOnlySpan<byte> outcome)
+    /// <param name="command">For a private proof, which has no path to the checkpoint: the hash of its leaf.</param>
+    internal static byte[] Statement(ulong index, ReadOnlySpan<byte> outcome, Digest? command = null)
     {
-        byte[] payload = new byte[sizeof(ulong) + Digest.Bytes];
+        byte[] payload = new byte[sizeof(ulong) + ((command is null ? 1 : 2) * Digest.Bytes)];
+        command?.Write(payload.AsSpan(^Digest.Bytes..));
         BinaryPrimitives.WriteUInt64LittleEndian(payload, index);
         Digest.Of(outcome).Write(payload.AsSpan(sizeof(ulong)));
         return payload;

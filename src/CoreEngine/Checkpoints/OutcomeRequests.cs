@@ -29,9 +29,9 @@ internal sealed class OutcomeRequests(
     /// <summary>The waiting requests whose tally is undecided.</summary>
     private readonly List<Request> _collecting = [];
 
-    internal bool IsBusy => _waiting.Count > 0;
+    internal bool IsBusy => _waiting.Count > 0 || signer.Commands.IsBusy;
 
-    internal void Add(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done)
+    internal void Add(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done, bool isPrivate)
     {
         if (_waiting.Count == WaitersMax)
         {
@@ -40,7 +40,7 @@ internal sealed class OutcomeRequests(
         }
 
         long deadlineNs = group.Shard.Now + group.Shard.ProposalTimeoutNs;
-        _waiting.Add(new Request(coordinate, done, deadlineNs) { Commit = Prove(coordinate) });
+        _waiting.Add(new Request(coordinate, done, deadlineNs) { Commit = Prove(coordinate), IsPrivate = isPrivate });
     }
 
     internal ReceiveResult Receive(uint from, ReadOnlySpan<byte> answer)
@@ -48,6 +48,7 @@ internal sealed class OutcomeRequests(
         var reader = new FieldReader(answer);
         (ulong epoch, ulong index) = (reader.Number(), reader.Number());
         ReadOnlySpan<byte> signature = reader.Bytes(Signature.Bytes);
+        bool isPrivate = !reader.IsComplete && reader.Flag();
         if (!reader.IsComplete)
         {
             return ReceiveResult.Malformed;
@@ -56,7 +57,8 @@ internal sealed class OutcomeRequests(
         foreach (Request request in _collecting)
         {
             KeyRing ring = request.Tally!.Ring;
-            if (request.Coordinate.Index == index && ring.Epoch == epoch && ring.IndexOf(from) is >= 0 and int member)
+            if ((request.Coordinate.Index, request.IsPrivate, ring.Epoch) == (index, isPrivate, epoch)
+                && ring.IndexOf(from) is >= 0 and int member)
             {
                 request.Tally.Add(member, signature);
             }
@@ -67,6 +69,7 @@ internal sealed class OutcomeRequests(
 
     internal void Step()
     {
+        signer.Commands.Step();
         _ = _collecting.RemoveAll(static request => !request.IsCollecting);
         foreach (Request request in _waiting)
         {
@@ -93,6 +96,7 @@ internal sealed class OutcomeRequests(
 
         _waiting.Clear();
         _collecting.Clear();
+        signer.Commands.Stop();
     }
 
     private Task<ProofResult> Prove(LineCoordinate coordinate)
@@ -130,6 +134,7 @@ internal sealed class OutcomeRequests(
             if (content.Certificate.Chain.Scope == tally.Ring.Scope
                 && Digest.Of(content.Certificate.Chain.Newest) == tally.Ring.Digest)
             {
+                content = request.IsPrivate ? content.ToPrivate() : content;
                 return new ProofResult(new CommitProof(content with { Outcome = tally.Certify() }), default);
             }
 
@@ -162,24 +167,25 @@ internal sealed class OutcomeRequests(
     {
         _ = _collecting.Remove(request);
         request.Tally = null;
-        if (_collecting.Count == CollectingMax)
+        ulong index = request.Coordinate.Index;
+        Digest? command = null;
+        if (_collecting.Count == CollectingMax || (request.IsPrivate && !signer.Commands.TryGet(index, out command)))
         {
             return true;
         }
 
-        ulong index = request.Coordinate.Index;
         ReadOnlySpan<byte> outcome = log.Find(index);
-        if (outcome.IsEmpty)
+        if (outcome.IsEmpty || (request.IsPrivate && command is null))
         {
             return false;
         }
 
         KeyRing ring = ledger.Signers.Ring;
         int quorum = Checkpoint.QuorumOf(ring, ledger.IsByzantine);
-        request.Tally = new OutcomeTally(ring, quorum, index, outcome.ToArray());
+        request.Tally = new OutcomeTally(ring, quorum, index, outcome.ToArray(), command);
         if (ring.IndexOf(group.Shard.Replica) is >= 0 and int own)
         {
-            request.Tally.Add(own, signer.Sign(index));
+            request.Tally.Add(own, signer.Sign(index, command));
         }
 
         _collecting.Add(request);
@@ -199,7 +205,7 @@ internal sealed class OutcomeRequests(
         request.AskAtNs = group.Shard.Now + request.RetryNs;
         outbox.WakeAt(request.AskAtNs);
         KeyRing ring = request.Tally!.Ring;
-        ReadOnlySpan<byte> query = OutcomeSigner.Encode(ring.Epoch, request.Coordinate.Index);
+        ReadOnlySpan<byte> query = OutcomeSigner.Encode(ring.Epoch, request.Coordinate.Index, request.IsPrivate);
         for (int member = 0; member < ring.Count; member++)
         {
             if (!request.Tally.HasAnswered(member))
@@ -219,6 +225,8 @@ internal sealed class OutcomeRequests(
 
         /// <summary>The proof without the outcome.</summary>
         internal required Task<ProofResult> Commit { get; set; }
+
+        internal bool IsPrivate { get; init; }
 
         internal OutcomeTally? Tally { get; set; }
 

@@ -178,7 +178,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         void Refuse(Refusal refusal) => done.SetResult(new MembershipOutcome(Outcome.Refused, 0, refusal));
     }
 
-    internal Task<ProofResult> GetProofAsync(LineCoordinate coordinate, bool coversOutcome)
+    internal Task<ProofResult> GetProofAsync(LineCoordinate coordinate, bool coversOutcome, bool isPrivate)
     {
         if (IsWitness(out Refusal refusal) || group.Checkpoints is not { } signed)
         {
@@ -187,7 +187,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
 
         var done = new TaskCompletionSource<ProofResult>(TaskCreationOptions.RunContinuationsAsynchronously);
         Action start = coversOutcome
-            ? () => signed.Outcomes.Add(coordinate, done)
+            ? () => signed.Outcomes.Add(coordinate, done, isPrivate)
             : () => signed.Proofs.Add(coordinate, done, requiresExecution: true);
         Post(start, reason => done.SetResult(new ProofResult(null, reason)));
         return done.Task;

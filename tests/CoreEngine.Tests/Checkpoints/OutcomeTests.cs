@@ -64,6 +64,27 @@ public sealed class OutcomeTests
         AssertOutcomeIsCovered(proof, keys, id);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_private_proof_reveals_no_other_command_and_covers_its_own(bool isByzantine)
+    {
+        await using SignedCluster cluster = Create(isByzantine);
+        await cluster.StartAsync(1, 2, 3, 4);
+        (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
+        _ = await cluster.RetryAsync(() => cluster[1].ProposeAsync("secret"u8), it => it.Outcome == Outcome.Committed);
+        LineCoordinate paid = (await CommitAsync(cluster, "pay 1"u8.ToArray())).Coordinate;
+        CommitProof open = await ProveAsync(cluster, 3, paid);
+        byte[] bytes = (await SettleAsync(cluster, () => cluster[3].GetPrivateProofAsync(paid))).Proof!.ToBytes();
+        Assert.True(open.ToBytes().AsSpan().IndexOf("secret"u8) >= 0);
+        Assert.True(bytes.AsSpan().IndexOf("secret"u8) < 0);
+        Assert.True(CommitProof.Parse(bytes).TryVerifyReply(keys, id, 1, "pay 1"u8, "pay 1"u8, out _, out _));
+
+        bytes[bytes.AsSpan().IndexOf("pay 1"u8)] ^= 1;
+        Assert.False(CommitProof.Parse(bytes).TryVerify(keys, out _, out _));
+        Assert.False(new CommitProof(open.Content.ToPrivate()).TryVerify(keys, out _, out _));
+    }
+
     [Fact]
     public async Task A_typed_rejection_is_proven_with_its_reason_and_cannot_pass_for_a_reply()
     {

@@ -60,6 +60,25 @@ internal static class DigestScenarios
         }
     }
 
+    /// <summary>A wrong leader and its copy do not stop the one replica that is right, even after a restart.</summary>
+    internal static void CopyOutvotesNobody(ulong seed)
+    {
+        var snapshots = new SnapshotOptions { LogBytes = 2048, Age = TimeSpan.Zero, KeptLogBytes = 0 };
+        using Script script = Started(new WorldOptions { Seed = seed, Snapshots = snapshots }, (1u, 1UL), (3u, 1UL));
+        script[3].Kill();
+        Propose(script, 1, 300, isLeaderLost: false);
+        script[3].Start();
+        script.Until(() => script[3].Runtime.Snapshots.Installed > 0, "a snapshot is installed");
+        for (int round = 0; round < 2; round++)
+        {
+            Propose(script, 1, 40, isLeaderLost: false);
+            script.Throughout(Script.Second, () => script[2].Runtime.Fault is null, "the right replica runs");
+            script.Restart(3);
+        }
+
+        script.Holds(script[2].Loop!.Shard.Counters.DigestTies > 0, $"the difference was not reported");
+    }
+
     /// <summary>Every notice to the diverged replica is lost: the answers to its own notices tell it.</summary>
     internal static void LostNotices(ulong seed)
     {

@@ -22,12 +22,17 @@ internal sealed class DigestPoint
     /// <summary>The other replicas' digests, one per replica.</summary>
     internal IReadOnlyList<(uint Replica, ulong Digest)> Received => _received;
 
+    /// <summary>The replicas whose state is an unconfirmed copy. They would side with its source, right or wrong.
+    /// </summary>
+    internal HashSet<uint> Copies { get; } = [];
+
     internal void Begin(ulong index)
     {
         Index = index;
         Own = null;
         Reported = default;
         _received.Clear();
+        Copies.Clear();
     }
 
     internal void Receive(uint replica, ulong digest)
@@ -50,6 +55,20 @@ internal sealed class DigestPoint
     /// <summary>Compares the digests of the current voters with data. Removed members do not count.</summary>
     internal DigestFinding Compare(uint self, Configuration members)
     {
+        DigestFinding all = Compare(self, members, countsCopies: true, out _);
+        return all is { Differs: true, Verdict: DigestVerdict.Agreed or DigestVerdict.Minority }
+            && Compare(self, members, countsCopies: false, out _).Verdict != all.Verdict
+                ? new DigestFinding(DigestVerdict.Tie, true, 0)
+                : all;
+    }
+
+    /// <summary>Whether all voters have this replica's state, or a majority has it without counting copies.</summary>
+    internal bool ConfirmsCopy(uint self, Configuration members) =>
+        (!Compare(self, members, countsCopies: true, out int silent).Differs && silent == 0)
+        || Compare(self, members, countsCopies: false, out _).Verdict == DigestVerdict.Agreed;
+
+    private DigestFinding Compare(uint self, Configuration members, bool countsCopies, out int silent)
+    {
         Invariant.Holds(Own is not null);
         Span<ulong> digests = stackalloc ulong[Limits.ReplicasMax];
         int count = 0;
@@ -62,12 +81,13 @@ internal sealed class DigestPoint
             }
 
             voters++;
-            if (TryFind(self, member.Replica, out ulong digest))
+            if (TryFind(self, member.Replica, out ulong digest) && (countsCopies || !Copies.Contains(member.Replica)))
             {
                 digests[count++] = digest;
             }
         }
 
+        silent = voters - count;
         return DigestRule.Compare(Own.Value, digests[..count], voters);
     }
 

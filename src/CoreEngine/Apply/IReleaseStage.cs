@@ -25,5 +25,5 @@ internal interface IReleaseStage
 
     /// <summary>A snapshot has replaced the state. Returns false if its section is malformed.</summary>
     /// <param name="error">Set if the state machine could not read the snapshot, and is to be rebuilt.</param>
-    bool TryRestore(ReadOnlySpan<byte> section, ulong index, bool isFromPeer, Exception? error);
+    bool TryRestore(ReadOnlySpan<byte> section, ulong index, Exception? error);
 }

@@ -90,6 +90,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>Before its clean stop, this replica had run every command up to this index; 0 if unknown.</summary>
     internal ulong RanIndex { get; } = setup.RanIndex;
 
+    /// <summary>The index of the last snapshot that came from another replica; 0 if the log shows none.</summary>
+    internal ulong CopiedAt { get; set; }
+
     /// <summary>The state may be older than it was before the group opened, so it must not be served.</summary>
     internal bool IsReplaying => Frontiers.Applied < RestartIndex;
 

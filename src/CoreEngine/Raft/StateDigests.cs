@@ -23,8 +23,12 @@ namespace CoreEngine.Raft;
 /// </remarks>
 internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
 {
+    /// <summary>In a notice's header: see <see cref="DigestPoint.Copies"/>. Older builds ignore it.</summary>
+    private const ushort CopyFlag = 1;
+
     private readonly ulong _every = (ulong)group.Options.DigestEvery;
     private DigestBoard? _board;
+    private bool _isCopy;
 
     /// <summary>A group in strict mode compares its state through the log instead.</summary>
     /// <remarks>So does one whose log leads there. These digests cover cached replies, so a later release that replays
@@ -65,6 +69,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
         }
 
         point.Own = digest;
+        _ = _isCopy && point.Copies.Add(shard.Replica);
         foreach (ConfigurationMember member in members.Members)
         {
             if (HoldsData(member) && member.Replica != shard.Replica)
@@ -95,6 +100,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
         }
 
         point.Receive(header.From, notice.Digest);
+        _ = header.Flags == CopyFlag && point.Copies.Add(header.From);
         if (point.Own is not { } own)
         {
             return ReceiveResult.Accepted;
@@ -110,7 +116,11 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
     }
 
     /// <summary>Forgets all digests after a snapshot has replaced the state.</summary>
-    internal void Replaced() => _board?.Clear();
+    internal void Replaced()
+    {
+        _board?.Clear();
+        _isCopy = group.Context.CopiedAt != 0;
+    }
 
     /// <summary>Created on first use, to keep idle groups small.</summary>
     private DigestBoard BoardOf() => _board ??= new DigestBoard(_every);
@@ -120,6 +130,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
 
     private void Compare(DigestPoint point, Configuration members)
     {
+        _isCopy = _isCopy && !point.ConfirmsCopy(shard.Replica, members);
         DigestFinding finding = point.Compare(shard.Replica, members);
         DigestFinding before = point.Reported;
         if (!finding.Differs || finding == before)
@@ -144,7 +155,8 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
         string outcome = finding.Verdict switch
         {
             DigestVerdict.Agreed => "this replica agrees with the majority and continues",
-            DigestVerdict.Tie => "no majority holds one state, so nobody stops: compare the replicas' states by hand",
+            DigestVerdict.Tie => "no majority holds one state without having copied it, so nobody stops: compare the "
+                + "replicas' states by hand",
             _ => "too few replicas have reported to determine a majority",
         };
         group.Context.Report(LogEvent.StateDiverged, $"states differ after index {point.Index}: {digests}; {outcome}");
@@ -166,8 +178,9 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
     {
         Span<byte> body = stackalloc byte[DigestBody.Bytes];
         notice.Write(body);
+        ushort flags = _isCopy ? CopyFlag : default;
         var frame = new FrameHeader(
-            (byte)MessageType.DigestNotice, 0, group.Id, shard.Replica, to, 1, notice.Index, group.IdentityHash);
+            (byte)MessageType.DigestNotice, flags, group.Id, shard.Replica, to, 1, notice.Index, group.IdentityHash);
         _ = shard.TrySend(Lane.Control, frame, body);
     }
 }

@@ -117,6 +117,7 @@ internal static class GroupOpening
             RanIndex = recovered.Stop?.RanIndex ?? 0,
         };
         var group = new GroupRuntime(loop, setup, parts.CreateDriver) { CommitProof = parts.Frontiers.Proof };
+        group.Context.CopiedAt = recovered.CopiedAt;
         if (!group.Context.IsInternal)
         {
             group.Context.RestartIndex = parts.WasStoppedCleanly

@@ -81,7 +81,7 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     /// <summary>Replays the replacement of the log by a snapshot at an index. Index 0 resets the group.</summary>
     internal void Restart(ulong index, ulong term)
     {
-        Copies = null;
+        (Copies, CopiedAt) = (null, index);
         if (index == 0)
         {
             Reset(term);
@@ -146,6 +146,9 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
 
     /// <summary>A snapshot marker was replayed, so later entries must follow it without a gap.</summary>
     internal bool IsRestarted { get; private set; }
+
+    /// <summary>The index of the last snapshot that replaced the log, and so was not taken here.</summary>
+    internal ulong CopiedAt { get; set; }
 
     /// <summary>What an <see cref="IProtocolRecovery"/> has collected for its factory.</summary>
     internal object? ProtocolState { get; set; }

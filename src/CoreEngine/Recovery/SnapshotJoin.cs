@@ -43,6 +43,7 @@ internal static class SnapshotJoin
         {
             suffix.Reset(manifest.Index, manifest.Term);
             group.NeedsSnapshotMarker = true;
+            group.CopiedAt = manifest.Index;
         }
         else
         {

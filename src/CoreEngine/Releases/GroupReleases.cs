@@ -184,7 +184,7 @@ internal sealed class GroupReleases : IReleaseStage
 
     public ReadOnlyMemory<byte> Capture() => _ledger.Capture();
 
-    public bool TryRestore(ReadOnlySpan<byte> section, ulong index, bool isFromPeer, Exception? error)
+    public bool TryRestore(ReadOnlySpan<byte> section, ulong index, Exception? error)
     {
         if (ReleaseLedger.Read(section) is not { } ledger)
         {
@@ -201,7 +201,7 @@ internal sealed class GroupReleases : IReleaseStage
         }
 
         _ledger = ledger;
-        _comparison.Restored(ledger, isFromPeer && _group.Options.Byzantine is null ? index : 0);
+        _comparison.Restored(ledger, _group.Options.Byzantine is null ? _group.CopiedAt : 0);
         Publish();
         if (ledger.Version > _version)
         {
@@ -381,7 +381,8 @@ internal sealed class GroupReleases : IReleaseStage
 
     private string SkipAdvice(in CommandContext entry) => entry.Index <= _group.RanIndex
         ? "go back to the release that has already run this entry here"
-        : $"add \"{SkipToken.Of(entry.Index, entry.Stamp)}\" to GroupOptions.SkipCommands on every replica";
+        : $"add \"{SkipToken.Of(entry.Index, entry.Stamp)}\" to GroupOptions.SkipCommands on every replica"
+            + (entry.Index <= _group.RestartIndex ? ", which discards it even if an earlier run acknowledged it" : "");
 
     private string Unsupported(int version, ulong index) =>
         $"the group entered application version {version} at index {index}, and this release declares {_version}. "

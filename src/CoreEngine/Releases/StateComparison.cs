@@ -38,7 +38,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     /// <summary>The state was restored or replayed, and has not been compared since.</summary>
     private bool _isUnchecked = true;
 
-    /// <summary>The index of the last snapshot that a Raft leader sent; 0 if none since the start.</summary>
+    /// <summary>The index of the last snapshot that a Raft leader sent; 0 if none.</summary>
     private ulong _copiedAt;
 
     /// <summary>The state is a copy that the others have not confirmed. It would side with its source, right or wrong,
@@ -58,7 +58,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
 
     internal void Count(int commands) => (_commands, HasData) = (_commands + commands, HasData || commands > 0);
 
-    /// <param name="copiedAt">The snapshot's index if a Raft leader sent it; otherwise 0.</param>
+    /// <param name="copiedAt">The index of the last snapshot that a Raft leader sent, or 0.</param>
     internal void Restored(ReleaseLedger ledger, ulong copiedAt)
     {
         Cancel();

@@ -391,7 +391,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return true;
         }
 
-        _isFromPeer = true;
+        (_isFromPeer, group.CopiedAt) = (true, manifest.Index);
         _restoring = new SnapshotRestoring(shard, group, applier.Store, Waker(), file);
         return true;
     }
@@ -418,8 +418,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         applier.Sessions.Restore(ended.Sessions);
         bool isValid = ended.AreSessionsValid;
         isValid &= Signed?.TryRestore(ended.Checkpoints.Span, manifest.Index) ?? true;
-        isValid &= applier.Releases?.TryRestore(ended.Releases.Span, manifest.Index, _isFromPeer, ended.MachineError)
-            ?? true;
+        isValid &= applier.Releases?.TryRestore(ended.Releases.Span, manifest.Index, ended.MachineError) ?? true;
         isValid &= group.Core.Install(manifest.Certificate, ended.Configuration, group.Outputs);
         if (!isValid)
         {

@@ -32,6 +32,9 @@ internal static class SessionNumber
 
     internal static ulong FirstReplyPosition(ulong term) => Of(0, term) >> IndexBits << ReplyPositionBits;
 
+    /// <summary>The bits of a session's reply position that a snapshot must keep.</summary>
+    internal static ulong HistoryPartOf(ulong position) => position >> ReplyPositionBits << ReplyPositionBits;
+
     /// <summary>The number that the session's client was given.</summary>
     internal static ulong Of(ClientSession session) => session.Replies.Tail >> ReplyPositionBits is var upper and not 0
         ? (upper << IndexBits) | (session.Id & IndexMask)

@@ -58,7 +58,9 @@ internal sealed class SessionSection
         return filled;
     }
 
-    private ulong TailOf(ReplyRing ring) => _keptAfter is null ? ring.Tail : (ulong)ring.Capacity;
+    private ulong TailOf(ReplyRing ring) => _keptAfter is null
+        ? ring.Tail
+        : (ring == _replies ? 0 : SessionNumber.HistoryPartOf(ring.Tail)) + (ulong)ring.Capacity;
 
     private void Write(ClientSession session)
     {

@@ -334,6 +334,9 @@ public sealed record GroupOptions
     /// <summary>The handle of the faulted group that this opening rebuilds.</summary>
     internal Group? Replaces { get; init; }
 
+    /// <summary>The epoch that removed this replica before the group opened, or 0. A later one can add it.</summary>
+    internal ulong RemovedAt { get; init; }
+
     /// <summary>The commands that a typed state machine rejects without running them. Each is named by the token in
     /// the fault that it caused. Set it on all replicas, until each has taken a snapshot.</summary>
     public IReadOnlyList<string> SkipCommands { get; init; } = [];

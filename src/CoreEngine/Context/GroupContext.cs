@@ -23,8 +23,8 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
 
     /// <summary>A replica that joins replays configurations without itself, which must not count as its removal.
     /// </summary>
-    private bool _wasMember =
-        setup.Suffix.Configurations.Latest.Epoch > 0 && !setup.Options.Join && !shard.Options.Join;
+    private bool _wasMember = setup.Options.RemovedAt != 0
+        || (setup.Suffix.Configurations.Latest.Epoch > 0 && !setup.Options.Join && !shard.Options.Join);
 
     internal ShardContext Shard => shard;
 
@@ -94,7 +94,17 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     internal ulong CopiedAt { get; set; }
 
     /// <summary>The state may be older than it was before the group opened, so it must not be served.</summary>
-    internal bool IsReplaying => Frontiers.Applied < RestartIndex;
+    internal bool IsReplaying => Frontiers.Applied < ServedFrom;
+
+    /// <summary>The lowest index at which the state may be served.</summary>
+    internal ulong ServedFrom => RestartIndex == 0 && Frontiers.Applied == 0 && MayHaveMissedData ? 1 : RestartIndex;
+
+    /// <summary>Until then, members may yet say that this empty replica has lost its disk. 0 if none would.</summary>
+    internal long EmptyUntilNs { get; set; }
+
+    private bool MayHaveMissedData => EmptyUntilNs != 0
+        && (shard.Now < EmptyUntilNs || shard.WasWiped || Options.Join || shard.Options.Join
+            || Core.Status is { IsRemoved: true } or { Leader: not 0 });
 
     /// <summary>Any thread. The latest configuration in the log as of the last turn. It may not be committed.</summary>
     internal Configuration Configuration

@@ -123,6 +123,9 @@ internal sealed class ShardContext
     /// <summary>The shard runs HotStuff groups, and so no Raft group.</summary>
     internal bool IsByzantine { get; set; }
 
+    /// <summary>A peer knows this replica under an earlier incarnation.</summary>
+    internal bool WasWiped { get; set; }
+
     /// <summary>Writes are refused. HotStuff first gets half a segment's time to agree on a snapshot.</summary>
     internal bool IsLogFull => IsByzantine ? Log.IsNearlySpent : Log.IsFull;
 

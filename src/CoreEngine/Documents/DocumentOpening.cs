@@ -163,6 +163,7 @@ internal sealed class DocumentOpening(
             throw CannotOpen(refusal);
         }
 
+        await control.Verdict.ConfigureAwait(false);
         await control.SaveActorAsync().ConfigureAwait(false);
         return new Document(log, document, control.Group);
     }

@@ -116,9 +116,11 @@ internal sealed class DocumentOpenings
 
     private async Task<ControlGroup> OpenControlAsync()
     {
-        var control = new ControlGroup(await _host
-            .OpenGroupAsync(ControlGroup.Name, new ControlMachine(), ControlGroup.Options, default)
-            .ConfigureAwait(false));
+        GroupOptions options = ControlGroup.Options with { RemovedAt = Retirement.EpochOf(_host.Options) };
+        Group group = await _host.OpenGroupAsync(ControlGroup.Name, new ControlMachine(), options, default)
+            .ConfigureAwait(false);
+        var control = new ControlGroup(group) { Verdict = Retirement.AwaitVerdictAsync(group, _host.Options) };
+        _ = Retirement.RecordAsync(group, _host.Options, options.RemovedAt);
         _host.Loop.Post(() =>
         {
             DocumentTurns turns = _host.Loop.Service<DocumentTurns>();

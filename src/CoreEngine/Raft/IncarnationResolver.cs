@@ -158,6 +158,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
 
         bool isAboutSelf = isRequest && body.Replica == loop.Shard.Replica;
         loop.Peers.KnownBy = isAboutSelf ? header.From : loop.Peers.KnownBy;
+        loop.Shard.WasWiped |= isAboutSelf;
         if (isAboutSelf && header.Group != 0
             && loop.Find(header.Group) is { Configuration.Members: [var sole] } && sole.Replica == loop.Shard.Replica)
         {

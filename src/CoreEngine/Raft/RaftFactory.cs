@@ -77,6 +77,7 @@ internal sealed class RaftFactory : IProtocolFactory
             Proof = CleanStop.ProofOf(recovered, descriptor.Contract),
         };
         var core = new RaftCore(raft, found);
+        core.State.RemovedAt = options.RemovedAt;
         IRaftCore tapped = loop.Shard.Options.Taps?.Core(core) ?? core;
         return new ProtocolInstance(tapped, core.Frontiers, group => new RaftDriver(loop, group, tapped))
         {

@@ -65,7 +65,7 @@ internal sealed class IndexedReads
         for (int i = 0; i < _waiting.Count; i++)
         {
             (IReadRequest request, long deadlineNs) = _waiting[i];
-            ulong wanted = request.Level.Level == ReadLevel.Local ? group.RestartIndex : request.Level.Amount;
+            ulong wanted = request.Level.Level == ReadLevel.Local ? group.ServedFrom : request.Level.Amount;
             if (wanted <= applied)
             {
                 ready.Add(new ReadyRead(request, ResultOf(group, request.Level, applied)));

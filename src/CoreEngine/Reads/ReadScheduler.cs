@@ -359,9 +359,9 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     private void AddIndexed(IReadRequest request, in Read read)
     {
         bool needsNoLeader = read.Level == ReadLevel.Local
-            && (group.RestartIndex <= group.Frontiers.Committed || group.Configuration.Members.Length == 1);
-        long deadlineNs =
-            read.TimeoutNs != 0 || needsNoLeader ? request.DeadlineNs : shard.Now + shard.LeaderlessTimeoutNs;
+            && (group.ServedFrom <= group.Frontiers.Committed || group.Configuration.Members.Length == 1);
+        long deadlineNs = read.TimeoutNs != 0 || needsNoLeader ? request.DeadlineNs
+            : long.Max(shard.Now + shard.LeaderlessTimeoutNs, read.Level == ReadLevel.Local ? group.EmptyUntilNs : 0);
         if (IndexedReads.IsLost(group, read))
         {
             _now.Add((request, new Refusal(RefusalCode.NoHistory, read.Amount)));

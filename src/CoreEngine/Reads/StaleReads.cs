@@ -20,7 +20,7 @@ internal sealed class StaleReads(GroupContext group)
 
     /// <summary>The result of a local read, with the age if it is known.</summary>
     internal ReadResult Local(long nowNs) => group.IsReplaying
-        ? ReadResult.Refused(new Refusal(RefusalCode.NotReached, group.Frontiers.Applied, group.RestartIndex))
+        ? ReadResult.Refused(new Refusal(RefusalCode.NotReached, group.Frontiers.Applied, group.ServedFrom))
         : ReadProofs.Local(
             group,
             Freshness.TryFind(group.Frontiers.Applied, out _, out long currentNs)

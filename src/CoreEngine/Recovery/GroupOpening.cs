@@ -5,6 +5,7 @@ using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Peers;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Storage;
@@ -123,6 +124,9 @@ internal static class GroupOpening
             group.Context.RestartIndex = parts.WasStoppedCleanly
                 ? parts.Frontiers.Committed
                 : ulong.Max(recovered.Suffix.LastIndex, recovered.LostBase);
+            group.Context.EmptyUntilNs = options.Factory.Kind == ProtocolKind.Raft
+                ? loop.Shard.FreshNow() + ShardContext.Nanoseconds(LoneStart.DefaultWait(loop.Shard.Options))
+                : 0;
         }
 
         if (recovered.LostBase > 0)

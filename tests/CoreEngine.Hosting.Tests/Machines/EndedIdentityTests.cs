@@ -1,3 +1,4 @@
+using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Sharding;
@@ -23,11 +24,48 @@ public sealed class EndedIdentityTests
         Assert.Equal((Outcome.Refused, RefusalCode.Removed), (receipt.Outcome, receipt.Refusal.Code));
         Assert.Equal(HealthStatus.Unhealthy, (await cluster.CheckAsync(3, "ready")).Status);
 
+        await Polling.UntilAsync(() => File.Exists(Path.Combine(cluster.DirectoryOf(3), "retired.txt")));
+        await cluster.StopAsync([1, 2, 3], losesDisks: false);
+        await cluster.StartAsync(3);
+        Assert.Equal(RefusalCode.Removed, (await (await OpenAsync(3)).Counter("n").AddAsync(1)).Refusal.Code);
+        await Task.WhenAll(cluster.StartAsync(1), cluster.StartAsync(2));
+
         await cluster.StopAsync([2, 3], losesDisks: true);
         await cluster.StartAsync(2);
         await cluster.UntilAsync(2, "ready", HealthStatus.Unhealthy);
 
         async Task<Document> OpenAsync(int id) => await cluster.Engine(id).Documents.OpenAsync("notes");
+    }
+
+    [Fact]
+    public async Task A_wiped_replica_does_not_serve_its_empty_state()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        await cluster.StopAsync([3], losesDisks: true);
+        await cluster.StartAsync(3);
+        Group wiped = cluster.Tally(3, "a").Group;
+        await Polling.UntilAsync(async () => !(await wiped.ReadAsync(Read.Local)).IsGranted);
+        Assert.Equal(RefusalCode.NotReached, (await wiped.ReadAsync(Read.Local)).Refusal.Code);
+    }
+
+    [Fact]
+    public async Task A_session_that_is_in_a_typed_groups_backup_resumes_after_the_restore()
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        _ = await HostCluster.CommitAsync(cluster.Tally(1, "a"), new Add("n", 1));
+        await using Session session = await cluster.Tally(1, "a").Group.OpenSessionAsync();
+        _ = session.Detach();
+        await using (FileStream file = File.Create(cluster.Settings["RestoreFrom"] = Path.Combine(cluster.Root, "b")))
+        {
+            _ = await cluster.Engine(1).BackupAsync(file);
+        }
+
+        await cluster.StopAsync([1], losesDisks: true);
+        await cluster.StartAllAsync();
+        await using Session resumed = await cluster.Tally(1, "a").Group.ResumeSessionAsync(session.Number, 1);
+        Assert.True(resumed.IsOpen);
     }
 
     [Fact]

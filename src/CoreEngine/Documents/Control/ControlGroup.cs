@@ -22,6 +22,9 @@ internal sealed class ControlGroup(Group group)
     /// <summary>The underlying group, through which membership is changed.</summary>
     internal Group Group => group;
 
+    /// <inheritdoc cref="Retirement.AwaitVerdictAsync"/>
+    internal Task Verdict { get; init; } = Task.CompletedTask;
+
     internal static GroupOptions Options { get; } = GroupOptions.Raft() with
     {
         Group = Id,

@@ -50,7 +50,7 @@ internal sealed class AdminEndpoint(IServiceProvider services)
                 + "random token, or call RequireAuthorization on its result with a policy for operators.");
         }
 
-        if (Settings.AdminTokenFile is null && !endpoint.Metadata.Any(EndpointPolicy.SelectsUsers))
+        if (Settings.AdminTokenFile is null && !endpoint.Metadata.Any(it => EndpointPolicy.SelectsUsers(it, services)))
         {
             _logger.AdminOpenToAll(Settings.Path);
             endpoint.Metadata.Add(new OpenToAll());

@@ -36,11 +36,16 @@ internal sealed record DashboardStatus(
     {
         IServiceProvider services = context.RequestServices;
 
-        // Keys and lock names are users' data. A mere login must not show them.
+        // Keys and lock names are users' data, and exceptions can quote it. A mere login must not show them.
         bool showsNames = context.GetEndpoint()!.Metadata
-            .Any(static item => item is IAllowAnonymous || EndpointPolicy.SelectsUsers(item));
+            .Any(item => item is IAllowAnonymous || EndpointPolicy.SelectsUsers(item, services));
         DashboardStatus status = await ReadAsync(
             engine, showsNames ? services : null, context.Request.Query, history.Points).ConfigureAwait(false);
+        foreach (GroupRow? row in showsNames ? [] : status.Groups.Rows.Append(status.Selected))
+        {
+            row?.Concealment = Hidden;
+        }
+
         ShardedStore[] stores = services.GetService<EngineService>()?.Stores ?? [];
         using var timeout = new CancellationTokenSource(ShardTimeout);
         RecipeRow[] recipes = await Task.WhenAll(

@@ -153,12 +153,14 @@ public sealed class AdminEndpointTests : IDisposable
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_login_alone_admits_nobody(bool isBare)
+    [InlineData("bare")]
+    [InlineData("inline")]
+    [InlineData("named")]
+    public async Task A_login_alone_admits_nobody(string policy)
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("tally").Services
-            .AddAuthorization().AddAuthentication().AddCookie())
+            .AddAuthorization(static all => all.AddPolicy("named", static it => it.RequireAuthenticatedUser()))
+            .AddAuthentication().AddCookie())
         {
             Map = app =>
             {
@@ -168,8 +170,8 @@ public sealed class AdminEndpointTests : IDisposable
                     return next(context);
                 });
                 app.UseRouting().UseAuthorization();
-                _ = isBare
-                    ? app.MapGroup("").RequireAuthorization().MapCoreEngineAdmin()
+                _ = policy == "bare" ? app.MapGroup("").RequireAuthorization().MapCoreEngineAdmin()
+                    : policy == "named" ? app.MapCoreEngineAdmin().RequireAuthorization(policy)
                     : app.MapCoreEngineAdmin().RequireAuthorization(static it => it.RequireAuthenticatedUser());
             },
         };

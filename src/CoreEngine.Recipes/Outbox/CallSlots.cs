@@ -22,6 +22,9 @@ internal sealed class CallSlots(int concurrency, int callsMax, TimeSpan timeout)
     /// </summary>
     private TimeSpan _servedFrom;
 
+    /// <summary>The start of the newest call that has succeeded.</summary>
+    private TimeSpan _answeredFrom = TimeSpan.MinValue;
+
     /// <summary>Until a key has proved healthy, there is nobody to keep room for.</summary>
     internal bool KeepsReserve { get; set; }
 
@@ -37,6 +40,14 @@ internal sealed class CallSlots(int concurrency, int callsMax, TimeSpan timeout)
     /// <summary>Whether the calls that may be queued at the sink, late or not, fill the slots.</summary>
     internal bool IsSinkBusy() => _calls.Count >= Count && _calls[^Count].Started >= _servedFrom;
 
+    /// <summary>Whether the slots are full of calls that no success has overtaken. The whole sink may then be slow, so
+    /// only two calls at a time look for a key that works. Keys that were healthy get two more rounds first.</summary>
+    internal bool IsSinkSilent(bool isHealthy, TimeSpan now)
+    {
+        int limit = int.Max(2, Count + (isHealthy ? 2 * concurrency : 0));
+        return _calls.Count >= limit && _calls[^limit].Started > _answeredFrom && !IsLate(now - _calls[^2].Started);
+    }
+
     internal void Add(TimeSpan started, bool isHealthy) => _calls.Add((started, isHealthy, _successes));
 
     internal void Remove(TimeSpan started, bool isHealthy, bool isSuccess, TimeSpan now)
@@ -47,6 +58,10 @@ internal sealed class CallSlots(int concurrency, int callsMax, TimeSpan timeout)
         if (isSuccess && elapsed > TimeSpan.Zero)
         {
             _shortest = elapsed < _shortest ? elapsed : _shortest;
+
+            // One unusually quick call must not keep the slots at their least for good.
+            _shortest += Count < 2 * concurrency && !IsLate(elapsed) ? (elapsed - _shortest) / 4 : default;
+            _answeredFrom = started > _answeredFrom ? started : _answeredFrom;
             _servedFrom = IsLate(elapsed) && started > _servedFrom ? started : _servedFrom;
             double rate = (++_successes - _calls[index].Successes) / elapsed.TotalSeconds;
             wanted = rate * double.Min(2 * _shortest.TotalSeconds, timeout.TotalSeconds / 2);

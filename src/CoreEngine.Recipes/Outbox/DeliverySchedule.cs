@@ -177,7 +177,8 @@ internal sealed class DeliverySchedule(
     {
         DeliveryQueue<Lane> queue = _queues[(int)standing];
         if (queue.Keys.Count == 0 || queue.Calls >= CallsMaxOf(standing)
-            || (queue.Calls > 0 && now < queue.SlowUntil && _slots.IsSinkBusy()))
+            || (queue.Calls > 0 && now < queue.SlowUntil && _slots.IsSinkBusy())
+            || (queue.Calls > 0 && _slots.IsSinkSilent(standing == Standing.Healthy, now)))
         {
             return false;
         }

@@ -148,15 +148,27 @@ public class ScheduleTests
     [InlineData(64, 0.25, 1)]
     [InlineData(64, 0.25, 20)]
     [InlineData(64, 1, 1)]
-    public void An_endpoint_is_kept_busy_without_timeouts(int workers, double seconds, int effectsPerKey)
+    [InlineData(4, 3, 1)]
+    [InlineData(1, 1, 1)]
+    [InlineData(1, 0.25, 1, 8)]
+    [InlineData(64, 0.25, 1, 0, 100)]
+    public void An_endpoint_is_kept_busy_without_timeouts(
+        int workers, double seconds, int effectsPerKey, double pause = 0, int quickCall = 0)
     {
         const int Duration = 120;
         for (ulong seed = 1; seed <= 3; seed++)
         {
             (var random, double[] free) = (new Prng(seed), new double[workers]);
             var run = new ScheduleRun(seed, callsMax: 256) { Sink = _ => Success };
+            Array.Fill(free, pause);
+            int calls = 0;
             run.Sink = _ =>
             {
+                if (++calls == quickCall)
+                {
+                    return Success;
+                }
+
                 ref double ends = ref free[Array.IndexOf(free, free.Min())];
                 ends = double.Max(ends, run.Now.TotalSeconds) + (seconds * random.Between(80, 121) / 100);
                 return (DeliveryResult.Applied, ends - run.Now.TotalSeconds);

@@ -372,7 +372,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     {
         int length = command.ValueOffset + (int)value.Length;
         byte[] buffer = ArrayPool<byte>.Shared.Rent(length);
-        command.RelativeTo(WallTime).Write(value, buffer);
+        command.RelativeTo(WallTime, long.Max(LogTime, machine.EarliestTime(WallTime))).Write(value, buffer);
         (Group, ReadOnlyMemory<byte>) state = (group, buffer.AsMemory(0, length));
         Task<Receipt> proposal = call.IsBlocking ? BlockingCall.Start(state, Submit) : Submit(state).AsTask();
         ArrayPool<byte>.Shared.Return(buffer);

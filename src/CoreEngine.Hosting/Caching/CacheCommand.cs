@@ -95,9 +95,10 @@ internal readonly record struct CacheCommand(CacheOperation Operation, string Ke
     }
 
     /// <summary>Turns the absolute expiration into a duration, because log time can be far from the clock.</summary>
-    internal CacheCommand RelativeTo(long wallTime) => Absolute == 0 ? this : this with
+    internal CacheCommand RelativeTo(long wallTime, long logTime) => Absolute == 0 ? this : this with
     {
-        Absolute = 0,
+        // It bounds a write that is delayed on its way to the leader.
+        Absolute = logTime + long.Clamp(Absolute - wallTime, 1, DurationMax),
         Relative = long.Clamp(Absolute - wallTime, 1, Relative == 0 ? DurationMax : Relative),
     };
 

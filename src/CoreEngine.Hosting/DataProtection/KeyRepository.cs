@@ -86,7 +86,13 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
 
     /// <summary>Returns the latest elements, or without a quorum this replica's copy, if it has one.</summary>
     /// <remarks>Concurrent callers share a round trip, because the group batches their reads.</remarks>
-    internal ImmutableList<string> CatchUp()
+    internal ImmutableList<string> CatchUp() => TryCatchUp() is not { } cause || HasKeys
+        ? Elements
+        : throw new IOException(
+            $"This replica has no keys yet, and needs a quorum of group '{group.Group.Name}'. {cause}");
+
+    /// <returns>Why no quorum has answered, or null.</returns>
+    internal string? TryCatchUp()
     {
         ulong index = Applied;
         string? cause = OutageCause;
@@ -96,8 +102,7 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
             BeginOutage(index, cause = $"{read.Refusal}");
         }
 
-        return cause is null || HasKeys ? Elements : throw new IOException(
-            $"This replica has no keys yet, and needs a quorum of group '{group.Group.Name}'. {cause}");
+        return cause;
     }
 
     private ReadResult ReadAt(Read level) =>

@@ -19,8 +19,13 @@ internal sealed class LiveKeyRing(
 {
     private const long KeyPauseMs = 60 * 60 * 1000;
     private const long FailurePauseMs = 1000;
+    private const int WaitingKeysMax = 2;
+    private const int UnknownKeysMax = 256;
 
     private readonly Lock _gate = new();
+
+    /// <summary>By unknown key, whether a quorum has answered since a cookie first named it.</summary>
+    private Dictionary<Guid, Lazy<bool>> _lookups = [];
     private volatile Providers? _providers;
 
     public IKeyRing GetCurrentKeyRing() => new Ring(this, Load());
@@ -87,9 +92,31 @@ internal sealed class LiveKeyRing(
     }
 
     /// <summary>This replica may lag behind the one that made the key.</summary>
+    /// <remarks>Anyone can send a cookie with an unknown key, so few such keys wait at a time, and each only once.
+    /// </remarks>
     private IAuthenticatedEncryptor? FindNewKey(Guid keyId, out bool isRevoked)
     {
-        _ = repository.CatchUp();
+        Lazy<bool>? lookup;
+        lock (_gate)
+        {
+            if (!_lookups.TryGetValue(keyId, out lookup)
+                && _lookups.Values.Count(static it => !it.IsValueCreated) < WaitingKeysMax)
+            {
+                _lookups = _lookups.Count < UnknownKeysMax
+                    ? _lookups
+                    : _lookups.Where(static it => !it.Value.IsValueCreated).ToDictionary();
+                _lookups[keyId] = lookup = new(() => repository.TryCatchUp() is null);
+            }
+        }
+
+        if (lookup is { Value: false })
+        {
+            lock (_gate)
+            {
+                _ = _lookups.Remove(keyId);
+            }
+        }
+
         return Load().GetAuthenticatedEncryptorByKeyId(keyId, out isRevoked);
     }
 

@@ -35,6 +35,17 @@ public class CacheTimeTests
     }
 
     [Fact]
+    public void A_write_that_is_delayed_on_its_way_keeps_its_absolute_expiration()
+    {
+        var set = new CacheCommand(CacheOperation.Set, "x") { Absolute = 4000, SizeLimit = Patient.SizeLimit };
+        byte[] bytes = new byte[set.ValueOffset];
+        set.RelativeTo(wallTime: 1000, logTime: 51_000).Write(default, bytes);
+        var machine = new CacheMachine();
+        Assert.True(machine.TryApply(bytes, 53_500));
+        Assert.Equal(54_000, machine.Find(new("x"))?.Deadline);
+    }
+
+    [Fact]
     public async Task A_slow_write_is_not_taken_for_clock_skew()
     {
         await using var engines = await InMemoryCluster.StartAsync(1);

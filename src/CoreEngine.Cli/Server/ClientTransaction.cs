@@ -239,6 +239,7 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
         }
         else
         {
+            connection.Repeat(0);
             output.Error("EXECABORT a transaction is limited to 4 MiB of values; read fewer keys at a time"u8);
         }
 

@@ -60,11 +60,16 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
         OpenBytes);
 
     /// <summary>On a full link the rest stays in the queue, where it can still be refused.</summary>
-    internal bool HasCapacity => OpenBytes < _limitBytes
+    internal bool HasCapacity => OpenBytes < double.Min(_limitBytes, ReserveBytes)
         && (_open.Count < SmallBatchesMax || (_submitted == _open.Count && group.Queue.Bytes >= LargeQueueBytes));
 
     /// <summary>One more batch is allowed for reads and approvals, so that writes cannot starve them.</summary>
     internal bool HasControlCapacity => _open.Count <= SmallBatchesMax || _submitted == _open.Count;
+
+    /// <summary>This replica's share of what a full log can still take, whatever the size of its segments.</summary>
+    private long ReserveBytes => loop.Shard.Log.IsFull
+        ? loop.Shard.Log.SegmentBytes / (3 * int.Max(1, group.Configuration.Members.Length))
+        : long.MaxValue;
 
     private int OpenBytes
     {

@@ -66,19 +66,20 @@ public sealed class ExpiryTests
     {
         using var script = new Script(new WorldOptions { Seed = 1 });
         script.World.Network.Real = new RealLinks(script.World.Network, 3, 1);
+        Array.ForEach([1u, 2u, 3u], id => script.World.Network.Real.SetUplink(id, 100_000_000));
         script.World.StartAll();
-        script.Elect(1);
-        script.UntilEqual();
+        script.UntilLeader();
         Assert.Equal(Outcome.Committed, script.ProposeWithKey(3, 1, 1000).Outcome);
 
-        script[1].WallOffsetNs = FiveYears;
-        Assert.Equal(RefusalCode.RepeatDiffers, script.ProposeWithKey(3, 1, 1000).Refusal.Code);
-        script.Restart(1);
-        script.Elect(1);
-        script.UntilEqual();
-        Assert.Equal(RefusalCode.RepeatDiffers, script.ProposeWithKey(3, 1, 1000).Refusal.Code);
+        uint leader = script[3].Group.Status.Leader;
+        script[leader].WallOffsetNs = FiveYears;
+        for (int attempt = 0; attempt < 2; attempt++)
+        {
+            Assert.Equal(RefusalCode.RepeatDiffers, script.ProposeWithKey(3, 1, 1000).Refusal.Code);
+            script.World.RunFor(2 * Script.Second);
+        }
 
-        script[2].WallOffsetNs = FiveYears;
+        script[(leader % 3) + 1].WallOffsetNs = FiveYears;
         script.World.RunFor(2 * Script.Second);
         Assert.Equal(Outcome.Committed, script.ProposeWithKey(3, 1, 1000).Outcome);
     }

@@ -6,7 +6,6 @@ using CoreEngine.Model;
 using CoreEngine.Simulation.Documents;
 using CoreEngine.Simulation.Faults;
 using CoreEngine.Simulation.Monitoring;
-using CoreEngine.Simulation.Tracing;
 
 namespace CoreEngine.Simulation;
 
@@ -132,7 +131,7 @@ internal sealed class Simulator : IDisposable
         world.Trace.Writer = _options.Writer;
         world.Trace.HashEvery = _options.HashEvery;
         world.Trace.HashWriter = _options.HashWriter;
-        world.Tracer = _options.Protocol is null ? null : new ProtocolTracer(_options.Protocol);
+        world.Tracer = _options.Protocol;
         world.Network.Faults = _swarm.Network;
         Prng clocks = Stream(ChanceOf.Clocks);
         foreach (SimulatedReplica replica in world.Replicas)

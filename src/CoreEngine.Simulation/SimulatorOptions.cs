@@ -3,7 +3,6 @@ using CoreEngine.Model;
 using CoreEngine.Simulation.Faults;
 using CoreEngine.Simulation.Hosting;
 using CoreEngine.Simulation.Monitoring;
-using CoreEngine.Simulation.Tracing;
 
 namespace CoreEngine.Simulation;
 
@@ -34,7 +33,7 @@ internal sealed record SimulatorOptions
     internal Action<long, ulong>? HashWriter { get; init; }
 
     /// <summary>Is given every step of the protocol; null for none. Changes nothing that happens.</summary>
-    internal Action<ProtocolEvent>? Protocol { get; init; }
+    internal IProtocolTracer? Protocol { get; init; }
 
     /// <summary>Kept from seed to seed by the caller; null: this seed's own.</summary>
     internal SimulationMemory? Memory { get; init; }

@@ -10,7 +10,6 @@ using CoreEngine.Simulation.Documents;
 using CoreEngine.Simulation.Faults;
 using CoreEngine.Simulation.Hosting;
 using CoreEngine.Simulation.Monitoring;
-using CoreEngine.Simulation.Tracing;
 
 namespace CoreEngine.Simulation;
 
@@ -200,7 +199,7 @@ internal sealed class World : IDisposable
     internal Trace Trace { get; } = new();
 
     /// <summary>Tells the steps of the protocol; null: nobody asks. Set before the start.</summary>
-    internal ProtocolTracer? Tracer { get; set; }
+    internal IProtocolTracer? Tracer { get; set; }
 
     /// <summary>What watches every step.</summary>
     internal Monitors Monitors { get; private set; }

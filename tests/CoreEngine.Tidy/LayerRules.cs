@@ -8,7 +8,7 @@ using Mono.Cecil;
 namespace CoreEngine.Tidy;
 
 /// <summary>
-/// Nine projects on five levels, arrows only downward; the two lowest know neither device, thread nor clock.
+/// Projects refer only downward; the two lowest know neither device, thread nor clock.
 /// </summary>
 internal static class LayerRules
 {
@@ -21,10 +21,11 @@ internal static class LayerRules
         ["CoreEngine.Crypto"] = ["CoreEngine.Model"],
         ["CoreEngine"] = ["CoreEngine.Protocol", "CoreEngine.IO"],
         ["CoreEngine.Simulation"] = ["CoreEngine"],
+        ["CoreEngine.Simulation.Tools"] = ["CoreEngine.Simulation"],
         ["CoreEngine.Recipes"] = ["CoreEngine"],
         ["CoreEngine.Hosting"] = ["CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
         ["CoreEngine.Yjs"] = ["CoreEngine.Hosting"],
-        ["CoreEngine.Cli"] = ["CoreEngine.Simulation", "CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
+        ["CoreEngine.Cli"] = ["CoreEngine.Simulation.Tools", "CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
     };
 
     private static readonly string[] PureNamespaces = ["System.IO", "System.Net", "System.Threading", "System.Linq"];

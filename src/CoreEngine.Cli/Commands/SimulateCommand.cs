@@ -5,6 +5,7 @@ using System.IO;
 using CoreEngine.Simulation;
 using CoreEngine.Simulation.Faults;
 using CoreEngine.Simulation.Monitoring;
+using CoreEngine.Simulation.Tracing;
 
 namespace CoreEngine.Cli.Commands;
 
@@ -81,7 +82,10 @@ internal static class SimulateCommand
         {
             string? shrunk = parsed.GetValue(arguments.Shrink) ? directory : null;
             return ProtocolTraceFile.Write(parsed.GetValue(arguments.Protocol), emit =>
-                RunOne(one with { Protocol = emit }, parsed.GetValue(arguments.Trace), shrunk));
+                RunOne(
+                    one with { Protocol = emit is null ? null : new ProtocolTracer(emit) },
+                    parsed.GetValue(arguments.Trace),
+                    shrunk));
         }
 
         Syntax.Check(

@@ -44,7 +44,7 @@ public static class SpecMonitorTests
             {
                 Seed = seed,
                 FaultsNs = 10 * SimulatorOptions.Second,
-                Protocol = traced => monitor.Read(traced),
+                Protocol = new ProtocolTracer(traced => monitor.Read(traced)),
             });
             Assert.Null(result.Failure);
             Assert.True(monitor.Violation is null, $"seed {seed}: {monitor.Violation}");
@@ -159,6 +159,6 @@ public static class SpecMonitorTests
         {
             Seed = seed,
             FaultsNs = seconds * SimulatorOptions.Second,
-            Protocol = protocol,
+            Protocol = protocol is null ? null : new ProtocolTracer(protocol),
         });
 }

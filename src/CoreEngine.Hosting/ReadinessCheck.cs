@@ -63,7 +63,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         IEnumerable<string> problems = group.Problems
             .Concat(services?.GetKeyedService<OutboxDispatcher>(group.Name)?.Problems ?? [])
             .Concat(services?.GetKeyedService<LockProvider>(group.Name)?.Problems ?? []);
-        return group.Runtime.Feed?.Measure().Consumers >= GroupFeed.ConsumersMax
+        return GroupFeed.Of(group.Runtime)?.Measure().Consumers >= GroupFeed.ConsumersMax
             ? problems.Append("the change feed refuses further consumers. Dispose some, or use other replicas")
             : problems;
     }

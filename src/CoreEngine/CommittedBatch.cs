@@ -147,7 +147,7 @@ internal sealed class BatchProgress
     internal ulong Index { get; set; }
 
     /// <summary>Set if the batch is one entry that raises the application version.</summary>
-    internal Typed.VersionRise? Rise { get; set; }
+    internal VersionRise? Rise { get; set; }
 
     internal DecompressedCommands Restored
     {

@@ -6,6 +6,7 @@ using CoreEngine.HotStuff;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using CoreEngine.Protocol;
+using CoreEngine.Protocol.Sessions;
 using CoreEngine.Raft;
 using CoreEngine.Recovery;
 using Microsoft.Extensions.Logging;
@@ -298,7 +299,7 @@ public sealed record GroupOptions
     public bool NotifyFollowersEagerly { get; init; }
 
     internal int? KeyScale =>
-        MaxIdempotencyKeys == 0 ? null : Protocol.Sessions.KeyCapacity.ScaleFor(MaxIdempotencyKeys);
+        MaxIdempotencyKeys == 0 ? null : KeyCapacity.ScaleFor(MaxIdempotencyKeys);
 
     /// <summary>Enables <see cref="Read.Lease"/>. The value is permanent and must be equal on all replicas. The
     /// default, null, disables leases.</summary>

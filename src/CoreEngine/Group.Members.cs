@@ -135,7 +135,7 @@ public sealed partial class Group
             IsLeave = change.Leave,
             MayLag = change.AllowLagging,
         };
-        return new RemovalGuard(_runtime.Context, _runtime.Releases).RunAsync(
+        return new RemovalGuard(_runtime.Context, GroupReleases.Of(_runtime)).RunAsync(
             change,
             () => RequestAsync(done => _runtime.Driver.ChangeMembers(wanted, done), cancellationToken),
             cancellationToken);

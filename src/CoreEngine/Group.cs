@@ -3,9 +3,11 @@ using System.Collections.Generic;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Checkpoints;
 using CoreEngine.Context;
 using CoreEngine.Diagnostics;
 using CoreEngine.Feed;
+using CoreEngine.Idempotency;
 using CoreEngine.IO.Ring;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -421,7 +423,7 @@ public sealed partial class Group
     /// if the replica could not catch up, and when the group stops or this replica is removed.</exception>
     public IAsyncEnumerable<FeedItem> ReadFeedAsync(
         FeedPosition after = default, bool follow = true, CancellationToken cancellationToken = default) =>
-        new FeedEnumerable(this, _runtime.OpenFeed(), after, follow, cancellationToken);
+        new FeedEnumerable(this, GroupFeed.Open(_runtime), after, follow, cancellationToken);
 
     /// <summary>Returns whether this replica's log still has all entries after an index.</summary>
     /// <param name="index">The last index that the caller has.</param>
@@ -466,6 +468,6 @@ public sealed partial class Group
         }
 
         token.ThrowIfCancellationRequested();
-        return new(_runtime.Inbox.GetProofAsync(coordinate, coversOutcome, isPrivate).WaitAsync(token));
+        return new(GroupCheckpoints.ProveAsync(_runtime, coordinate, coversOutcome, isPrivate).WaitAsync(token));
     }
 }

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Apply;
-using CoreEngine.Typed;
 
 namespace CoreEngine;
 

@@ -3,6 +3,7 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.IO.Log;
 using CoreEngine.Model;
+using CoreEngine.Releases;
 using Xunit;
 
 namespace CoreEngine.Tests;
@@ -24,7 +25,7 @@ public sealed class SnapshotFeatureTests
         await using var cluster = new DiskCluster(3);
         cluster.Options = options => level is { } held ? options with { FeatureLevel = held } : options;
         await Task.WhenAll(cluster.Replicas.Select(replica => StartAsync(cluster, replica)));
-        await UntilAsync(() => !isMarked || !cluster.Group(1).Runtime.Releases!.Capture().IsEmpty);
+        await UntilAsync(() => !isMarked || !GroupReleases.Of(cluster.Group(1).Runtime)!.Capture().IsEmpty);
         await AddAsync(cluster, 3);
         await cluster.StopAsync(3);
         Assert.False(IsMarked(cluster, 3));

@@ -19,7 +19,7 @@ internal static class ClockRules
     private static readonly string[] WallPlaces =
     [
         "src/CoreEngine/Shards/EngineShard.cs", "src/CoreEngine/Diagnostics/EngineMeter.cs",
-        "src/CoreEngine/Typed/CommandContext.cs", "src/CoreEngine/Telemetry/SamplePublisher.cs",
+        "src/CoreEngine/CommandContext.cs", "src/CoreEngine/Telemetry/SamplePublisher.cs",
         "src/CoreEngine/BackupSummary.cs", "src/CoreEngine/Backup/BackupReader.cs",
         "src/CoreEngine/Backup/EngineBackup.cs", "src/CoreEngine/FeedItem.cs",
     ];

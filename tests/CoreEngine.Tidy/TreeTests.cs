@@ -34,6 +34,15 @@ public class TreeTests
     public void Folders_form_no_cycles() => Keeps(FolderRules.Cycles(Repository.CSharp));
 
     [Fact]
+    public void The_engines_folders_use_only_earlier_ones() => Keeps(FolderOrder.Check(FolderOrder.Listed));
+
+    /// <summary>The submitter names no type of the loop, but calls it through the group.</summary>
+    [Fact]
+    public void A_use_through_a_member_counts_for_the_order() => Assert.Contains(
+        FolderOrder.Check([.. FolderOrder.Listed.Except(["Loop"]), "Loop"]),
+        finding => finding.Path == "src/CoreEngine/Typed/TypedSubmitter.cs");
+
+    [Fact]
     public void Only_the_Raft_folder_of_the_engine_names_the_Raft_core() => Keeps(FolderRules.RaftIsolation);
 
     [Fact]

@@ -3,6 +3,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Reconfiguration;
+using CoreEngine.Releases;
 
 namespace CoreEngine.Hosting.Admin;
 
@@ -18,7 +19,7 @@ internal static class GroupRebuild
         [
             .. group.Members.Members.Where(static it => it.Kind != MemberKind.Witness).Select(static it => it.Replica),
         ];
-        return group.Runtime.Releases is not { CanRebuild: true }
+        return GroupReleases.Of(group.Runtime) is not { CanRebuild: true }
             ? "only a typed state machine can be rebuilt, and not while EngineOptions.FeatureLevel is set"
             : holders.Length < 2 || !holders.Contains(engine.Replica)
             ? "this replica and at least one other must be members that hold the state; otherwise restore a backup"
@@ -31,7 +32,7 @@ internal static class GroupRebuild
     {
         if (group.Fault is null)
         {
-            return await group.Runtime.Inbox.RebuildAsync().ConfigureAwait(false);
+            return await GroupReleases.Of(group.Runtime)!.RebuildAsync().ConfigureAwait(false);
         }
 
         await engine.CloseGroupAsync(group.Number).ConfigureAwait(false);

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Feed;
 using CoreEngine.Recipes.Locks;
 using CoreEngine.Recipes.Outbox;
 using Microsoft.Extensions.DependencyInjection;
@@ -27,7 +28,7 @@ internal sealed record RecipeRow(
         LockRow[]? locks = services.GetKeyedService<LockProvider>(group.Name) is { } provider
             ? await ReadAsync(provider, timeout).ConfigureAwait(false)
             : [];
-        (int consumers, long lag) = group.Runtime.Feed?.Measure() ?? default;
+        (int consumers, long lag) = GroupFeed.Of(group.Runtime)?.Measure() ?? default;
         return new(group.Name, status, status?.OldestEffectAge.TotalSeconds, keys, locks, consumers, lag);
     }
 

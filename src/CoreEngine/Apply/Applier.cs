@@ -8,7 +8,6 @@ using CoreEngine.Proposals;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Reads;
 using CoreEngine.Storage;
-using CoreEngine.Typed;
 
 namespace CoreEngine.Apply;
 
@@ -444,7 +443,7 @@ internal sealed class Applier(
         _progress.Restored = _memory!.Restored;
         if (_progress.Rise is { } rise)
         {
-            ((IReleasedMachine)group.Machine).Raise(rise);
+            ((ITypedMachine)group.Machine).Raise(rise);
         }
 
         Sessions.Apply(group.Machine, records, _progress, _memory!.Replies, _repliesWanted, _plain);

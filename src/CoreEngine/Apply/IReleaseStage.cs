@@ -1,5 +1,4 @@
 using System;
-using CoreEngine.Typed;
 
 namespace CoreEngine.Apply;
 

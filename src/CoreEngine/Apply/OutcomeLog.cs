@@ -6,7 +6,6 @@ using CoreEngine.Model;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;
-using CoreEngine.Typed;
 
 namespace CoreEngine.Apply;
 
@@ -20,7 +19,7 @@ internal sealed class OutcomeLog(GroupContext group, SessionStage sessions)
     /// <summary>The pages are released when nothing has been added to them for this long.</summary>
     internal const long IdleNsMax = 300_000_000_000;
 
-    private readonly bool _isTyped = group.Machine is IReleasedMachine;
+    private readonly bool _isTyped = group.Machine is ITypedMachine;
     private Page _older = new();
     private Page _newer = new();
 

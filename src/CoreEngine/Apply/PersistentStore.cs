@@ -8,7 +8,6 @@ using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Reads;
-using CoreEngine.Typed;
 
 namespace CoreEngine.Apply;
 

@@ -1,11 +1,12 @@
 using System;
+using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
-using CoreEngine.Proposals;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Snapshots;
@@ -13,7 +14,7 @@ using CoreEngine.Snapshots;
 namespace CoreEngine.Checkpoints;
 
 /// <summary>Assembles and steps the checkpoints, proofs and certified snapshots of a group that has keys.</summary>
-internal sealed class GroupCheckpoints
+internal sealed class GroupCheckpoints : IGroupStage
 {
     private readonly GroupContext _group;
     private readonly CheckpointLedger _ledger;
@@ -29,9 +30,11 @@ internal sealed class GroupCheckpoints
     /// <summary>No entry has been applied beyond those found at opening.</summary>
     private bool _isStarting = true;
 
-    internal GroupCheckpoints(
-        GroupContext group, ProposalQueue queue, Applier applier, GroupSnapshots snapshots, IByzantineDriver? byzantine)
+    internal GroupCheckpoints(GroupRuntime runtime)
     {
+        (GroupContext group, Applier applier, GroupSnapshots snapshots) =
+            (runtime.Context, runtime.Applier, runtime.Snapshots);
+        var byzantine = runtime.Driver as IByzantineDriver;
         _group = group;
         _snapshots = snapshots;
         _lastAtOpen = group.Suffix.LastIndex;
@@ -40,7 +43,7 @@ internal sealed class GroupCheckpoints
         {
             RingAt = byzantine is null ? null : byzantine.RingAt,
         };
-        _outbox = new CheckpointOutbox(group, queue, byzantine);
+        _outbox = new CheckpointOutbox(group, runtime.Proposals.Queue, byzantine);
         SnapshotAgreement? agreement = byzantine is null
             ? null
             : new SnapshotAgreement(group.Shard, group, _ledger, byzantine.IsSnapshotAwaited);
@@ -53,7 +56,7 @@ internal sealed class GroupCheckpoints
         Handover = new SignerHandover(group, _ledger, _outbox, byzantine);
         if (byzantine is not null)
         {
-            _fetcher = new SnapshotFetcher(group, snapshots, _ledger, _outbox, byzantine);
+            snapshots.Transfer = _fetcher = new SnapshotFetcher(group, snapshots, _ledger, _outbox, byzantine);
         }
     }
 
@@ -61,14 +64,11 @@ internal sealed class GroupCheckpoints
 
     internal OutcomeRequests Outcomes { get; }
 
-    internal bool IsBusy => Proofs.IsBusy || Outcomes.IsBusy;
+    public bool IsBusy => Proofs.IsBusy || Outcomes.IsBusy;
 
     internal SignerHandover Handover { get; }
 
-    /// <summary>Null for Raft, whose leader sends snapshots.</summary>
-    internal ISnapshotTransfer? SnapshotTransfer => _fetcher;
-
-    internal long Deadline => _outbox.Deadline;
+    public long Deadline => _outbox.Deadline;
 
     /// <summary>Replayed rounds have ended, and only a member with data and a leader can append entries.</summary>
     private bool MayPropose => !_group.IsClosing
@@ -76,10 +76,44 @@ internal sealed class GroupCheckpoints
         && _group.Configuration.Find(_group.Shard.Replica) is { Kind: not MemberKind.Witness }
         && (_ledger.IsByzantine || _group.Core.Status.Leader != 0);
 
-    internal static bool Handles(in FrameHeader header) =>
-        (MessageType)header.Type is >= MessageType.SnapshotQuery and <= MessageType.OutcomeAnswer;
+    /// <summary>Any thread. Null unless the group has keys.</summary>
+    internal static GroupCheckpoints? Of(GroupRuntime runtime) => runtime.Stages.Find<GroupCheckpoints>();
 
-    internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
+    /// <summary>Any thread.</summary>
+    internal static Task<ProofResult> ProveAsync(
+        GroupRuntime runtime, LineCoordinate coordinate, bool coversOutcome, bool isPrivate)
+    {
+        if (runtime.Inbox.IsWitness(out Refusal refusal) || Of(runtime) is not { } signed)
+        {
+            return Task.FromResult(new ProofResult(null, refusal != default ? refusal : new(RefusalCode.NoKeys)));
+        }
+
+        var done = new TaskCompletionSource<ProofResult>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Action start = coversOutcome
+            ? () => signed.Outcomes.Add(coordinate, done, isPrivate)
+            : () => signed.Proofs.Add(coordinate, done, requiresExecution: true);
+        runtime.Inbox.Post(start, reason => done.SetResult(new ProofResult(null, reason)));
+        return done.Task;
+    }
+
+    public bool TryDeferChange(Action start, Action<Refusal> refuse)
+    {
+        Handover.Defer(start, refuse);
+        return true;
+    }
+
+    public bool TryReceive(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        if ((MessageType)header.Type is < MessageType.SnapshotQuery or > MessageType.OutcomeAnswer)
+        {
+            return false;
+        }
+
+        _group.Shard.Counters.Count(Receive(header, body));
+        return true;
+    }
+
+    private ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         try
         {
@@ -102,8 +136,7 @@ internal sealed class GroupCheckpoints
         }
     }
 
-    /// <summary>Runs after apply and snapshots in each of the group's turns.</summary>
-    internal void Step()
+    public void EndTurn()
     {
         _outbox.BeginTurn();
         if (_group.Fault is not null)
@@ -124,7 +157,7 @@ internal sealed class GroupCheckpoints
         }
     }
 
-    internal void Stop(Refusal refusal)
+    public void Stop(Refusal refusal)
     {
         Proofs.Stop(refusal);
         Outcomes.Stop(refusal);

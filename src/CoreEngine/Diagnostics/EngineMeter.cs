@@ -6,6 +6,7 @@ using System.Globalization;
 using System.Linq;
 using System.Threading;
 using CoreEngine.Context;
+using CoreEngine.Feed;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.Loop;
@@ -205,9 +206,9 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
             "Such indexes at which no majority held one state: nobody stopped.",
             () => counters.DigestTies);
         Gauge("coreengine.feed.consumers", "{consumer}", "Consumers of the change feeds.",
-            () => _groups.Sum(static group => group.Feed?.Measure().Consumers ?? 0));
+            () => _groups.Sum(static group => GroupFeed.Of(group)?.Measure().Consumers ?? 0));
         Gauge("coreengine.feed.lag", "{entry}", "Applied entries that the slowest feed consumer has not read.",
-            () => MaxOf(static group => group.Feed?.Measure().Lag ?? 0));
+            () => MaxOf(static group => GroupFeed.Of(group)?.Measure().Lag ?? 0));
         Gauge("coreengine.retries", "{proposal}", "Proposals of sessions that are tried again.",
             () => _loop.Proposals.Retrying.Count);
         Gauge("coreengine.undecided", "{proposal}", "Proposals that await an outcome.",

@@ -5,6 +5,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Context;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Threading;
@@ -18,6 +19,7 @@ namespace CoreEngine.Feed;
 /// or the disk. The shard keeps nothing for a consumer but its pending request.
 /// </remarks>
 internal sealed class GroupFeed(GroupContext group, Applier applier, ShardRequests requests, FeedBudget budget)
+    : IGroupStage
 {
     internal const int ConsumersMax = 4096;
 
@@ -51,18 +53,25 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
     internal IWorkers Workers => group.Shard.Workers;
 
     /// <summary>A disk read is in flight or waits to start, so the group takes part in every turn.</summary>
-    internal bool IsBusy => _load is not null || Snapshots.IsBusy;
+    public bool IsBusy => _load is not null || Snapshots.IsBusy;
 
     /// <summary>Monotonic nanoseconds.</summary>
-    internal long Deadline => long.Min(HasUnannounced ? _wakeAt : long.MaxValue, long.Min(_idleAt, Snapshots.Deadline));
+    public long Deadline => long.Min(HasUnannounced ? _wakeAt : long.MaxValue, long.Min(_idleAt, Snapshots.Deadline));
 
     /// <summary>Shard's thread.</summary>
     internal FeedOrigin CurrentOrigin => Origin with { ConfigEpoch = group.CommitProof.ConfigEpoch };
 
     /// <summary>The applied records that the log's cache must keep because they wait to fill a batch.</summary>
-    internal int UncopiedBytesMax => _isCopying ? FeedBatch.BytesMax : 0;
+    public int KeptBytes => _isCopying ? FeedBatch.BytesMax : 0;
 
     private bool HasUnannounced => _isCopying && group.Frontiers.Applied > _announced;
+
+    /// <summary>Any thread. Null until the group has had a consumer.</summary>
+    internal static GroupFeed? Of(GroupRuntime runtime) => runtime.Stages.Find<GroupFeed>();
+
+    /// <summary>Any thread.</summary>
+    internal static GroupFeed Open(GroupRuntime runtime) => runtime.Stages.GetOrAdd(() =>
+        new GroupFeed(runtime.Context, runtime.Applier, runtime.Loop.Requests, runtime.Loop.Service<FeedBudget>()));
 
     /// <summary>Any thread: the consumers, and the applied entries that the slowest has yet to read.</summary>
     internal (int Consumers, long Lag) Measure()
@@ -194,7 +203,7 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
     }
 
     /// <summary>Runs after the applier and before snapshots can trim. Returns true if any work was done.</summary>
-    internal bool Step()
+    public bool AfterApply()
     {
         long now = group.Shard.Now;
         bool isWakeDue = Copy(now);
@@ -246,7 +255,7 @@ internal sealed class GroupFeed(GroupContext group, Applier applier, ShardReques
     }
 
     /// <summary>The group has stopped.</summary>
-    internal void Stop(Refusal refusal)
+    public void Stop(Refusal refusal)
     {
         _load?.Close();
         _load = null;

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.Checkpoints;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
@@ -55,7 +56,7 @@ internal sealed class ChangeReadiness
     /// <summary>Half of a call's time is left for the other approvals.</summary>
     private bool MayWait => _loop.Shard.Now - _startedNs < _loop.Shard.ProposalTimeoutNs / 2;
 
-    private KeyRing Signers => _group.Checkpoints!.Handover.Current;
+    private KeyRing Signers => GroupCheckpoints.Of(_group)!.Handover.Current;
 
     /// <summary>The members of the list that could endorse it, with the keys that they need for that.</summary>
     private IEnumerable<MemberKey> Endorsers => Signers.Members.Where(key => Wanted.Ring.IndexOf(key.Replica) >= 0);

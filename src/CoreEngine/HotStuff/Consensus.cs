@@ -9,6 +9,7 @@ using CoreEngine.Model.Signing;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
+using CoreEngine.Releases;
 
 namespace CoreEngine.HotStuff;
 
@@ -77,7 +78,7 @@ internal sealed class Consensus : IHotStuffHost
     public ulong SaveSafety(ReadOnlySpan<byte> record) => _votes.SaveSafety(_writes, Ring.Epoch, record);
 
     public bool IsValidBatch(ReadOnlySpan<byte> body) =>
-        CommandBatch.IsValid(body, _group.Options.Byzantine!.ValidateCommand, _group.Releases);
+        CommandBatch.IsValid(body, _group.Options.Byzantine!.ValidateCommand, GroupReleases.Of(_group));
 
     public bool IsOverdue(ReadOnlySpan<byte> body) => IsTimely is not null && !CommandBatch.IsValid(body, IsTimely);
 

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Checkpoints;
 using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -29,7 +30,7 @@ internal static class MembershipCalls
         Roster basis = driver.Ledger.State.Roster;
         var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, null, mayWithdraw);
         WarnOfPriorities(group, members);
-        return new RemovalGuard(group.Context, group.Releases).RunAsync(
+        return new RemovalGuard(group.Context, GroupReleases.Of(group)).RunAsync(
             [.. members.Select(static member => member.Replica)],
             () => PostAsync(group, done => driver.Reconfigurations.Start(request, done), token),
             token);
@@ -62,7 +63,7 @@ internal static class MembershipCalls
         Member[] members = [.. basis.ToMembers().ExceptBy(replaced, static member => member.Replica), .. change.Set];
         var request = new ApprovalRequest(Roster.Of(basis.Ring.Scheme, members), basis, change, MayWithdraw: true);
         WarnOfPriorities(group, members);
-        return new RemovalGuard(group.Context, group.Releases).RunAsync(
+        return new RemovalGuard(group.Context, GroupReleases.Of(group)).RunAsync(
             change, () => PostAsync(group, done => driver.Reconfigurations.Start(request, done), token), token);
     }
 
@@ -75,7 +76,7 @@ internal static class MembershipCalls
 
         return PostAsync(group, Vote, token);
 
-        void Vote(TaskCompletionSource<MembershipOutcome> done) => group.Checkpoints!.Handover.Restart(
+        void Vote(TaskCompletionSource<MembershipOutcome> done) => GroupCheckpoints.Of(group)!.Handover.Restart(
             () => done.SetResult(new(Outcome.Committed, driver.Ledger.State.EpochIndex, default)),
             _ => done.SetResult(new(Outcome.Unknown, 0, default)));
     }

@@ -1,4 +1,5 @@
 using System.Threading.Tasks;
+using CoreEngine.Checkpoints;
 using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -28,7 +29,7 @@ internal sealed class Reconfigurations(EngineLoop loop, GroupRuntime group, HotS
 
     private LedgerState State => driver.Ledger.State;
 
-    private KeyRing Signers => group.Checkpoints!.Handover.Current;
+    private KeyRing Signers => GroupCheckpoints.Of(group)!.Handover.Current;
 
     /// <summary>A member has one approval at a time, so a call ends the previous one.</summary>
     internal void Start(ApprovalRequest request, TaskCompletionSource<MembershipOutcome> caller)
@@ -37,7 +38,7 @@ internal sealed class Reconfigurations(EngineLoop loop, GroupRuntime group, HotS
         if (!request.MayWithdraw && wanted.IsSameAs(State.Roster) && State.Ring.IndexOf(Shard.Replica) >= 0)
         {
             var inEffect = new MembershipOutcome(Outcome.Committed, State.EpochIndex, default);
-            group.Checkpoints!.Handover.Defer(
+            GroupCheckpoints.Of(group)!.Handover.Defer(
                 () => Answer(caller, inEffect), _ => Answer(caller, new(Outcome.Unknown, 0, default)));
             return;
         }

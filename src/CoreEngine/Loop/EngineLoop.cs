@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.Threading;
 using CoreEngine.Apply;
 using CoreEngine.Context;
-using CoreEngine.Feed;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Peers;
@@ -114,9 +113,6 @@ internal sealed class EngineLoop
 
     /// <summary>Buffers for applied batches and their replies, lent to one group at a time.</summary>
     internal ApplyMemoryPool ApplyMemory { get; } = new();
-
-    /// <summary>Limits the disk reads that the change feeds of all groups may have in flight.</summary>
-    internal FeedBudget FeedBudget { get; } = new();
 
     /// <summary>Any thread. Why the shard stopped; null while it runs.</summary>
     internal EngineFault? Fault => Volatile.Read(ref _fault);
@@ -259,9 +255,11 @@ internal sealed class EngineLoop
         Ingress.RefuseAll(group, new Refusal(code));
         group.Reads.DrainRefused(new Refusal(code), Shard.Completions);
         group.Driver.Stop(new Refusal(code));
-        group.Checkpoints?.Stop(new Refusal(code));
-        group.Feed?.Stop(new Refusal(code));
-        group.Releases?.Stop(new Refusal(code));
+        foreach (IGroupStage stage in group.Stages.All)
+        {
+            stage.Stop(new Refusal(code));
+        }
+
         Shard.Completions.Flush(Shard.Now);
     }
 

@@ -39,7 +39,13 @@ internal static class GroupCredits
         int led = schedule.LedAwake - (group.Schedule.IsLedAwake ? 1 : 0);
         group.Core.ReportCredit(led == 0 ? int.MaxValue : LinkShare(led + 1));
         group.Suffix.Limit(SuffixBytes / int.Max(1, schedule.Awake));
-        group.Suffix.Keep((KeptBytes / int.Max(1, schedule.Awake)) + (group.Feed?.UncopiedBytesMax ?? 0));
+        long keptBytes = KeptBytes / int.Max(1, schedule.Awake);
+        foreach (IGroupStage stage in group.Stages.All)
+        {
+            keptBytes += stage.KeptBytes;
+        }
+
+        group.Suffix.Keep(keptBytes);
     }
 
     private static int LinkShare(int groups) =>

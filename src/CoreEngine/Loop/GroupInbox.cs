@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
@@ -8,7 +9,6 @@ using CoreEngine.Proposals;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Reads;
 using CoreEngine.Telemetry;
-using CoreEngine.Typed;
 
 namespace CoreEngine.Loop;
 
@@ -21,7 +21,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     private readonly Refusal _subQuorumRefusal = group.Driver.SubQuorumRefusal;
     private readonly int _commandBytesMax = group.Driver.CommandBytesMax;
     private readonly CallMonitor? _monitor = group.Context.Monitor;
-    private readonly CommandGate? _gate = group.Releases is { MayPause: true } releases ? releases.Gate : null;
+    private readonly IGroupStage? _screen = group.Stages.All.SingleOrDefault(static stage => stage.Screens);
     private bool _skipsBatchDelay;
 
     internal CommandCompressor Compressor { get; } = new(group.Options is { CompressCommands: true, Byzantine: null });
@@ -47,7 +47,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     {
         isQueued = false;
         if (_context.IsStopped(out Refusal refusal) || IsTooLarge(command.Length, out refusal)
-            || (_gate is not null && !TryScreen(ref command, terms.Identity, out refusal)))
+            || (_screen is not null && !TryScreen(ref command, terms.Identity, out refusal)))
         {
             return Refused(refusal);
         }
@@ -117,7 +117,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         ticket = default;
         if (_context.IsStopped(out refusal) || IsTooLarge(command.Length, out refusal)
             || IsUnsupported(level, out refusal)
-            || (_gate is not null && !TryScreen(ref command, default, out refusal)))
+            || (_screen is not null && !TryScreen(ref command, default, out refusal)))
         {
             return RefuseTicket(refusal);
         }
@@ -171,36 +171,19 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         Action<TaskCompletionSource<MembershipOutcome>> start,
         TaskCompletionSource<MembershipOutcome> done)
     {
-        Post(group.Checkpoints is { } signed ? () => signed.Handover.Defer(Start, Refuse) : Start, Refuse);
+        Post(StartOrDefer, Refuse);
+
+        void StartOrDefer()
+        {
+            if (!group.Stages.All.Any(stage => stage.TryDeferChange(Start, Refuse)))
+            {
+                Start();
+            }
+        }
 
         void Start() => start(done);
 
         void Refuse(Refusal refusal) => done.SetResult(new MembershipOutcome(Outcome.Refused, 0, refusal));
-    }
-
-    internal Task<ProofResult> GetProofAsync(LineCoordinate coordinate, bool coversOutcome, bool isPrivate)
-    {
-        if (IsWitness(out Refusal refusal) || group.Checkpoints is not { } signed)
-        {
-            return Task.FromResult(new ProofResult(null, refusal != default ? refusal : new(RefusalCode.NoKeys)));
-        }
-
-        var done = new TaskCompletionSource<ProofResult>(TaskCreationOptions.RunContinuationsAsynchronously);
-        Action start = coversOutcome
-            ? () => signed.Outcomes.Add(coordinate, done, isPrivate)
-            : () => signed.Proofs.Add(coordinate, done, requiresExecution: true);
-        Post(start, reason => done.SetResult(new ProofResult(null, reason)));
-        return done.Task;
-    }
-
-    /// <inheritdoc cref="Releases.GroupReleases.Rebuild"/>
-    internal Task<ulong> RebuildAsync()
-    {
-        var done = new TaskCompletionSource<ulong>(TaskCreationOptions.RunContinuationsAsynchronously);
-        Post(
-            () => done.SetResult(group.Releases!.Rebuild(_context.Frontiers.Committed)),
-            reason => done.SetException(new InvalidOperationException($"The rebuild did not start: {reason}")));
-        return done.Task;
     }
 
     /// <summary>Called just before the queue is drained.</summary>
@@ -250,25 +233,14 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         return length > limit;
     }
 
-    /// <summary>A typed group's replicas pause at a command that they cannot read, so none may reach its log.</summary>
     private bool TryScreen(
         scoped ref ReadOnlySpan<byte> command, scoped in EntryIdentity identity, out Refusal refusal)
     {
-        refusal = _context.Pause?.Refusal ?? default;
-        if (refusal.Code == RefusalCode.None && identity.Kind != EntryFlags.SessionControl)
-        {
-            ReadOnlySpan<byte> original = command;
-            command = _gate!.Screen(original, out refusal);
-            if (command != original && identity.Kind != EntryFlags.None)
-            {
-                group.Sessions.Rewritten!.Add(identity, original, command);
-            }
-        }
-
+        command = _screen!.Screen(command, identity, out refusal);
         return refusal.Code == RefusalCode.None && !IsTooLarge(command.Length, out refusal);
     }
 
-    private bool IsWitness(out Refusal refusal)
+    internal bool IsWitness(out Refusal refusal)
     {
         bool isWitness = _context.Configuration.Find(loop.Shard.Replica)?.Kind == MemberKind.Witness;
         refusal = new Refusal(isWitness ? RefusalCode.WitnessServesNothing : RefusalCode.None);

@@ -1,12 +1,11 @@
 using System;
 using System.Collections.Generic;
+using System.Collections.Immutable;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
-using CoreEngine.Checkpoints;
 using CoreEngine.Context;
-using CoreEngine.Feed;
 using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
@@ -15,10 +14,8 @@ using CoreEngine.Protocol;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Reads;
-using CoreEngine.Releases;
 using CoreEngine.Snapshots;
 using CoreEngine.Storage;
-using CoreEngine.Typed;
 
 namespace CoreEngine.Loop;
 
@@ -31,10 +28,8 @@ internal sealed class GroupRuntime : IGroupControl
 {
     private readonly EngineLoop _loop;
 
-    /// <summary>Null until first use, then never replaced. Any thread may create it, as with the feed.</summary>
+    /// <summary>Null until first use, then never replaced. Any thread may create it.</summary>
     private GroupEvents? _events;
-
-    private GroupFeed? _feed;
 
     /// <summary>The core's status at the last <see cref="Publish"/>, for detecting changes.</summary>
     private CoreStatus _lastStatus;
@@ -45,7 +40,13 @@ internal sealed class GroupRuntime : IGroupControl
     /// <summary>The group's scheduling state. Other threads touch only its link in the list of arrivals.</summary>
     internal ScheduleEntry Schedule;
 
-    internal GroupRuntime(EngineLoop loop, GroupSetup setup, Func<GroupRuntime, IGroupDriver> createDriver)
+    internal GroupStages Stages;
+
+    internal GroupRuntime(
+        EngineLoop loop,
+        GroupSetup setup,
+        Func<GroupRuntime, IGroupDriver> createDriver,
+        Func<GroupRuntime, ImmutableArray<IGroupStage>> createStages)
     {
         _loop = loop;
         ShardContext shard = loop.Shard;
@@ -55,16 +56,12 @@ internal sealed class GroupRuntime : IGroupControl
         Reads = new ReadScheduler(shard, Context);
         Applier = new Applier(shard, Context, Proposals, Reads, Log.ApplyWindow, loop.ApplyMemory);
         Snapshots = new GroupSnapshots(shard, Context, Applier);
-        KeyTable = new KeyTableWatch(shard, Context, Applier);
         Driver = createDriver(this);
-        Releases = Machine is IReleasedMachine typed ? new(Context, typed, Applier, Snapshots, Driver) : null;
-        Inbox = new GroupInbox(loop, this);
         Applier.Snapshots = Snapshots;
         Applier.Observer = Driver;
-        Checkpoints = Options.Keys is null
-            ? null
-            : new GroupCheckpoints(Context, Queue, Applier, Snapshots, Driver as IByzantineDriver);
-        Snapshots.Transfer = Checkpoints?.SnapshotTransfer ?? Driver.SnapshotTransfer!;
+        Snapshots.Transfer = Driver.SnapshotTransfer!;
+        Stages = new GroupStages(createStages(this));
+        Inbox = new GroupInbox(loop, this);
     }
 
     /// <summary>Any thread: whether the members, or before bootstrap the peers, all know sessions' histories. Null if
@@ -72,6 +69,8 @@ internal sealed class GroupRuntime : IGroupControl
     internal bool? KnowHistories(IEnumerable<uint> members) =>
         (members.ToArray() is [_, ..] known ? known : _loop.Shard.Options.Peers.Select(static peer => peer.Replica))
         .Except([_loop.Shard.Replica]).Aggregate((bool?)true, (all, peer) => all & _loop.Peers.KnowsHistories(peer));
+
+    internal EngineLoop Loop => _loop;
 
     internal GroupContext Context { get; }
 
@@ -90,12 +89,6 @@ internal sealed class GroupRuntime : IGroupControl
     internal Applier Applier { get; }
 
     internal GroupSnapshots Snapshots { get; }
-
-    /// <summary>Null unless the group has keys.</summary>
-    internal GroupCheckpoints? Checkpoints { get; }
-
-    /// <summary>Null unless the state machine is typed.</summary>
-    internal GroupReleases? Releases { get; }
 
     /// <summary>The protocol's adapter to the loop. It receives the group's frames and proposals.</summary>
     internal IGroupDriver Driver { get; }
@@ -148,8 +141,6 @@ internal sealed class GroupRuntime : IGroupControl
 
     internal SessionStage Sessions => Applier.Sessions;
 
-    internal KeyTableWatch KeyTable { get; }
-
     /// <summary>Any thread. The callers that wait for a frontier to reach an index.</summary>
     internal FrontierWaiters Waiters { get; } = new();
 
@@ -167,9 +158,6 @@ internal sealed class GroupRuntime : IGroupControl
         }
     }
 
-    /// <summary>Null until the group has had a feed consumer.</summary>
-    internal GroupFeed? Feed => Volatile.Read(ref _feed);
-
     /// <summary>Since when the head of the queue has been blocked; 0 while it moves. Monotonic ns.</summary>
     internal long QueueHeldSince { get; set; }
 
@@ -180,15 +168,8 @@ internal sealed class GroupRuntime : IGroupControl
     internal bool IsAwaitingLog => Fault is null && (!Backlog.IsEmpty || Backlog.IsAwaited || Queue.Bytes > 0);
 
     /// <summary>The latest time for the group's next turn. Monotonic nanoseconds.</summary>
-    internal long Deadline => long.Min(
-        long.Min(long.Min(Core.Deadline, Driver.Deadline), Feed?.Deadline ?? long.MaxValue),
-        long.Min(
-            long.Min(Snapshots.Deadline, KeyTable.Deadline),
-            long.Min(Checkpoints?.Deadline ?? long.MaxValue, Releases?.Deadline ?? long.MaxValue)));
-
-    /// <summary>Any thread.</summary>
-    internal GroupFeed OpenFeed() =>
-        LazyInitializer.EnsureInitialized(ref _feed, () => new(Context, Applier, _loop.Requests, _loop.FeedBudget));
+    internal long Deadline =>
+        long.Min(long.Min(Core.Deadline, Driver.Deadline), long.Min(Snapshots.Deadline, Stages.Deadline));
 
     /// <summary>Any thread: adds identity conflicts to the reason for a stall.</summary>
     internal ProgressReport WithConflicts(ProgressReport report) => _loop.Identities.Explain(Id, report);

@@ -1,3 +1,5 @@
+using System.Linq;
+
 namespace CoreEngine.Loop;
 
 /// <summary>Decides whether a group has work now, and when its proposals are dequeued.</summary>
@@ -58,7 +60,7 @@ internal sealed class GroupWork(EngineLoop loop)
     internal bool HasUnfinished(GroupRuntime group) => group.Fault is null
         && (HasWork(group) || group.QueueHeldSince != 0 || IsDelayed(group) || group.Reads.IsHeld
             || group.Applier.HasMore || group.Log.IsLoading || group.Snapshots.IsBusy || !group.Outputs.IsEmpty
-            || group.Checkpoints is { IsBusy: true } || group.Feed is { IsBusy: true });
+            || group.Stages.All.Any(static stage => stage.IsBusy));
 
     /// <summary>The durable position from which the log may serve a group; <see cref="ulong.MaxValue"/> if the group
     /// does not wait for it.</summary>

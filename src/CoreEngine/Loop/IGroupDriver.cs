@@ -6,7 +6,6 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Releases;
 using CoreEngine.Snapshots;
 
 namespace CoreEngine.Loop;
@@ -14,7 +13,7 @@ namespace CoreEngine.Loop;
 /// <summary>Everything that the event loop leaves to a group's protocol. Called per batch, never per entry.</summary>
 /// <remarks>Shard's thread only, unless a member says otherwise. The methods from <see cref="BeginTurn"/> to
 /// <see cref="EndTurn"/> are listed in the order of a turn.</remarks>
-internal interface IGroupDriver : IApplyObserver, IReleaseDriver
+internal interface IGroupDriver : IApplyObserver
 {
     /// <summary>When the driver needs a turn, in addition to the core's deadline. Monotonic nanoseconds.</summary>
     long Deadline { get; }
@@ -52,8 +51,7 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     /// <summary>The size of the largest command. Read once.</summary>
     int CommandBytesMax => Limits.EntryBytesMax;
 
-    /// <summary>Read once, when the group is assembled.</summary>
-    /// <remarks>Null for a Byzantine protocol, whose snapshots are certified by checkpoints.</remarks>
+    /// <summary>Read once. Null if snapshots are certified, and so transferred, by checkpoints.</summary>
     ISnapshotTransfer? SnapshotTransfer => null;
 
     /// <summary>The group's turn is next: prefetches the protocol's state.</summary>
@@ -89,6 +87,11 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     /// <summary>Runs between reads and proposals. Returns true if any work was done.</summary>
     bool ServeRequests() => false;
 
+    /// <summary>Takes a prefix of some proposals, usually those at the head of the queue.</summary>
+    /// <param name="refusal">The reason, if none was taken. The queue is refused with it after a timeout.</param>
+    /// <returns>The number of bytes taken.</returns>
+    int Submit(Span<byte> batch, out Refusal refusal);
+
     /// <summary>The last chance to add writes and messages to this turn. Returns true if any work was done.</summary>
     bool Flush() => false;
 
@@ -122,6 +125,14 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
 
     /// <summary>Starts or refuses a forced recovery.</summary>
     void ForceRecovery(TaskCompletionSource<MembershipOutcome> done);
+
+    /// <summary>Any thread: starts or refuses a leadership transfer. Target 0 means any other voter.</summary>
+    ValueTask<TransferResult> TransferAsync(uint target, long withinNs);
+
+    /// <summary>Asks for a feature level that groups enter on demand, if the protocol has levels.</summary>
+    void RequestLevel(int level)
+    {
+    }
 
     /// <summary>An orderly shutdown has begun.</summary>
     void BeginClose()

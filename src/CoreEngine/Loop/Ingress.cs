@@ -1,5 +1,4 @@
 using System;
-using CoreEngine.Checkpoints;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport;
@@ -178,18 +177,10 @@ internal static class Ingress
 
         // Frames that were held for the group come first, and may stop it.
         loop.Activate(group);
-        if (group.Fault is not null)
+        if (group.Fault is null && !group.Stages.TryReceive(header, body))
         {
-            return;
+            group.Driver.Receive(header, body);
         }
-
-        if (group.Checkpoints is { } checkpoints && GroupCheckpoints.Handles(header))
-        {
-            loop.Shard.Counters.Count(checkpoints.Receive(header, body));
-            return;
-        }
-
-        group.Driver.Receive(header, body);
     }
 
     /// <summary>Null with HotStuff, and without a leader, when the driver's refusal says more.</summary>

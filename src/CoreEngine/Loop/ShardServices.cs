@@ -32,13 +32,16 @@ internal sealed class ShardServices : IPeerObserver
         _running = [.. _running, service];
     }
 
+    /// <summary>Adds state that the stages of all groups share, and that needs no turns.</summary>
+    internal void AddPassive(IShardService service) => _all = [.. _all, service];
+
     /// <summary>Any thread: finds a service by its type.</summary>
     internal T Get<T>()
         where T : class, IShardService =>
         Array.Find(_all, static service => service is T) as T
         ?? throw new InvariantException($"the shard has no {typeof(T).Name}");
 
-    internal void StopTrustingPeers() => _running = Array.FindAll(_all, static service => !service.TrustsPeers);
+    internal void StopTrustingPeers() => _running = Array.FindAll(_running, static service => !service.TrustsPeers);
 
     /// <returns>Null if frames of this type belong to a group.</returns>
     internal IShardService? HandlerOf(MessageType type)

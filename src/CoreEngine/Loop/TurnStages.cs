@@ -183,7 +183,11 @@ internal sealed class TurnStages(EngineLoop loop)
         }
 
         bool any = group.Driver.Step();
-        any |= group.Releases?.Step(mayAppend: !(loop.Shard.IsLogFull && group.IsLeader)) == true;
+        foreach (IGroupStage stage in group.Stages.All)
+        {
+            any |= stage.BeforeProposals();
+        }
+
         any |= !group.Applier.IsStalled && group.Reads.Drain();
         group.Reads.RequestHeld();
         any |= group.Driver.ServeRequests();
@@ -265,12 +269,24 @@ internal sealed class TurnStages(EngineLoop loop)
         group.Reads.ReceiveResults();
         group.Driver.EndTurn();
         group.Outputs.Clear();
-        group.KeyTable.Check();
+        foreach (IGroupStage stage in group.Stages.All)
+        {
+            stage.BeforeApply();
+        }
+
         bool any = group.Applier.Step();
         group.Proposals.Window?.Update(group.IsLeader);
-        any |= group.Fault is null && group.Feed?.Step() == true;
+        foreach (IGroupStage stage in group.Stages.All)
+        {
+            any |= group.Fault is null && stage.AfterApply();
+        }
+
         any |= group.Snapshots.Step();
-        group.Checkpoints?.Step();
+        foreach (IGroupStage stage in group.Stages.All)
+        {
+            stage.EndTurn();
+        }
+
         group.Publish();
         return any;
     }

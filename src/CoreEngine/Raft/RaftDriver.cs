@@ -10,6 +10,7 @@ using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Recovery;
+using CoreEngine.Releases;
 using CoreEngine.Snapshots;
 using CoreEngine.Threading;
 
@@ -275,7 +276,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
 
         var item = new PersistItem(PersistKind.HardState, 0, state.Term, state.Vote, state.CommitIndex, 0, 0);
-        var stop = new CleanStop(state.CommitProof, state.LastIndex, state.Log.LastTerm, group.Releases?.RanIndex ?? 0);
+        var stop = new CleanStop(state.CommitProof, state.LastIndex, state.Log.LastTerm, GroupReleases.Of(group)?.RanIndex ?? 0);
         return RaftRecords.StageHardState(loop, group.Context, item, stop);
     }
 

@@ -10,6 +10,7 @@ using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Releases;
 using CoreEngine.Snapshots;
 
 namespace CoreEngine.Raft;
@@ -162,7 +163,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
     private ulong Rebuilding()
     {
         // The published role is that of the last turn, and a chunk would claim leadership of the current term.
-        if (group.Releases?.Rebuilds is not { Count: > 0 } requests || core.Status.Role != Role.Leader)
+        if (GroupReleases.Of(group)?.Rebuilds is not { Count: > 0 } requests || core.Status.Role != Role.Leader)
         {
             return 0;
         }

@@ -1,6 +1,7 @@
 using System;
 using System.Globalization;
 using System.Text;
+using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport;
@@ -34,7 +35,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
     /// <remarks>So does one whose log leads there. These digests cover cached replies, so a later release that replays
     /// the earlier entries would differ from a replica whose snapshot has the original replies.</remarks>
     private bool IsOn => _every != 0 && !group.Sessions.IsStrict
-        && (group.Releases is null || group.Configuration.Level < FeatureLevels.Releases);
+        && (group.Machine is not ITypedMachine || group.Configuration.Level < FeatureLevels.Releases);
 
     /// <summary>Whether the states are compared after this entry.</summary>
     internal bool IsPoint(ulong index) => IsOn && index % _every == 0 && index >= group.Applier.ResumeIndex;

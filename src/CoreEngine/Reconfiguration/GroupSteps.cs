@@ -10,6 +10,7 @@ using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Raft;
+using CoreEngine.Releases;
 
 namespace CoreEngine.Reconfiguration;
 
@@ -78,7 +79,7 @@ internal sealed class GroupSteps(
     private TypedGroup[] SurveyTyped() =>
     [
         .. from it in GroupsOf(host)
-           let releases = it.Runtime.Releases
+           let releases = GroupReleases.Of(it.Runtime)
            where releases is not null && !IsFixed(it)
            let isServing = releases.IsServing && it.Runtime.Configuration.Find(_self) is { MayLead: true }
            let isPaused = it.Runtime.Context.Pause is not null

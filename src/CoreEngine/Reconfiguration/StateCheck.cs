@@ -4,6 +4,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
 using CoreEngine.Protocol.Releases;
+using CoreEngine.Releases;
 
 namespace CoreEngine.Reconfiguration;
 
@@ -64,7 +65,7 @@ internal static class StateCheck
     {
         ulong after = group.Frontiers.Committed;
         if (replicas.Length < 2 || group.Members.IsRemoved
-            || group.Runtime.Releases is not { ChecksSource: true } releases)
+            || GroupReleases.Of(group.Runtime) is not { ChecksSource: true } releases)
         {
             return null;
         }

@@ -1,6 +1,9 @@
 using System;
+using System.Collections.Immutable;
 using System.Linq;
+using CoreEngine.Checkpoints;
 using CoreEngine.Context;
+using CoreEngine.Idempotency;
 using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
@@ -8,7 +11,9 @@ using CoreEngine.Model;
 using CoreEngine.Peers;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
+using CoreEngine.Releases;
 using CoreEngine.Storage;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Recovery;
 
@@ -117,7 +122,7 @@ internal static class GroupOpening
         {
             RanIndex = recovered.Stop?.RanIndex ?? 0,
         };
-        var group = new GroupRuntime(loop, setup, parts.CreateDriver) { CommitProof = parts.Frontiers.Proof };
+        var group = new GroupRuntime(loop, setup, parts.CreateDriver, StagesOf) { CommitProof = parts.Frontiers.Proof };
         group.Context.CopiedAt = recovered.CopiedAt;
         if (!group.Context.IsInternal)
         {
@@ -154,6 +159,15 @@ internal static class GroupOpening
         RecordHeader.Seal(marks[..RecordHeader.Bytes], 0, RecordType.Snapshot, 0, group, index, term);
         RecordHeader.Seal(marks[RecordHeader.Bytes..], 0, RecordType.Trim, 0, group, index, term);
         return loop.Shard.Log.TryAppend(marks);
+    }
+
+    /// <summary>The optional features that a group has from its start. A change feed adds itself later.</summary>
+    private static ImmutableArray<IGroupStage> StagesOf(GroupRuntime group)
+    {
+        GroupContext context = group.Context;
+        ImmutableArray<IGroupStage> stages = [new KeyTableWatch(context.Shard, context, group.Applier)];
+        stages = context.Machine is IReleasedMachine typed ? stages.Add(new GroupReleases(group, typed)) : stages;
+        return context.Options.Keys is null ? stages : stages.Add(new GroupCheckpoints(group));
     }
 
     /// <summary>A feature level cannot be lowered: an older build would misread the later entries.</summary>

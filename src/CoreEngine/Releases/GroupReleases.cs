@@ -1,9 +1,11 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.IO;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Protocol.Wire;
@@ -15,13 +17,12 @@ namespace CoreEngine.Releases;
 /// <summary>Keeps the replicas of a typed group equal across releases of the application: executes the ledger's
 /// entries, and pauses a replica that cannot have the group's state.</summary>
 /// <remarks>Shard's thread only, unless a member says otherwise.</remarks>
-internal sealed class GroupReleases : IReleaseStage
+internal sealed class GroupReleases : IGroupStage, IReleaseStage
 {
     private readonly GroupContext _group;
     private readonly IReleasedMachine _machine;
     private readonly Applier _applier;
-    private readonly GroupSnapshots _snapshots;
-    private readonly IReleaseDriver _driver;
+    private readonly GroupRuntime _runtime;
     private readonly ReleaseOutbox _outbox;
     private readonly ReleaseNegotiation _negotiation;
     private readonly StateComparison _comparison;
@@ -36,10 +37,10 @@ internal sealed class GroupReleases : IReleaseStage
     /// <summary>A snapshot should cover this index soon, so that a replay need not pass it again; 0 if none.</summary>
     private ulong _snapshotAfter;
 
-    internal GroupReleases(
-        GroupContext group, IReleasedMachine machine, Applier applier, GroupSnapshots snapshots, IReleaseDriver driver)
+    internal GroupReleases(GroupRuntime runtime, IReleasedMachine machine)
     {
-        (_group, _machine, _applier, _snapshots, _driver) = (group, machine, applier, snapshots, driver);
+        GroupContext group = runtime.Context;
+        (_runtime, _group, _machine, _applier) = (runtime, group, machine, runtime.Applier);
         _version = machine.Version;
         _skipped = [.. group.Options.SkipCommands.Where(token => SkipToken.IndexOf(token) > group.RanIndex)];
         foreach (string token in group.Options.SkipCommands.Except(_skipped))
@@ -51,12 +52,12 @@ internal sealed class GroupReleases : IReleaseStage
         }
 
         Gate = machine.Attach(text => group.Report(LogEvent.CommandFailed, text), _skipped, group.Options.ProposalsMax);
-        _outbox = new ReleaseOutbox(group, driver);
+        _outbox = new ReleaseOutbox(group, runtime.Driver);
         _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox);
         _comparison = new StateComparison(group, _outbox);
-        _rebuilds = new RebuildRequests(group, snapshots, _outbox, driver);
+        _rebuilds = new RebuildRequests(group, runtime.Snapshots, _outbox, runtime.Driver);
         _snapshotAfter = group.Options.SkipCommands.Select(SkipToken.IndexOf).DefaultIfEmpty().Max();
-        (applier.Releases, applier.Sessions.Rewritten) = (this, new());
+        (_applier.Releases, _applier.Sessions.Rewritten) = (this, new());
         if (IsDisabled)
         {
             Gate.SetReaders(CommandReaders.Any, isStrict: false);
@@ -78,7 +79,7 @@ internal sealed class GroupReleases : IReleaseStage
     internal bool MayRaiseVersion => !Gate.IsOpen && _negotiation.Version > _machine.Rules.Version;
 
     /// <summary>False for a Raft group that this replica's feature level keeps out of strict mode.</summary>
-    internal bool MayPause => !IsDisabled || _group.Options.Byzantine is not null;
+    public bool Screens => !IsDisabled || _group.Options.Byzantine is not null;
 
     internal bool CanRebuild => _group.EngineOptions.MaxFeatureLevel >= FeatureLevels.Releases;
 
@@ -103,13 +104,34 @@ internal sealed class GroupReleases : IReleaseStage
         _group.RanIndex,
         _skipped.Select(static it => SkipToken.IndexOf(it) - 1).Append(_group.Frontiers.Applied).Min());
 
-    internal long Deadline => _outbox.Deadline;
+    public long Deadline => _outbox.Deadline;
 
     /// <inheritdoc cref="RebuildRequests.Open"/>
     internal Dictionary<uint, ulong> Rebuilds => _rebuilds.Open;
 
     /// <summary>The operator keeps the group readable by older builds.</summary>
     private bool IsDisabled => _group.EngineOptions.MaxFeatureLevel < FeatureLevels.Releases && !_ledger.IsStrict;
+
+    /// <summary>Any thread. Null unless the state machine is typed.</summary>
+    internal static GroupReleases? Of(GroupRuntime runtime) => runtime.Stages.Find<GroupReleases>();
+
+    /// <summary>Replicas pause at a command that they cannot read, so none may reach the log.</summary>
+    public ReadOnlySpan<byte> Screen(ReadOnlySpan<byte> command, scoped in EntryIdentity identity, out Refusal refusal)
+    {
+        refusal = _group.Pause?.Refusal ?? default;
+        if (refusal.Code != RefusalCode.None || identity.Kind == EntryFlags.SessionControl)
+        {
+            return command;
+        }
+
+        ReadOnlySpan<byte> screened = Gate.Screen(command, out refusal);
+        if (screened != command && identity.Kind != EntryFlags.None)
+        {
+            _applier.Sessions.Rewritten!.Add(identity, command, screened);
+        }
+
+        return screened;
+    }
 
     public ReadOnlySpan<byte> Take(ReadOnlySpan<byte> records, bool arePlain, ref int count)
     {
@@ -215,16 +237,15 @@ internal sealed class GroupReleases : IReleaseStage
         return true;
     }
 
-    /// <summary>Runs before the group's proposals are taken. Returns true if an entry was proposed.</summary>
-    internal bool Step(bool mayAppend)
+    public bool BeforeProposals()
     {
-        _outbox.BeginTurn(mayAppend);
+        _outbox.BeginTurn(mayAppend: !(_group.Shard.IsLogFull && _runtime.IsLeader));
         if (_group.IsClosing || IsDisabled)
         {
             return false;
         }
 
-        _driver.RequestLevel(FeatureLevels.Releases);
+        _runtime.Driver.RequestLevel(FeatureLevels.Releases);
         _rebuilds.Step(_ledger);
         if (_group.Pause is { } pause)
         {
@@ -238,7 +259,7 @@ internal sealed class GroupReleases : IReleaseStage
             _comparison.Propose(_ledger, _negotiation.Members, _rebuilds.HeldSince);
         }
 
-        if (_snapshots.Signed?.Agreement is { } agreement)
+        if (_runtime.Snapshots.Signed?.Agreement is { } agreement)
         {
             EqualizeSnapshots(agreement);
         }
@@ -252,17 +273,14 @@ internal sealed class GroupReleases : IReleaseStage
         return _outbox.HasProposed;
     }
 
-    /// <summary>Any thread. See <see cref="CommandGate.Defer"/>.</summary>
-    internal void Defer(Action<Refusal> call)
+    /// <summary>Any thread: calls <see cref="Rebuild"/> in the group's next turn.</summary>
+    internal Task<ulong> RebuildAsync()
     {
-        if (_group.IsStopped(out Refusal refusal))
-        {
-            call(refusal);
-            return;
-        }
-
-        Gate.Defer(call);
-        _group.Control.RequestArrived();
+        var done = new TaskCompletionSource<ulong>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _runtime.Inbox.Post(
+            () => done.SetResult(Rebuild(_group.Frontiers.Committed)),
+            reason => done.SetException(new InvalidOperationException($"The rebuild did not start: {reason}")));
+        return done.Task;
     }
 
     /// <summary>Pauses until a peer's snapshot has replaced the state. Returns the lowest index that will do.</summary>
@@ -281,7 +299,7 @@ internal sealed class GroupReleases : IReleaseStage
     /// <inheritdoc cref="StateComparison.ReportedAfter"/>
     internal LedgerMember[] ReportedAfter(ulong index) => _comparison.ReportedAfter(index);
 
-    internal void Stop(Refusal refusal)
+    public void Stop(Refusal refusal)
     {
         Gate.Refuse(refusal, isFinal: true);
         _comparison.Cancel();
@@ -440,7 +458,7 @@ internal sealed class GroupReleases : IReleaseStage
         WakeUp();
     }
 
-    /// <summary>Entries are applied after this turn's <see cref="Step"/>, so it needs another turn.</summary>
+    /// <summary>Entries are applied after this turn's <see cref="BeforeProposals"/>, so it needs another turn.</summary>
     private void WakeUp()
     {
         _group.Control.Signal();

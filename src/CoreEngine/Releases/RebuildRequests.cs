@@ -2,6 +2,7 @@ using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Context;
 using CoreEngine.IO;
+using CoreEngine.Loop;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Snapshots;
@@ -12,7 +13,7 @@ namespace CoreEngine.Releases;
 /// <remarks>A copy sides with its source in every later comparison, so an edited leader and its copy would stop the one
 /// replica that is right. A request is therefore held until a later comparison confirms this replica's state.</remarks>
 internal sealed class RebuildRequests(
-    GroupContext group, GroupSnapshots snapshots, ReleaseOutbox outbox, IReleaseDriver driver)
+    GroupContext group, GroupSnapshots snapshots, ReleaseOutbox outbox, IGroupDriver driver)
 {
     /// <summary>A request is repeated at least once a minute, so an older one is from a replica that has gone.
     /// </summary>

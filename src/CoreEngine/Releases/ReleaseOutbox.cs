@@ -1,5 +1,6 @@
 using System;
 using CoreEngine.Context;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Releases;
@@ -10,7 +11,7 @@ namespace CoreEngine.Releases;
 /// <remarks>Entries bypass the proposal queue, so an application cannot starve them. Callers offer an entry in every
 /// turn until the ledger shows its effect. It is proposed again under a new leader, and otherwise with backoff.
 /// </remarks>
-internal sealed class ReleaseOutbox(GroupContext group, IReleaseDriver driver)
+internal sealed class ReleaseOutbox(GroupContext group, IGroupDriver driver)
 {
     /// <summary>A correlation that matches no proposal slot.</summary>
     private const ulong NoCaller = int.MaxValue;

@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using CoreEngine.Documents;
+using CoreEngine.Feed;
 using CoreEngine.HotStuff;
 using CoreEngine.Loop;
 using CoreEngine.Maintenance;
@@ -28,6 +29,7 @@ internal static class ShardBuilder
         loop.Services.Add(new IncarnationResolver(loop));
         loop.Services.Add(new DocumentTurns(loop));
         loop.Services.Add(new LogReclaimer(loop, setup.Recovery));
+        loop.Services.AddPassive(new FeedBudget());
         if (watchesPeers)
         {
             loop.Services.Add(loop.PeerMonitor = new PeerMonitor(loop.Shard));

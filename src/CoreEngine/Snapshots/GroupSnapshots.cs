@@ -7,7 +7,6 @@ using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Log;
-using CoreEngine.Typed;
 
 namespace CoreEngine.Snapshots;
 
@@ -46,7 +45,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     internal bool IsSupported => !_isUnsupported;
 
     /// <summary>Capturing holds up commands, as a typed state in memory does, or as an earlier one did.</summary>
-    internal bool IsCaptureSlow { get; set; } = group.Machine is IReleasedMachine && applier.Store is null;
+    internal bool IsCaptureSlow { get; set; } = group.Machine is ITypedMachine && applier.Store is null;
 
     /// <summary>The index of an unfinished <see cref="Reclaim"/> request; 0 if there is none.</summary>
     internal ulong ReclaimIndex { get; private set; }

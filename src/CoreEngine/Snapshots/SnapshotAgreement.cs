@@ -1,10 +1,10 @@
 using System;
+using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Releases;
-using CoreEngine.Typed;
 
 namespace CoreEngine.Snapshots;
 
@@ -127,7 +127,7 @@ internal sealed class SnapshotAgreement(
 
     private Refusal Diverge(ulong index)
     {
-        if (group.Machine is IReleasedMachine { Rules.IsStrict: true })
+        if (group.Machine is ITypedMachine { Rules.IsStrict: true })
         {
             // Two releases may write one state differently. The comparison of states finds a real difference.
             DownloadIndex = index;

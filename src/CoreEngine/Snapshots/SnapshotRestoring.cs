@@ -9,7 +9,6 @@ using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Protocol.Sessions;
-using CoreEngine.Typed;
 
 namespace CoreEngine.Snapshots;
 
@@ -115,7 +114,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         {
             Fail(
                 _machineError,
-                _group.Machine is IReleasedMachine
+                _group.Machine is ITypedMachine
                     ? "nothing was deleted. Deploy a release that reads it, or if the other replicas are fine, start "
                         + "this one with GroupOptions.Rebuild"
                     : "the state machine threw and nothing was deleted, so fix RestoreAsync and restart");

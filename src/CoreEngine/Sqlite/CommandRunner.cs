@@ -5,6 +5,7 @@ using System.Data.Common;
 using System.Linq;
 using System.Runtime.ExceptionServices;
 using System.Threading;
+using CoreEngine.Apply;
 
 namespace CoreEngine.Sqlite;
 

@@ -9,6 +9,7 @@ using System.Security.Cryptography;
 using System.Text.Unicode;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Apply;
 using CoreEngine.Typed;
 using static CoreEngine.Sqlite.SqlText;
 

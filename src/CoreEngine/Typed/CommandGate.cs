@@ -2,6 +2,7 @@ using System;
 using System.Buffers;
 using System.Collections.Generic;
 using System.Threading;
+using CoreEngine.Context;
 using CoreEngine.Model;
 
 namespace CoreEngine.Typed;
@@ -36,7 +37,19 @@ internal abstract class CommandGate(int waitingMax)
     internal abstract ReadOnlySpan<byte> Screen(ReadOnlySpan<byte> command, out Refusal refusal);
 
     /// <summary>Runs a call once the gate opens, or passes it the reason why it cannot run.</summary>
-    internal void Defer(Action<Refusal> call)
+    internal void Defer(GroupContext group, Action<Refusal> call)
+    {
+        if (group.IsStopped(out Refusal refusal))
+        {
+            call(refusal);
+            return;
+        }
+
+        Defer(call);
+        group.Control.RequestArrived();
+    }
+
+    private void Defer(Action<Refusal> call)
     {
         Refusal refusal;
         lock (_lock)

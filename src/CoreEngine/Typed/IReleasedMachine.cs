@@ -2,18 +2,16 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using CoreEngine.Apply;
 using CoreEngine.Protocol.Sessions;
 
 namespace CoreEngine.Typed;
 
 /// <summary>What the engine needs from a typed state machine to keep it equal across releases.</summary>
-internal interface IReleasedMachine
+internal interface IReleasedMachine : ITypedMachine
 {
     /// <summary>The version that this release declares.</summary>
     int Version { get; }
-
-    /// <summary>Set only while no thread is inside the state machine.</summary>
-    ApplyRules Rules { get; set; }
 
     /// <summary>The command that was being applied when the state machine threw, if it was.</summary>
     CommandContext? Failed { get; }
@@ -23,9 +21,6 @@ internal interface IReleasedMachine
 
     /// <summary>Joins the state machine to its group, before any other call.</summary>
     CommandGate Attach(Action<string> warn, IReadOnlyList<string> skipped, int waitingMax);
-
-    /// <summary>On the state machine's thread, for one that keeps its state in memory.</summary>
-    void Raise(in VersionRise rise);
 
     /// <summary>On the state machine's thread. Null if the application supplies its own snapshots.</summary>
     IComparableState? CaptureComparable();

@@ -8,6 +8,7 @@ using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using CoreEngine.Apply;
 using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed;

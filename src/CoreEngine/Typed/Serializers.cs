@@ -2,6 +2,7 @@ using System;
 using System.Buffers;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using CoreEngine.Apply;
 using CoreEngine.Typed;
 
 namespace CoreEngine;

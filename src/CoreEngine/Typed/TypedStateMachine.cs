@@ -4,6 +4,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Numerics;
 using System.Threading;
+using CoreEngine.Apply;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Json;
 
@@ -30,7 +31,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     int IReleasedMachine.Version => ApplicationVersion;
 
-    ApplyRules IReleasedMachine.Rules
+    ApplyRules ITypedMachine.Rules
     {
         get => Rules;
         set => Rules = value;
@@ -84,7 +85,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     void IReleasedMachine.VerifyRelease() => VerifyRelease();
 
-    void IReleasedMachine.Raise(in VersionRise rise) => Raise(rise);
+    void ITypedMachine.Raise(in VersionRise rise) => Raise(rise);
 
     IComparableState? IReleasedMachine.CaptureComparable() => CaptureComparable();
 

@@ -92,7 +92,7 @@ internal static class TypedSubmitter
         }
 
         var started = new TaskCompletionSource<Task<Receipt>>(TaskCreationOptions.RunContinuationsAsynchronously);
-        group.Runtime.Releases!.Defer(refusal =>
+        gate.Defer(group.Runtime.Context, refusal =>
         {
             try
             {

@@ -4,6 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Releases;
 using CoreEngine.Simulation.Byzantine;
 
 namespace CoreEngine.Simulation.Tests.Releases;
@@ -35,9 +36,9 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
             return;
         }
 
-        if (choice < 7 || !node.Runtime.Releases!.Gate.IsOpen)
+        if (choice < 7 || !GroupReleases.Of(node.Runtime)!.Gate.IsOpen)
         {
-            Query(node, isLinearizable: choice < 3 && !node.Runtime.Releases!.MayRaiseVersion);
+            Query(node, isLinearizable: choice < 3 && !GroupReleases.Of(node.Runtime)!.MayRaiseVersion);
         }
         else if (choice < 8)
         {

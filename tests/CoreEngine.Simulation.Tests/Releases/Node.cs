@@ -3,6 +3,7 @@ using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Recovery;
+using CoreEngine.Releases;
 
 namespace CoreEngine.Simulation.Tests.Releases;
 
@@ -43,7 +44,7 @@ internal sealed class Node(uint id, IPlatform platform, ReleaseHistory history, 
 
     internal bool IsUp => platform.IsRunning(id) && _loop!.Fault is null && !Runtime.IsClosing;
 
-    internal bool IsServing => IsUp && Runtime is { Fault: null, Context.Pause: null, Releases.Gate.IsOpen: true };
+    internal bool IsServing => IsUp && Runtime is { Fault: null, Context.Pause: null } && GroupReleases.Of(Runtime)!.Gate.IsOpen;
 
     internal bool IsHarmed => platform.MishapsOf(id).IsHarmed;
 
@@ -51,7 +52,7 @@ internal sealed class Node(uint id, IPlatform platform, ReleaseHistory history, 
 
     internal bool ReportsDivergence => Runtime.Context.Problems.ContainsKey(LogEvent.StateDiverged);
 
-    internal ReleaseLedger Ledger => ReleaseLedger.Read(Runtime.Releases!.Capture().Span)!;
+    internal ReleaseLedger Ledger => ReleaseLedger.Read(GroupReleases.Of(Runtime)!.Capture().Span)!;
 
     public override string ToString() => $"replica {id} ({Release.Name})";
 

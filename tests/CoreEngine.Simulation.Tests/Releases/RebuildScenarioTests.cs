@@ -1,6 +1,7 @@
 using System;
 using System.Linq;
 using CoreEngine.Model;
+using CoreEngine.Releases;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Releases;
@@ -34,12 +35,12 @@ public sealed class RebuildScenarioTests
         Node leader = nodes.Single(static node => node.Runtime.IsLeader);
         Node diverged = nodes.First(node => node != leader);
         diverged.Bank.Corrupt();
-        RunUntil(() => leader.Runtime.Releases!.Rebuilds.ContainsKey(diverged.Id), callAt: leader);
+        RunUntil(() => GroupReleases.Of(leader.Runtime)!.Rebuilds.ContainsKey(diverged.Id), callAt: leader);
 
         // The transfer stays open. The leader's retry is then due in the turn in which it learns of the next term.
         platform.Pause(diverged.Id, 200 * Millisecond);
         RunUntil(() => leader.Runtime.Context.Shard.Snapshots.Newest(leader.Runtime.Id)?.Manifest.Index
-            >= leader.Runtime.Releases!.Rebuilds[diverged.Id]);
+            >= GroupReleases.Of(leader.Runtime)!.Rebuilds[diverged.Id]);
         ulong term = leader.Group.Status.Term;
         platform.Pause(leader.Id, 5 * Second);
         RunUntil(() => leader.Group.Status.Term > term);

@@ -1,4 +1,3 @@
-// Goal: the checks accept what a JSON context's settings carry. Method: send one rich value down every path.
 using System;
 using System.Buffers;
 using System.Collections.Generic;
@@ -9,8 +8,10 @@ using System.IO.Pipelines;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
+using CoreEngine.Apply;
 using CoreEngine.Typed;
 using Xunit;
+// Goal: the checks accept what a JSON context's settings carry. Method: send one rich value down every path.
 
 namespace CoreEngine.Tests.Application;
 

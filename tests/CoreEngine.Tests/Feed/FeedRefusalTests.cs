@@ -4,6 +4,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Feed;
 using CoreEngine.IO.Log;
 using CoreEngine.Model;
 using CoreEngine.Tests.Support;
@@ -100,7 +101,7 @@ public sealed class FeedRefusalTests : IDisposable
         await UntilAsync(() =>
         {
             GC.Collect();
-            return group.Runtime.Feed!.Measure().Consumers < ConsumersMax;
+            return GroupFeed.Of(group.Runtime)!.Measure().Consumers < ConsumersMax;
         });
         Assert.Equal(RecordingMachine.Command(1), (await feed.FirstAsync()).Command.ToArray());
     }
@@ -119,10 +120,10 @@ public sealed class FeedRefusalTests : IDisposable
         await using (IAsyncEnumerator<FeedItem> slow = group.ReadFeedAsync().GetAsyncEnumerator())
         {
             Assert.True(await slow.MoveNextAsync() && await fast.MoveNextAsync() && await fast.MoveNextAsync());
-            await UntilAsync(() => group.Runtime.Feed!.Measure() == (2, 4));
+            await UntilAsync(() => GroupFeed.Of(group.Runtime)!.Measure() == (2, 4));
         }
 
-        Assert.Equal((1, 3), group.Runtime.Feed!.Measure());
+        Assert.Equal((1, 3), GroupFeed.Of(group.Runtime)!.Measure());
     }
 
     private static async Task RefusedAsync(RefusalCode expected, Task call) => Assert.Equal(

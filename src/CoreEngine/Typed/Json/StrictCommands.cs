@@ -2,6 +2,7 @@ using System;
 using System.Buffers;
 using System.Linq;
 using System.Text.Json;
+using CoreEngine.Apply;
 using CoreEngine.Model;
 
 namespace CoreEngine.Typed.Json;

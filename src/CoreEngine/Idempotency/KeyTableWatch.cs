@@ -1,12 +1,13 @@
 using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.IO;
+using CoreEngine.Loop;
 using CoreEngine.Protocol.Sessions;
 
-namespace CoreEngine.Loop;
+namespace CoreEngine.Idempotency;
 
 /// <summary>Reports a problem while the table of idempotency keys is nearly full.</summary>
-internal sealed class KeyTableWatch(ShardContext shard, GroupContext group, Applier applier)
+internal sealed class KeyTableWatch(ShardContext shard, GroupContext group, Applier applier) : IGroupStage
 {
     private const long PeriodNs = 1_000_000_000;
     private const double Filling = 0.9;
@@ -18,13 +19,13 @@ internal sealed class KeyTableWatch(ShardContext shard, GroupContext group, Appl
 
     /// <summary>Monotonic nanoseconds. Keys expire in an idle group too, so a problem is checked until it ends.
     /// </summary>
-    internal long Deadline => !applier.IsRunning && (_isFilling || MayBeFilling) ? _nextNs : long.MaxValue;
+    public long Deadline => !applier.IsRunning && (_isFilling || MayBeFilling) ? _nextNs : long.MaxValue;
 
     /// <summary>A signer's quota can run out when half of the table is free.</summary>
     private bool MayBeFilling =>
         applier.Sessions.Keys is { } keys && 2 * keys.Count > keys.Free && _checkedIndex != group.Frontiers.Applied;
 
-    internal void Check()
+    public void BeforeApply()
     {
         if (shard.Now < Deadline)
         {

@@ -1,12 +1,13 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;
 
-namespace CoreEngine.Loop;
+namespace CoreEngine.Idempotency;
 
 /// <summary>Proposes commands with idempotency keys, in the form that the group's feature level allows.</summary>
 internal static class KeyedProposals

@@ -1,4 +1,4 @@
-namespace CoreEngine.Typed;
+namespace CoreEngine.Apply;
 
 /// <summary>The rules that a group has agreed on at an index. The default is how 0.2.0 applied commands.</summary>
 /// <param name="IsStrict">No member runs 0.2.0 any more. Earlier entries must replay as they did there, and earlier

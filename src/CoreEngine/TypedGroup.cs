@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Releases;
 using CoreEngine.Typed;
 
 namespace CoreEngine;
@@ -78,7 +79,7 @@ public static class TypedGroup
         ArgumentNullException.ThrowIfNull(query);
 
         // The query may need a migration that a new group is about to run.
-        return level.Level == ReadLevel.Linearizable && group.Group.Runtime.Releases is { MayRaiseVersion: true }
+        return level.Level == ReadLevel.Linearizable && GroupReleases.Of(group.Group.Runtime) is { MayRaiseVersion: true }
             ? QueryWhenOpenAsync(group.Group, query, level, cancellationToken)
             : Query(group.Group, query, level, cancellationToken);
     }
@@ -109,7 +110,7 @@ public static class TypedGroup
         }
 
         var opened = new TaskCompletionSource<Refusal>(TaskCreationOptions.RunContinuationsAsynchronously);
-        group.Runtime.Releases!.Defer(opened.SetResult);
+        GroupReleases.Of(group.Runtime)!.Gate.Defer(group.Runtime.Context, opened.SetResult);
         Refusal refusal = await opened.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
         return refusal.Code == RefusalCode.None
             ? await Query(group, query, level, cancellationToken).ConfigureAwait(false)

@@ -150,20 +150,7 @@ public sealed partial class Engine : IAsyncDisposable
         OptionsCheck.Verify(name, options);
         options = options with { Snapshots = DurationLimits.Apply(options.Snapshots) };
         options = options with { InitialMembers = options.InitialMembers?.Order().ToArray() };
-        if (options is { Keys: { } keys, Byzantine: null })
-        {
-            OptionsCheck.Require(options.Forward, nameof(options.Forward), "must be true, or followers cannot sign");
-            OptionsCheck.Require(
-                keys.Replica == _host.Options.Replica,
-                nameof(keys),
-                $"belong to replica {keys.Replica}, but this engine is replica {_host.Options.Replica}");
-        }
-
-        if (options.Byzantine is { } byzantine)
-        {
-            HotStuff.HotStuffFactory.Validate(_host.Options, options, byzantine);
-        }
-
+        options.Factory.Validate(_host.Options, options);
         options = options with { SkipCommands = options.SkipCommands.ToArray() };
         OptionsCheck.Verify(machine, options, _host.Options);
         (machine as Typed.IReleasedMachine)?.VerifyRelease();

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Net;
+using CoreEngine.Context;
 using CoreEngine.Diagnostics;
 using CoreEngine.HotStuff;
 using CoreEngine.Model;
@@ -366,6 +367,8 @@ public sealed record GroupOptions
 
     /// <summary>Selects the group's protocol.</summary>
     internal IProtocolFactory Factory { get; init; } = RaftFactory.Instance;
+
+    internal ProtocolTraits Protocol => Factory.Traits;
 
     /// <summary>The keys that the group signs with, or null.</summary>
     internal GroupKeys? Keys { get; init; }

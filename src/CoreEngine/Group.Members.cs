@@ -44,7 +44,7 @@ public sealed partial class Group
         (uint fullest, int most) = (Replica, budget?.Charge(bytes) ?? 0);
 
         // A faulty HotStuff member must not be able to stop the others' writes.
-        if (budget is { HasFullPeers: true } && _runtime.Options.Byzantine is null)
+        if (budget is { HasFullPeers: true } && _runtime.Options.Protocol.TrustsPeers)
         {
             foreach (Member member in Members.Members)
             {
@@ -80,7 +80,7 @@ public sealed partial class Group
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async Task<Leadership> WaitForLeadershipAsync(CancellationToken cancellationToken = default)
     {
-        if (_runtime.Options.Byzantine is not null)
+        if (!_runtime.Options.Protocol.TrustsPeers)
         {
             throw new NotSupportedException(
                 $"Group '{Name}' uses HotStuff, whose leader is not trusted and could claim any fencing token. "

@@ -326,14 +326,14 @@ internal static class OptionsCheck
     private static void VerifyMembers(GroupOptions options)
     {
         const string NeedsRaft = "needs Raft; a HotStuff group takes its members from its keys";
-        Require(!options.Join || options.Byzantine is null, nameof(options.Join), NeedsRaft);
+        Require(!options.Join || !options.Protocol.HasKeyedMembers, nameof(options.Join), NeedsRaft);
         if (options.InitialMembers is not { } members)
         {
             return;
         }
 
         const string Key = nameof(options.InitialMembers);
-        Require(options.Byzantine is null, Key, NeedsRaft);
+        Require(!options.Protocol.HasKeyedMembers, Key, NeedsRaft);
         Require(members.Count is >= 1 and <= Limits.ReplicasMax, Key, $"must list 1 to {Limits.ReplicasMax} replicas");
         Require(!members.Contains(0u), Key, "contains replica 0; replica IDs start at 1");
         Require(members.Distinct().Count() == members.Count, Key, "lists a replica twice");

@@ -79,7 +79,8 @@ public static class TypedGroup
         ArgumentNullException.ThrowIfNull(query);
 
         // The query may need a migration that a new group is about to run.
-        return level.Level == ReadLevel.Linearizable && GroupReleases.Of(group.Group.Runtime) is { MayRaiseVersion: true }
+        return level.Level == ReadLevel.Linearizable
+            && GroupReleases.Of(group.Group.Runtime) is { MayRaiseVersion: true }
             ? QueryWhenOpenAsync(group.Group, query, level, cancellationToken)
             : Query(group.Group, query, level, cancellationToken);
     }

@@ -7,6 +7,7 @@ using CoreEngine.IO.Snapshots;
 using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Recovery;
 
 namespace CoreEngine.Backup;
 
@@ -24,7 +25,7 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
 
     internal uint Id => group.Id;
 
-    internal ItemKind Kind => group.Options.Byzantine is not null ? ItemKind.HotStuff
+    internal ItemKind Kind => group.Options.Factory.Kind == ProtocolKind.HotStuff ? ItemKind.HotStuff
         : group.Options.Keys is not null ? ItemKind.SignedRaft
         : ItemKind.Raft;
 

@@ -11,16 +11,15 @@ internal static class CommitWait
     /// <summary>How long that may last before it is reported.</summary>
     /// <remarks>A new leader waits out its predecessor's lease, and a HotStuff commit takes several rounds.</remarks>
     internal static long TimeoutNs(GroupContext group) =>
-        ((group.Options.Byzantine is null ? 1 : 2) * group.Shard.CommitStallNs)
+        (group.Options.Protocol.Rounds * group.Shard.CommitStallNs)
         + (group.Options.Lease is { } lease ? ShardContext.Nanoseconds(lease.Duration) : 0);
 
     /// <summary>Any thread.</summary>
     internal static string Describe(GroupContext group, in CoreStatus status, in CoreProgress core)
     {
-        if (group.Options.Byzantine is not null)
+        if (group.Options.Protocol.StallAdvice is { } advice)
         {
-            return "commands wait and a quorum is reachable, but no block commits; check the members' disks, their "
-                + "bulk connections and the path's MTU";
+            return advice;
         }
 
         if (status.Role != Role.Leader)

@@ -68,7 +68,7 @@ internal sealed class GroupEvents(GroupContext group)
     /// <summary>A leader that has applied an entry of its own term has applied all that earlier leaders committed.
     /// The core may have stepped down since it published the status.</summary>
     private bool IsReadyLeader(in CoreStatus status) =>
-        status.Role == Role.Leader && group.Options.Byzantine is null
+        status.Role == Role.Leader && group.Options.Protocol.TrustsPeers
         && (_state.Values.LedTerm == status.Term
             || (group.Core.Authority.Term == status.Term && group.Frontiers.Applied >= group.Suffix.BaseIndex
                 && group.Suffix.TermAt(group.Frontiers.Applied) == status.Term));

@@ -44,7 +44,7 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
     internal uint[] InitialMembers => _voters is [_, ..] voters ? voters : [.. Configured.Union(stored).Order()];
 
     internal static bool Spans(GroupOptions group) =>
-        group is { InitialMembers: null, Join: false, IsLocal: false, Byzantine: null };
+        group is { InitialMembers: null, Join: false, IsLocal: false, Protocol.HasKeyedMembers: false };
 
     internal bool Contains(uint replica) => _rows.Any(row => row.Replica == replica);
 

@@ -120,14 +120,14 @@ internal sealed class ShardContext
     /// <summary>This turn started work whose end raises no event, so the loop must turn again before parking.</summary>
     internal bool TurnAgain { get; set; }
 
-    /// <summary>The shard runs HotStuff groups, and so no Raft group.</summary>
-    internal bool IsByzantine { get; set; }
+    /// <summary>False once a group's protocol does not. All groups of a shard have the same fault model.</summary>
+    internal bool TrustsPeers { get; set; } = true;
 
     /// <summary>A peer knows this replica under an earlier incarnation.</summary>
     internal bool WasWiped { get; set; }
 
     /// <summary>Writes are refused. HotStuff first gets half a segment's time to agree on a snapshot.</summary>
-    internal bool IsLogFull => IsByzantine ? Log.IsNearlySpent : Log.IsFull;
+    internal bool IsLogFull => TrustsPeers ? Log.IsFull : Log.IsNearlySpent;
 
     /// <summary>When a link last came up or went down, or else when the shard started. Monotonic nanoseconds.</summary>
     internal long LinksChangedNs { get; set; }

@@ -113,7 +113,8 @@ internal static class StallExplainer
     private static ProgressReport? ExplainMembers(
         GroupContext group, in CoreProgress core, ProgressCondition failing, long sinceNs, long nowNs)
     {
-        bool isOutside = group.Options.Byzantine is not null && group.Configuration.Find(group.Shard.Replica) is null;
+        bool isOutside =
+            group.Options.Protocol.HasKeyedMembers && group.Configuration.Find(group.Shard.Replica) is null;
         string? blocked = group.Problems.GetValueOrDefault(LogEvent.AwaitingSnapshot)
             ?? (isOutside && failing != ProgressCondition.None
                 ? "this replica is not a member, as far as it knows; add it, or check its connections" : null)

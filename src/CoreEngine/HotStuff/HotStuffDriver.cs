@@ -58,6 +58,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
 
     public bool DelaysClose => Writes.IsHolding || (Batches.HasWaiters && Links.HasQuorum);
 
+    public bool RotatesLeaders => _group.Options.Byzantine!.RoundsPerLeader > 0;
+
     public bool IsRewriting => _copiesTicket > Writes.DurableTicket;
 
     public int CommandBytesMax => CommandBatch.CommandBytesMax;

@@ -1,6 +1,7 @@
 using System;
 using System.Linq;
 using System.Text;
+using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
@@ -17,6 +18,19 @@ internal sealed class HotStuffFactory : IProtocolFactory
     internal static HotStuffFactory Instance { get; } = new();
 
     public ProtocolKind Kind => ProtocolKind.HotStuff;
+
+    public ProtocolTraits Traits { get; } = new()
+    {
+        TrustsPeers = false,
+        HasFeatureLevels = false,
+        HasKeyedMembers = true,
+        CertifiesSnapshots = true,
+        KeepsProposals = true,
+        Rounds = 2,
+        QuorumOf = KeyRing.QuorumOf,
+        StallAdvice = "commands wait and a quorum is reachable, but no block commits; check the members' disks, their "
+            + "bulk connections and the path's MTU",
+    };
 
     public Contract ContractOf(GroupOptions options) => Contract.HotStuff;
 
@@ -41,7 +55,7 @@ internal sealed class HotStuffFactory : IProtocolFactory
         GroupMembership membership,
         GroupDescriptor descriptor)
     {
-        loop.EnterByzantineMode();
+        loop.StopTrustingPeers();
         loop.Shard.Log.RequireFeature(LogFormat.HotStuffGroups);
         WarnOfRaftOptions(loop.Shard.Options, options, descriptor.Name);
         var ledger = RecoveredLedger.Of(recovered);
@@ -65,9 +79,9 @@ internal sealed class HotStuffFactory : IProtocolFactory
         return new ProtocolInstance(core, frontiers, core.CreateDriver);
     }
 
-    /// <exception cref="ArgumentException">A setting is invalid or needs Raft.</exception>
-    internal static void Validate(EngineOptions engine, GroupOptions group, HotStuffOptions options)
+    public void Validate(EngineOptions engine, GroupOptions group)
     {
+        HotStuffOptions options = group.Byzantine!;
         var millisecond = TimeSpan.FromMilliseconds(1);
         OptionsCheck.Require(
             group.Keys!.Replica == engine.Replica,

@@ -20,7 +20,7 @@ internal static class KeyedProposals
         GroupRuntime group, ReadOnlySpan<byte> command, IdempotencyKey key, Memory<byte> reply, CancellationToken token)
     {
         ProposalTerms terms = TermsOf(group, key);
-        return terms.Identity.KeyScale == 0 && group.Options is { Byzantine: null, KeyScale: not 0 }
+        return terms.Identity.KeyScale == 0 && group.Options is { Protocol.HasFeatureLevels: true, KeyScale: not 0 }
             ? ProposeWhileLevelRisesAsync(group, command.ToArray(), key, reply, token)
             : group.Inbox.ProposeAsync(command, reply, terms, out _, token);
     }

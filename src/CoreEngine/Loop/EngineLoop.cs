@@ -289,9 +289,9 @@ internal sealed class EngineLoop
         where T : class, IShardService => Services.Get<T>();
 
     /// <summary>Switches off everything in the shard that acts on a peer's unproven claims.</summary>
-    internal void EnterByzantineMode()
+    internal void StopTrustingPeers()
     {
-        Shard.IsByzantine = true;
+        Shard.TrustsPeers = false;
         Services.StopTrustingPeers();
         Peers.AcceptAll();
     }

@@ -24,7 +24,8 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     private readonly IGroupStage? _screen = group.Stages.All.SingleOrDefault(static stage => stage.Screens);
     private bool _skipsBatchDelay;
 
-    internal CommandCompressor Compressor { get; } = new(group.Options is { CompressCommands: true, Byzantine: null });
+    internal CommandCompressor Compressor { get; } =
+        new(group.Options is { CompressCommands: true, Protocol.HasFeatureLevels: true });
 
     /// <summary>
     /// Any thread. A queued proposal needs only memory durability, so the queue is drained without a batch delay. Set

@@ -234,7 +234,7 @@ internal sealed class GroupRuntime : IGroupControl
         if (status.Role != _lastStatus.Role || status.Term != _lastStatus.Term || status.Leader != _lastStatus.Leader)
         {
             _loop.Shard.Counters.ViewChanges += status.Term != _lastStatus.Term ? 1 : 0;
-            bool isRotation = Options.Byzantine is { RoundsPerLeader: > 0 } && status.Mode == _lastStatus.Mode;
+            bool isRotation = Driver.RotatesLeaders && status.Mode == _lastStatus.Mode;
             if (!isRotation)
             {
                 ReportRole(status);

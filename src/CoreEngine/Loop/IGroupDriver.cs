@@ -30,6 +30,9 @@ internal interface IGroupDriver : IApplyObserver
     /// <summary>The group is led here, and node heartbeats replace most of its own.</summary>
     bool HasSlowHeartbeats => false;
 
+    /// <summary>Leaders take turns, so a new one is not worth a log message.</summary>
+    bool RotatesLeaders => false;
+
     /// <summary>How long a proposal may wait for capacity, if the driver limits its own proposals.</summary>
     long? PatienceNs => null;
 

@@ -10,7 +10,7 @@ internal interface IShardService
     /// <summary>When the service needs a turn. Monotonic nanoseconds.</summary>
     long NextDeadline => long.MaxValue;
 
-    /// <summary>The service acts on unproven claims of peers, so a Byzantine shard does not run it.</summary>
+    /// <summary>The service acts on unproven claims of peers, so it runs only while they are trusted.</summary>
     bool TrustsPeers => false;
 
     /// <summary>Whether frames of this type go to <see cref="Receive"/> instead of a group.</summary>

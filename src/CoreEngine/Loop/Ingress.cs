@@ -45,7 +45,7 @@ internal static class Ingress
     {
         bool any = false;
         int credit = GroupCredits.TurnBytesMax;
-        AdmissionWindow? window = WindowOf(loop, group);
+        AdmissionWindow? window = WindowOf(group);
         while (group.Queue.Bytes > 0 && credit > 0)
         {
             long room = window?.Room ?? long.MaxValue;
@@ -57,7 +57,8 @@ internal static class Ingress
             }
 
             // A follower with a full log can still forward, and HotStuff's proposals wait for its snapshot.
-            if (loop.Shard is { IsLogFull: true, IsByzantine: false } && group.Core.Status.Role == Role.Leader)
+            if (loop.Shard.IsLogFull && !group.Options.Protocol.CertifiesSnapshots
+                && group.Core.Status.Role == Role.Leader)
             {
                 RefuseAll(group, new Refusal(RefusalCode.LogFull));
                 return true;
@@ -184,9 +185,9 @@ internal static class Ingress
     }
 
     /// <summary>Null with HotStuff, and without a leader, when the driver's refusal says more.</summary>
-    private static AdmissionWindow? WindowOf(EngineLoop loop, GroupRuntime group)
+    private static AdmissionWindow? WindowOf(GroupRuntime group)
     {
-        if (loop.Shard.IsByzantine || group.Core.Status is not { Leader: not 0, Term: var term })
+        if (group.Options.Protocol.KeepsProposals || group.Core.Status is not { Leader: not 0, Term: var term })
         {
             return null;
         }

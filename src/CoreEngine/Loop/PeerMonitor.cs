@@ -127,7 +127,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         int Half(Func<ConfigurationMember, uint> weightOf, params uint[] sizes)
         {
             int total = all.Sum(member => (int)weightOf(member));
-            int usual = group.Options.Byzantine is null ? (total / 2) + 1 : KeyRing.QuorumOf(total);
+            int usual = group.Options.Protocol.QuorumOf(total);
             int quorum = sizes.Max(size => size == 0 ? usual : (int)size);
             int[] up = [.. all.Where(IsUp).Select(member => (int)weightOf(member)).OrderDescending()];
             return Enumerable.Range(0, up.Length).Count(failed => up.Skip(failed).Sum() >= quorum) - 1;
@@ -140,7 +140,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     private void CompareClocks()
     {
         _clockOffsets.Clear();
-        foreach (Contact contact in shard.IsByzantine ? [] : _contacts)
+        foreach (Contact contact in shard.TrustsPeers ? _contacts : [])
         {
             // A leader that is cut off still appends entries for a moment, so a lost peer counts for a while.
             if (contact.ClockOffsetNs is { } offsetNs && shard.Now - contact.ContactNs < ClockLifetimeNs)

@@ -147,6 +147,6 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     private bool IsWithinOwnLimits(LogIndex.GroupIndex line, long span) =>
         loop.Find(line.Group) is { } group
         && MaySnapshot(group)
-        && line.BytesAfter(line.Trimmed) >= span / (group.Options.Byzantine is null ? 2 : 4)
+        && line.BytesAfter(line.Trimmed) >= span / (2 * group.Options.Protocol.Rounds)
         && span - group.Options.Snapshots.LogBytes - Log.SegmentBytes <= group.Options.Snapshots.KeptLogBytes;
 }

@@ -207,7 +207,7 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
             isMember |= known.Latest.Find(replica) is not null;
 
             // A HotStuff replica that lags or joins may have to catch up from members that it does not know yet.
-            bool mayLackMembers = known.Latest.Epoch == 0 || group.Options.Byzantine is not null;
+            bool mayLackMembers = known.Latest.Epoch == 0 || group.Options.Protocol.HasKeyedMembers;
             isNamed |= mayLackMembers && shard.AddressOf(replica) is not null;
             foreach (Configuration configuration in known.All)
             {

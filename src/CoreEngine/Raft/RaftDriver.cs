@@ -276,7 +276,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
 
         var item = new PersistItem(PersistKind.HardState, 0, state.Term, state.Vote, state.CommitIndex, 0, 0);
-        var stop = new CleanStop(state.CommitProof, state.LastIndex, state.Log.LastTerm, GroupReleases.Of(group)?.RanIndex ?? 0);
+        ulong ranIndex = GroupReleases.Of(group)?.RanIndex ?? 0;
+        var stop = new CleanStop(state.CommitProof, state.LastIndex, state.Log.LastTerm, ranIndex);
         return RaftRecords.StageHardState(loop, group.Context, item, stop);
     }
 

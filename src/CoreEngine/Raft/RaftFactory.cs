@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
@@ -21,6 +22,29 @@ internal sealed class RaftFactory : IProtocolFactory
     internal static RaftFactory Instance { get; } = new();
 
     public ProtocolKind Kind => ProtocolKind.Raft;
+
+    public ProtocolTraits Traits { get; } = new()
+    {
+        TrustsPeers = true,
+        HasFeatureLevels = true,
+        HasKeyedMembers = false,
+        CertifiesSnapshots = false,
+        KeepsProposals = false,
+        Rounds = 1,
+        QuorumOf = static total => (total / 2) + 1,
+    };
+
+    public void Validate(EngineOptions engine, GroupOptions group)
+    {
+        if (group.Keys is { } keys)
+        {
+            OptionsCheck.Require(group.Forward, nameof(group.Forward), "must be true, or followers cannot sign");
+            OptionsCheck.Require(
+                keys.Replica == engine.Replica,
+                nameof(keys),
+                $"belong to replica {keys.Replica}, but this engine is replica {engine.Replica}");
+        }
+    }
 
     public Contract ContractOf(GroupOptions options) => options.Lease is { } lease
         ? Contract.Raft.WithLease(Nanoseconds(lease.Duration), lease.Clock)

@@ -35,7 +35,8 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
 
     private string FilePath => Path.Combine(host.Options.Directory, FileName);
 
-    private bool IsHotStuff => GroupSteps.GroupsOf(host).Any(static it => it.Runtime.Options.Byzantine is not null);
+    private bool IsHotStuff =>
+        GroupSteps.GroupsOf(host).Any(static it => it.Runtime.Options.Protocol.HasKeyedMembers);
 
     /// <summary>Serves other coordinators, and resumes the stored change.</summary>
     internal void Start()

@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -25,6 +26,11 @@ internal sealed record ProtocolInstance(
 internal interface IProtocolFactory
 {
     ProtocolKind Kind { get; }
+
+    ProtocolTraits Traits { get; }
+
+    /// <exception cref="ArgumentException">A setting is invalid with this protocol.</exception>
+    void Validate(EngineOptions engine, GroupOptions group);
 
     /// <summary>The contract of a group with these options.</summary>
     Contract ContractOf(GroupOptions options);

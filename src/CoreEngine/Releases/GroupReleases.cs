@@ -79,7 +79,7 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
     internal bool MayRaiseVersion => !Gate.IsOpen && _negotiation.Version > _machine.Rules.Version;
 
     /// <summary>False for a Raft group that this replica's feature level keeps out of strict mode.</summary>
-    public bool Screens => !IsDisabled || _group.Options.Byzantine is not null;
+    public bool Screens => !IsDisabled || !_group.Options.Protocol.HasFeatureLevels;
 
     internal bool CanRebuild => _group.EngineOptions.MaxFeatureLevel >= FeatureLevels.Releases;
 
@@ -94,7 +94,8 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
 
     /// <summary>Any thread: a state is compared before it is copied. With HotStuff, a quorum signs it instead.
     /// </summary>
-    internal bool ChecksSource => _ledger.IsStrict && _group.Options is { Byzantine: null, DigestEvery: not 0 };
+    internal bool ChecksSource =>
+        _ledger.IsStrict && _group.Options is { Protocol.CertifiesSnapshots: false, DigestEvery: not 0 };
 
     /// <summary>Any thread.</summary>
     internal bool IsHashing => _comparison.IsHashing;
@@ -223,7 +224,7 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
         }
 
         _ledger = ledger;
-        _comparison.Restored(ledger, _group.Options.Byzantine is null ? _group.CopiedAt : 0);
+        _comparison.Restored(ledger, _group.Options.Protocol.CertifiesSnapshots ? 0 : _group.CopiedAt);
         Publish();
         if (ledger.Version > _version)
         {
@@ -333,7 +334,7 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
     private bool TryExecute(in Entry record, ulong index, ulong term)
     {
         if (ReleaseEntry.Read(record.Payload) is not { } entry || !_ledger.Accepts(entry)
-            || (_group.Options.Byzantine is not null && entry.Replica != record.Origin.Replica))
+            || (!_group.Options.Protocol.TrustsPeers && entry.Replica != record.Origin.Replica))
         {
             return true;
         }
@@ -458,7 +459,7 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
         WakeUp();
     }
 
-    /// <summary>Entries are applied after this turn's <see cref="BeforeProposals"/>, so it needs another turn.</summary>
+    /// <summary>Entries are applied after <see cref="BeforeProposals"/>, so it needs another turn.</summary>
     private void WakeUp()
     {
         _group.Control.Signal();

@@ -161,7 +161,7 @@ internal sealed class ReleaseNegotiation(
     /// <summary>Every member is ready for a step that has not been applied yet.</summary>
     private bool IsAdvancing(ReleaseLedger ledger, bool hasData) =>
         ledger.IsStrict ? !IsAnnounced || (_commonVersion > ledger.Version && (_areOthersRunning || !hasData))
-        : group.Options.Byzantine is null ? group.Configuration.Level >= FeatureLevels.Releases
+        : group.Options.Protocol.HasFeatureLevels ? group.Configuration.Level >= FeatureLevels.Releases
         : _commonVersion >= 0;
 
     /// <returns>True if nothing more is expected to change.</returns>

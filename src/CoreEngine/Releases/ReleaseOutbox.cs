@@ -43,8 +43,7 @@ internal sealed class ReleaseOutbox(GroupContext group, IGroupDriver driver)
     /// <summary>Returns whether the entry that a key identifies should be proposed now.</summary>
     internal bool IsDue(ReleaseAction action, ulong key)
     {
-        // HotStuff keeps a batch until it commits, whoever leads.
-        ulong term = group.Options.Byzantine is null ? group.Core.Status.Term : 0;
+        ulong term = group.Options.Protocol.KeepsProposals ? 0 : group.Core.Status.Term;
         ref (ulong? Key, ulong Term, long RetryAtNs, long DelayNs) sent = ref _sent[(int)action];
         sent = (sent.Key, sent.Term) == (key, term) ? sent : (key, term, 0, _shard.LeaderlessTimeoutNs / 2);
         return HasReached(sent.RetryAtNs);

@@ -102,7 +102,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     internal void Begin(ulong index, bool isCurrent)
     {
         // A faulty HotStuff member could ask at every entry.
-        bool isTooSoon = group.Options.Byzantine is not null && _shard.Now - _probedNs < PauseNs / 8;
+        bool isTooSoon = !group.Options.Protocol.TrustsPeers && _shard.Now - _probedNs < PauseNs / 8;
         (_commands, _comparedNs) = (0, _shard.Now);
         if (isCurrent && !isTooSoon && group.Options.DigestEvery != 0 && !IsHashing)
         {
@@ -199,7 +199,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
 
     /// <summary>A rebuild copies the leader's snapshot with Raft, and a quorum's with HotStuff.</summary>
     private bool YieldsToSource(ReleaseLedger ledger, StateReport own) => group.Options.Rebuild
-        && (group.Options.Byzantine is null
+        && (!group.Options.Protocol.CertifiesSnapshots
             ? ledger.Find(group.Core.Status.Leader)?.Report
             : VerdictRule.MajorityReport(ledger, group.Configuration))?.DiffersFrom(own) == true;
 

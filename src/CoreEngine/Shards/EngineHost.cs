@@ -82,7 +82,7 @@ internal sealed class EngineHost : IEngineHost
     [
         .. (Roster.Rows is [_, ..] rows ? rows.DistinctBy(static row => row.Replica).Select(Member.Of)
             : _shards.SelectMany(static shard => shard.Groups).FirstOrDefault() is
-                { Runtime.Options.Byzantine: not null } group ? group.Members.Members
+                { Runtime.Options.Protocol.HasKeyedMembers: true } group ? group.Members.Members
             : (Roster.IsJoining ? [] : Roster.InitialMembers).Select(static id => new Member { Replica = id }))
             .Select(member => member with { EndPoint = member.EndPoint ?? Loop.Shard.AddressOf(member.Replica) }),
     ];
@@ -365,7 +365,7 @@ internal sealed class EngineHost : IEngineHost
     {
         if (_faultModel.Require(protocol, name) && protocol == ProtocolKind.HotStuff)
         {
-            Array.ForEach(_shards, static shard => shard.Loop.Post(shard.Loop.EnterByzantineMode));
+            Array.ForEach(_shards, static shard => shard.Loop.Post(shard.Loop.StopTrustingPeers));
         }
     }
 

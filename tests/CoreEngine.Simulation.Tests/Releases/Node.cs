@@ -44,7 +44,8 @@ internal sealed class Node(uint id, IPlatform platform, ReleaseHistory history, 
 
     internal bool IsUp => platform.IsRunning(id) && _loop!.Fault is null && !Runtime.IsClosing;
 
-    internal bool IsServing => IsUp && Runtime is { Fault: null, Context.Pause: null } && GroupReleases.Of(Runtime)!.Gate.IsOpen;
+    internal bool IsServing =>
+        IsUp && Runtime is { Fault: null, Context.Pause: null } && GroupReleases.Of(Runtime)!.Gate.IsOpen;
 
     internal bool IsHarmed => platform.MishapsOf(id).IsHarmed;
 

@@ -75,18 +75,18 @@ internal sealed class CheckpointVoter(
         _certified = round;
         if (certificate.Checkpoint != round.Own && group.Configuration.Find(_keys.Replica)?.Kind != MemberKind.Witness)
         {
-            group.Control.Fail(new EngineFault(
+            Divergence.Stop(
+                group,
                 $"the log of group '{group.Name}' up to index {round.Own.Index} differs from the one that a quorum "
-                + "signed, so this replica has stopped. Keep its data directory as evidence and replace the replica",
-                null));
+                + "signed, so this replica has stopped. Keep its data directory as evidence and replace the replica");
         }
         else if (round.AgreedDigest is { } agreed && OwnDigest is { } own && own != agreed)
         {
-            group.Control.Fail(new EngineFault(
+            Divergence.Stop(
+                group,
                 $"the state of group '{group.Name}' at index {round.Own.Index} has diverged: its digest is {own:x16} "
                 + $"here and {agreed:x16} at a quorum, so this replica has stopped. Make the state machine "
-                + "deterministic and restart",
-                null));
+                + "deterministic and restart");
         }
     }
 

@@ -145,11 +145,11 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
         string digests = Describe(point);
         if (finding.Verdict == DigestVerdict.Minority)
         {
-            group.Fail(new EngineFault(
+            Divergence.Stop(
+                group.Context,
                 $"the state of group '{group.Name}' after index {point.Index} has diverged from that of most voters: "
                 + $"{digests}; this replica has stopped: find what is not deterministic in its machine, or restore it "
-                + "from its peers",
-                null));
+                + "from its peers");
             return;
         }
 
@@ -160,7 +160,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
                 + "replicas' states by hand",
             _ => "too few replicas have reported to determine a majority",
         };
-        group.Context.Report(LogEvent.StateDiverged, $"states differ after index {point.Index}: {digests}; {outcome}");
+        Divergence.Log(group.Context, $"states differ after index {point.Index}: {digests}; {outcome}");
     }
 
     private string Describe(DigestPoint point)

@@ -218,7 +218,7 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
         {
             _group.Pause = null;
             _group.ClearProblem(LogEvent.ReplicaPaused);
-            _group.ClearProblem(LogEvent.StateDiverged);
+            Divergence.Clear(_group);
             _group.Report(LogEvent.RepairCompleted, $"the state was rebuilt from a peer's snapshot at index {index}");
             _negotiation.Rebuilt(index);
         }
@@ -425,11 +425,11 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
         }
         else
         {
-            _group.Control.Fail(new EngineFault(
+            Divergence.Stop(
+                _group,
                 $"this replica of group '{_group.Name}' has stopped because {divergence}. Nothing was deleted, and a "
                 + "restart does not clear this. Find what is not deterministic or what a release has changed, then "
-                + "start this replica once with GroupOptions.Rebuild",
-                null));
+                + "start this replica once with GroupOptions.Rebuild");
         }
 
         return divergence is null;

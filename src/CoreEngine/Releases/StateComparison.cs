@@ -161,11 +161,11 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
         IsDisputed = verdict == StateVerdict.Undecided ? IsDisputed : verdict == StateVerdict.Disputed;
         if (verdict == StateVerdict.Confirmed)
         {
-            group.ClearProblem(LogEvent.StateDiverged);
+            Divergence.Clear(group);
             if (others.Length > 0 && isCurrent)
             {
-                group.Report(
-                    LogEvent.StateDiverged,
+                Divergence.Log(
+                    group,
                     $"the state of replica {others} has diverged at or before index {ledger.ComparedAt}; this replica "
                     + "agrees with the majority and continues");
             }
@@ -176,8 +176,8 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
         bool yields = isCurrent && YieldsToSource(ledger, own);
         if (verdict == StateVerdict.Undecided && !(yields && isHolding))
         {
-            group.SetProblem(
-                LogEvent.StateDiverged,
+            Divergence.Dispute(
+                group,
                 $"the state differs from that of replica {others}, and the other members must report to decide which "
                 + "is right. Start or rebuild those that are down, paused or stopped");
             return null;
@@ -185,12 +185,12 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
 
         if (verdict == StateVerdict.Diverged || yields)
         {
-            group.ClearProblem(LogEvent.StateDiverged);
+            Divergence.Clear(group);
             return $"its state has diverged from that of replica {others} at or before index {ledger.ComparedAt}";
         }
 
-        group.SetProblem(
-            LogEvent.StateDiverged,
+        Divergence.Dispute(
+            group,
             $"the state differs from that of replica {others}, and no replica stops because nothing shows which is "
             + "right. Make Apply and the serializers deterministic, let a replica with the right state lead, and "
             + "start the others with GroupOptions.Rebuild");

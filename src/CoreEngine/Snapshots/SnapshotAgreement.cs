@@ -137,19 +137,19 @@ internal sealed class SnapshotAgreement(
         else if (group.Options.DigestEvery == 0)
         {
             DownloadIndex = index;
-            group.Report(
-                LogEvent.StateDiverged,
+            Divergence.Log(
+                group,
                 $"the snapshot at index {index} differs from the one that a "
                 + "quorum signed; downloading that one because GroupOptions.DigestEvery is 0");
         }
         else
         {
-            group.Control.Fail(new EngineFault(
+            Divergence.Stop(
+                group,
                 $"the snapshot of group '{group.Name}' at index {index} differs from the one that a quorum signed, so "
                 + "this replica has stopped. Either its state has diverged, or ISnapshot.WriteAsync is not "
                 + "deterministic: sort dictionaries and sets. While you deploy a change of the snapshot format, set "
-                + "GroupOptions.DigestEvery to 0",
-                null));
+                + "GroupOptions.DigestEvery to 0");
         }
 
         return new Refusal(RefusalCode.SnapshotsDiffer, index);

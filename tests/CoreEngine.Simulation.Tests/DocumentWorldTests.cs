@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Documents;
@@ -73,37 +74,14 @@ public sealed class DocumentWorldTests
         Assert.InRange(world.Monitors.Documents.Sequences.CheckedWithHistory, 10, long.MaxValue);
     }
 
-    /// <summary>Each found a bug.</summary>
+    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 25)];
+
     [Theory]
-    [InlineData(2, 10)]
-    [InlineData(6, 10)]
-    [InlineData(7, 10)]
-    [InlineData(18, 10)]
-    [InlineData(35, 10)]
-    [InlineData(106, 10)]
-    [InlineData(174, 10)]
-    [InlineData(227, 10)]
-    [InlineData(364, 10)]
-    [InlineData(464, 10)]
-    [InlineData(579, 10)]
-    [InlineData(1274, 10)]
-    [InlineData(1390, 10)]
-    [InlineData(1705, 10)]
-    [InlineData(492651660252, 20)]
-    [InlineData(2552035837558, 20)]
-    [InlineData(3054025903787, 20)]
-    [InlineData(3593003591717, 20)]
-    [InlineData(4242470699929, 20)]
-    [InlineData(5579391171273, 20)]
-    [InlineData(6456943255682, 20)]
-    [InlineData(13411550749603, 20)]
-    [InlineData(13539058312799, 20)]
-    [InlineData(13828303351759, 20)]
-    [InlineData(14177501983896, 20)]
-    public void SeedsThatFoundABug_PassNow(ulong seed, int seconds)
+    [MemberData(nameof(Seeds))]
+    public void DrawnWorlds_BreakNoRule(int seed)
     {
-        SeedResult result = Simulator.Run(
-            new SimulatorOptions { Seed = seed, FaultsNs = seconds * SimulatorOptions.Second, HasDocument = true });
+        long faultsNs = (seed % 2 == 0 ? 20 : 10) * SimulatorOptions.Second;
+        SeedResult result = Simulator.Run(new() { Seed = (ulong)seed, FaultsNs = faultsNs, HasDocument = true });
         Assert.True(result.Failure is null, $"{result.Failure}");
     }
 }

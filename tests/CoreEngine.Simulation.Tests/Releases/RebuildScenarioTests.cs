@@ -94,6 +94,30 @@ public sealed class RebuildScenarioTests
         void RunUntil(Func<bool> condition, Node? callAt = null) => Run(platform, clients, nodes, condition, callAt);
     }
 
+    [Fact]
+    public void TwoReplicasThatDiffer_ReportItWhileTheThirdIsDown()
+    {
+        using var memory = new SimulationMemory();
+        using var platform = new RaftPlatform(new Prng(1), hasFaults: false, memory);
+        var history = new ReleaseHistory(Plan) { VersionAllowed = Plan.First.VersionMax };
+        var clients = new Clients(platform, history, Plan, new Prng(1));
+        Node[] nodes = [.. Enumerable.Range(1, platform.Size)
+            .Select(id => new Node((uint)id, platform, history, Plan))];
+        platform.Start((loop, recovery, options, members) =>
+            nodes[loop.Shard.Replica - 1].Open(loop, recovery, options, members));
+        Run(platform, clients, nodes, () => nodes.All(static node => node.IsServing && node.Ledger.IsStrict), null);
+
+        Node[] bare = [.. nodes.OrderByDescending(static node => node.Runtime.IsLeader).Take((nodes.Length / 2) + 1)];
+        foreach (Node node in nodes.Except(bare))
+        {
+            platform.Restart(node.Id, isOrderly: false, 1000 * Second);
+        }
+
+        bare[1].Bank.Corrupt();
+        Run(platform, clients, nodes, () => bare.All(static node => node.ReportsDivergence), callAt: bare[0]);
+        Assert.All(bare, static node => Assert.True(node.IsServing));
+    }
+
     private static void Run(RaftPlatform platform, Clients clients, Node[] nodes, Func<bool> until, Node? callAt)
     {
         for (long end = platform.Now + (60 * Second); !until(); clients.Poll())

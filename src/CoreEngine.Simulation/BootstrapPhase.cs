@@ -2,10 +2,10 @@ using System.Linq;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>Whether a group has begun, or could: a group begins when all its founders have met.</summary>
+/// <summary>Checks whether a group has bootstrapped or still can. Bootstrap needs all initial members.</summary>
 internal static class BootstrapPhase
 {
-    /// <summary>Among those whose disks are sound, one of the core has founded.</summary>
+    /// <summary>Whether a replica of the healed quorum with an intact disk has completed bootstrap.</summary>
     internal static bool HasFounded(World world, bool[] core)
     {
         bool any = false;
@@ -17,15 +17,15 @@ internal static class BootstrapPhase
         return any;
     }
 
-    /// <summary>No founder's disk was ever harmed: they can still meet.</summary>
+    /// <summary>Whether the disks of all initial members are intact, so that they can still bootstrap.</summary>
     internal static bool AreDisksSound(World world) =>
         world.Replicas.All(replica => !IsInitialMember(world, replica) || !replica.Disk.Faults.IsHarmed);
 
-    /// <summary>The group begins with it.</summary>
+    /// <summary>Whether the replica is in the group's first configuration.</summary>
     internal static bool IsInitialMember(World world, SimulatedReplica replica) =>
         replica.Id <= (world.Options.Founders ?? world.Options.Replicas);
 
-    /// <summary>All founders know the lives of all.</summary>
+    /// <summary>Whether all initial members know each other's incarnations.</summary>
     internal static bool HaveAllFounded(World world)
     {
         bool all = true;
@@ -37,10 +37,10 @@ internal static class BootstrapPhase
         return all;
     }
 
-    /// <summary>Who is to take part runs from here on, and nobody else.</summary>
+    /// <summary>Starts the replica if it belongs to the healed quorum, and stops it otherwise.</summary>
     internal static void Prepare(SimulatedReplica replica, bool isCore)
     {
-        // Who was about to stop in good order stops now.
+        // A replica that is shutting down gracefully stops now.
         if (replica.IsRunning && (!isCore || !replica.IsSound || replica.Runtime.IsClosing))
         {
             replica.Kill();

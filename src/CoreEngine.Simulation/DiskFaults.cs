@@ -4,48 +4,48 @@ using CoreEngine.IO.Log;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>What was done to a disk that a restart does not cure.</summary>
+/// <summary>Disk faults that persist across a restart.</summary>
 [Flags]
 internal enum DiskHarm
 {
     None = 0,
 
-    /// <summary>Bits have flipped in bytes that were written long ago: a checksum must tell.</summary>
+    /// <summary>Bits have flipped in old data. A checksum must detect it.</summary>
     Rotten = 1,
 
     /// <summary>
-    /// A write was acknowledged and is not where it belongs. At the end of a log that cannot be told from a write that
-    /// a crash cut off, so no engine is blamed for it: such a replica is not let in again.
+    /// An acknowledged write is missing from its location. At the end of a log this is indistinguishable from a torn
+    /// write, so it is not an engine bug, and the replica is not restarted.
     /// </summary>
     LostWrite = 2,
 
-    /// <summary>Formatted anew under the old number: it has forgotten its promises.</summary>
+    /// <summary>Reformatted with the same replica ID, so its votes and log are lost.</summary>
     Wiped = 4,
 
-    /// <summary>Another disk stands in its place, never formatted.</summary>
+    /// <summary>Replaced by an unformatted disk.</summary>
     Replaced = 8,
 }
 
-/// <summary>What becomes of one durable write.</summary>
+/// <summary>The outcome of one durable write.</summary>
 internal enum WriteFate
 {
-    /// <summary>It is done.</summary>
+    /// <summary>The write succeeds.</summary>
     Done,
 
-    /// <summary>It is acknowledged and done nowhere.</summary>
+    /// <summary>The write is acknowledged but discarded.</summary>
     Lost,
 
-    /// <summary>It is acknowledged and done elsewhere in the file.</summary>
+    /// <summary>The write is acknowledged but lands at another offset of the file.</summary>
     Misdirected,
 }
 
-/// <summary>What is to go wrong on one disk, and what has.</summary>
+/// <summary>The scheduled and past faults of one disk.</summary>
 internal sealed class DiskFaults
 {
     private WriteFate _fate;
     private int _writesBefore;
 
-    /// <summary>What no restart cures.</summary>
+    /// <summary>The faults that persist across a restart.</summary>
     internal DiskHarm Harm
     {
         get;
@@ -56,8 +56,8 @@ internal sealed class DiskFaults
         }
     }
 
-    /// <summary>Something was harmed at some time: the watched group may be whole again, the others need not
-    /// be.</summary>
+    /// <summary>Whether the disk ever had a persistent fault. The monitored group may have been repaired since, while
+    /// other groups have not.</summary>
     internal bool WasHarmed { get; private set; }
 
     internal bool IsHarmed => Harm != DiskHarm.None;
@@ -68,7 +68,7 @@ internal sealed class DiskFaults
     /// <summary>Decides where a misdirected write lands.</summary>
     internal long Amount { get; private set; }
 
-    /// <summary>Arms a fate for the durable write that comes after some others.</summary>
+    /// <summary>Schedules an outcome for the durable write that follows the given number of writes.</summary>
     internal void Arm(WriteFate fate, int writesBefore, long amount)
     {
         _fate = fate;
@@ -77,10 +77,10 @@ internal sealed class DiskFaults
         Harm |= DiskHarm.LostWrite;
     }
 
-    /// <summary>Where the write should have gone that was lost: file and bytes.</summary>
+    /// <summary>The intended segment and byte range of the lost write.</summary>
     internal (ulong Segment, long Offset, long Length) Lost { get; set; }
 
-    /// <summary>Recovery has seen that a write is missing, and names what it held.</summary>
+    /// <summary>Whether the corruption reported by recovery covers the lost write.</summary>
     internal bool IsLossFound(IReadOnlyList<LogCorruption> damages)
     {
         foreach (LogCorruption corruption in damages)

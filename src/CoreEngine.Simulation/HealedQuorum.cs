@@ -10,12 +10,12 @@ using CoreEngine.Simulation.Monitoring;
 namespace CoreEngine.Simulation;
 
 /// <summary>
-/// Who is healed after the faults: a random set of sound members that decides in every configuration by which somebody
-/// may count, and in which somebody can be elected.
+/// Chooses the replicas to heal after the faults: a random set of intact members that is a quorum in every
+/// configuration still in use and can elect a leader.
 /// </summary>
 internal sealed class HealedQuorum
 {
-    /// <summary>Orders in which it is tried: who was taken first may not hear the others.</summary>
+    /// <summary>The number of random orders to try, because an early pick may reject the other members.</summary>
     private const int TriesMax = 16;
 
     private readonly World _world;
@@ -57,13 +57,13 @@ internal sealed class HealedQuorum
         }
     }
 
-    /// <summary>The configuration does not count on this disk: it was harmed, or is another one than was
-    /// named.</summary>
+    /// <summary>Whether the member's disk has a persistent fault or a different incarnation than the configuration
+    /// lists.</summary>
     internal static bool IsLost(SimulatedReplica replica, ConfigurationMember row) =>
         replica.Disk.Faults.IsHarmed || (row.Incarnation != 0 && row.Incarnation != replica.Incarnation);
 
-    /// <summary>Those who are not lost decide in a configuration, without one of them too.</summary>
-    /// <param name="without">0: all of them.</param>
+    /// <summary>Whether the surviving members form a quorum, optionally excluding one of them.</summary>
+    /// <param name="without">The replica to exclude, or 0.</param>
     internal static bool GoesOn(World world, Configuration configuration, uint without)
     {
         ulong places = world.Monitors.Configurations.PlacesOf(
@@ -71,7 +71,7 @@ internal sealed class HealedQuorum
         return Majorities.GoOn(configuration, places);
     }
 
-    /// <summary>All who vote or may soon, when none of them is lost; null when one is.</summary>
+    /// <summary>All current and prospective voters; null if any of them is lost.</summary>
     internal static bool[]? All(World world)
     {
         var all = new HealedQuorum(world);
@@ -85,12 +85,12 @@ internal sealed class HealedQuorum
         return all.IsEnough() && all.DoAllHearEachOther() ? all._candidates : null;
     }
 
-    /// <summary>Draws one.</summary>
-    /// <param name="random">Decides.</param>
-    /// <param name="leftOut">Stays out when the others are enough; 0: nobody.</param>
-    /// <param name="planned">Are in it.</param>
-    /// <returns>By number; null when no such set is sound: the contract has been left, the group may
-    /// stop.</returns>
+    /// <summary>Chooses a random quorum.</summary>
+    /// <param name="random">The RNG.</param>
+    /// <param name="leftOut">A replica to exclude if the others suffice, or 0.</param>
+    /// <param name="planned">Replicas that must be included.</param>
+    /// <returns>Flags by replica ID; null if no intact quorum exists. The faults have then exceeded the fault model,
+    /// and the group may stop.</returns>
     internal static bool[]? Draw(World world, Prng random, uint leftOut, IReadOnlyList<uint> planned)
     {
         var drawn = new HealedQuorum(world);
@@ -129,15 +129,15 @@ internal sealed class HealedQuorum
         }
     }
 
-    /// <summary>The voters of every configuration in play, of both halves.</summary>
+    /// <summary>The voters of every configuration still in use, including both halves of joint ones.</summary>
     private IEnumerable<ConfigurationMember> Voters() => _inPlay
         .SelectMany(static configuration => configuration.Members.ToArray())
         .Where(static row => row.IsVoter || row.IsOutgoingVoter);
 
     /// <summary>
-    /// Nobody in the core takes it for another life than it has met, and it takes nobody for one, or a third one in the
-    /// core tells better. A member that was away while another one was replaced does not hear the replaced one before
-    /// some member that it hears has told it: where none is left no restart and no patience heals it.
+    /// Whether the replica and the healed quorum accept each other's incarnations, directly or after a third member
+    /// confirms them. A member that was down during a replacement rejects the new incarnation until an accepted peer
+    /// confirms it. Without such a peer, neither restarting nor waiting helps.
     /// </summary>
     private bool HearsAll(uint replica)
     {
@@ -150,7 +150,7 @@ internal sealed class HealedQuorum
         return hears;
     }
 
-    /// <summary>Who hears whom in the core when all have been asked about those who are not heard.</summary>
+    /// <summary>Which healed replicas accept each other after querying peers about unknown incarnations.</summary>
     private ulong[] HeardAfterAsking()
     {
         ulong[] heard = [.. _heard];
@@ -175,7 +175,7 @@ internal sealed class HealedQuorum
         return heard;
     }
 
-    /// <summary>Somebody whom it hears knows by a committed configuration that the other's life takes part.</summary>
+    /// <summary>Whether an accepted peer has the other's incarnation in a committed configuration.</summary>
     private bool IsTold(ulong[] heard, uint one, uint other)
     {
         for (uint third = 1; third < _core.Length; third++)
@@ -214,7 +214,7 @@ internal sealed class HealedQuorum
         return heard;
     }
 
-    /// <summary>The newest configuration that it knows to be committed; null when it knows of none.</summary>
+    /// <summary>The newest configuration that a replica knows to be committed; null if none.</summary>
     private Configuration? AgreedBy(SimulatedReplica replica)
     {
         ConfigurationLog log = (replica.IsSound ? replica.Core.Log : DiskOf(replica).Suffix).Configurations;
@@ -244,10 +244,10 @@ internal sealed class HealedQuorum
         };
     }
 
-    /// <summary>Those who were healed can elect nobody as their logs stand by now: one more is healed.</summary>
+    /// <summary>Heals one more replica if the healed ones cannot elect a leader with their current logs.</summary>
     /// <param name="world">The world.</param>
-    /// <param name="core">By number; takes the new one.</param>
-    /// <returns>The new one; 0 when they are enough, or nobody is left who would help.</returns>
+    /// <param name="core">The healed replicas by ID. Receives the added one.</param>
+    /// <returns>The added replica; 0 if none is needed or none would help.</returns>
     internal static uint Grow(World world, bool[] core)
     {
         var grown = new HealedQuorum(world);
@@ -264,7 +264,7 @@ internal sealed class HealedQuorum
         return 0;
     }
 
-    /// <summary>They can elect nobody, and whoever could help is lost: the contract has been left.</summary>
+    /// <summary>Whether no leader can be elected and every replica that could help is lost.</summary>
     internal static bool IsBeyondHelp(World world, bool[] core)
     {
         var drawn = new HealedQuorum(world);
@@ -277,8 +277,8 @@ internal sealed class HealedQuorum
         _inPlay.All(one => Majorities.GoOn(one, PlacesOf(one, ulong.MaxValue, ulong.MaxValue)))
         && _world.Replicas.Any(replica => _core[replica.Id] && MayBeElected(replica) && MayBecomeWhole(replica));
 
-    /// <summary>It holds data in every configuration, and those whose logs are not ahead of its own elect it: a witness
-    /// that alone holds the newest entries elects nobody (Raft S33).</summary>
+    /// <summary>Whether the replica holds data in every configuration and a quorum's logs are not ahead of its own. A
+    /// witness that alone holds the newest entries votes for nobody (Raft S33).</summary>
     private bool MayBeElected(SimulatedReplica replica)
     {
         (ulong term, ulong index) = LastOf(replica);
@@ -286,8 +286,8 @@ internal sealed class HealedQuorum
             && Majorities.Elect(configuration, PlacesOf(configuration, term, index)));
     }
 
-    /// <summary>It can read all of its log, or another one with data brings it what it cannot read: who is damaged does
-    /// not lead (Raft S18), and a witness holds no data.</summary>
+    /// <summary>Whether the replica's log is intact or a peer can repair it. A corrupt replica cannot lead (Raft S18),
+    /// and a witness holds no data.</summary>
     private bool MayBecomeWhole(SimulatedReplica replica)
     {
         Configuration newest = _world.Monitors.Configurations.Newest;

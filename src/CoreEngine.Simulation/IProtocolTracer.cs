@@ -10,6 +10,6 @@ internal interface IProtocolTracer
     /// <summary>Wraps a replica's core. A restart of the replica replaces it.</summary>
     IRaftCore Tap(RaftCore core);
 
-    /// <summary>A frame leaves its sender.</summary>
+    /// <summary>Called when a replica sends a frame.</summary>
     void Sent(in FrameHeader frame, ReadOnlySpan<byte> body);
 }

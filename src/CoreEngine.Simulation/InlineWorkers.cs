@@ -4,7 +4,7 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>Runs handed-over work in the world's own thread, after the turn.</summary>
+/// <summary>Runs worker tasks on the simulation thread, after the turn.</summary>
 internal sealed class InlineWorkers : IWorkers
 {
     private readonly Queue<IThreadPoolWorkItem> _items = new();
@@ -18,7 +18,7 @@ internal sealed class InlineWorkers : IWorkers
             return false;
         }
 
-        // Under a caller's context the continuations of a host's stream would run on threads of their own.
+        // Under the caller's context, continuations of an application's stream would run on other threads.
         SynchronizationContext? outer = SynchronizationContext.Current;
         SynchronizationContext.SetSynchronizationContext(null);
         while (_items.TryDequeue(out IThreadPoolWorkItem? item))

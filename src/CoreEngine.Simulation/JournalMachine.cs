@@ -38,22 +38,22 @@ public sealed class JournalMachine : IKeyedMachine
     /// <summary>How many entries a monitor has compared with other replicas.</summary>
     internal int Compared { get; set; }
 
-    /// <summary>A host's machine behind the journal; null when the journal is all there is.</summary>
+    /// <summary>The wrapped user state machine; null if there is none.</summary>
     internal HostedMachine? Hosted { get; private init; }
 
     /// <summary>When not 0, applying this value throws, to simulate an application bug.</summary>
     public ulong ThrowsAt { get; init; }
 
-    /// <summary>When not 0, this value is acknowledged and not kept: a lie for checkers to find.</summary>
+    /// <summary>When not 0, this value is acknowledged but dropped, to test the checkers.</summary>
     internal ulong Forgets { get; init; }
 
-    /// <summary>When not 0, the state after this index is another one than it should be: a host's bug.</summary>
+    /// <summary>When not 0, the state diverges at this index, to simulate an application bug.</summary>
     internal ulong DivergesAt { get; init; }
 
-    /// <summary>How the state is wrong; two machines with different flaws differ from each other.</summary>
+    /// <summary>Selects the divergence. State machines with different values differ from each other.</summary>
     internal ulong DivergesBy { get; init; } = 1;
 
-    /// <summary>A journal that a host's machine stands behind.</summary>
+    /// <summary>Creates a journal that wraps a user's state machine.</summary>
     internal static JournalMachine Before(HostedMachine hosted) =>
         new() { Hosted = hosted, InlineSafe = hosted.Machine.InlineSafe };
 
@@ -98,7 +98,7 @@ public sealed class JournalMachine : IKeyedMachine
     /// <summary>When true the machine has no snapshots.</summary>
     internal bool HasNoSnapshots { get; init; }
 
-    /// <summary>Zeroes at the end of each snapshot, which stand for a large state. Not with a host.</summary>
+    /// <summary>Zero bytes appended to each snapshot to simulate a large state. Not for wrapped machines.</summary>
     internal int PaddingBytes { get; init; }
 
     /// <summary>How the next snapshot fails; null if it does not.</summary>

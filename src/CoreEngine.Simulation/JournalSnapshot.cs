@@ -9,10 +9,10 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>A journal up to a length: <c>u64 count | u64 digest | (u64 index, u64 value) ...</c>, then a host's
-/// machine's own snapshot.</summary>
-/// <remarks>The entries before the length never change while a view lives; a restore puts others in their place only
-/// when the machine is replaced, which ends the view's use.</remarks>
+/// <summary>A journal up to a length: <c>u64 count | u64 digest | (u64 index, u64 value) ...</c>, then the wrapped
+/// state machine's snapshot.</summary>
+/// <remarks>The captured entries never change while the snapshot is in use. A restore replaces them only together with
+/// the state machine, which ends that use.</remarks>
 internal sealed class JournalSnapshot(
     List<(ulong Index, ulong Value)> entries, int count, ulong digest, ISnapshot? hosted) : ISnapshot
 {

@@ -10,13 +10,13 @@ using CoreEngine.Simulation.Monitoring;
 namespace CoreEngine.Simulation;
 
 /// <summary>
-/// A quorum is lost for good, and an operator begins again with one survivor (Raft S58): what it held stays, the
-/// rest may be lost and nothing else; those who were given up are of no account when they turn up; formatted anew they
-/// are added, and the group is whole again.
+/// Tests forced recovery from one survivor after permanent quorum loss (Raft S58). The survivor's entries must remain;
+/// only the others may be lost. Dropped members must have no effect if they return, and must be able to rejoin after
+/// reformatting.
 /// </summary>
-/// <param name="world">After its faults, at rest.</param>
-/// <param name="random">Decides who survives and who turns up.</param>
-/// <param name="wait">Lets time pass until something holds; false when the run is over before.</param>
+/// <param name="world">The simulation, after fault injection has ended.</param>
+/// <param name="random">Chooses the survivor and the replicas that return.</param>
+/// <param name="wait">Runs until a condition holds. Returns false if the run ends first.</param>
 internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, string, bool> wait)
 {
     private const long Millisecond = 1_000_000;
@@ -25,7 +25,7 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
 
     private long _nextNs;
 
-    /// <returns>False when nobody could be the survivor: nothing was done.</returns>
+    /// <returns>False, without any effect, if no replica qualifies as the survivor.</returns>
     internal bool TryRun()
     {
         SimulatedReplica? survivor = Draw();
@@ -52,7 +52,7 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
         return true;
     }
 
-    /// <summary>An operator begins again with the survivor, and it goes on with all that it held.</summary>
+    /// <summary>Forces recovery on the survivor, which must continue with all of its entries.</summary>
     private bool Force(SimulatedReplica survivor, List<(ulong Value, ulong Index)> kept)
     {
         ulong end = survivor.Core.LastIndex;
@@ -83,7 +83,7 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
         return true;
     }
 
-    /// <summary>Some of the lost ones were not lost: they may go on among themselves, and disturb nobody.</summary>
+    /// <summary>Restarts some dropped members. They may form a group but must not affect the survivor.</summary>
     private bool TurnUp(SimulatedReplica survivor)
     {
         foreach (SimulatedReplica other in world.Replicas)
@@ -109,7 +109,7 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
             "virtual time does not advance");
     }
 
-    /// <summary>They are formatted anew and added: the group is whole again.</summary>
+    /// <summary>Reformats the dropped members and adds them back.</summary>
     private bool BringIn(SimulatedReplica survivor)
     {
         foreach (SimulatedReplica other in world.Replicas)
@@ -139,7 +139,7 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
         return Commits(survivor) && wait(() => AreEqual(survivor), "the members do not converge");
     }
 
-    /// <summary>A voter with data, sound, in the newest configuration, that decides nothing alone.</summary>
+    /// <summary>Picks an intact data voter of the newest configuration that is not a quorum by itself.</summary>
     private SimulatedReplica? Draw()
     {
         Configuration newest = world.Monitors.Configurations.Newest;
@@ -160,14 +160,14 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
             && !Majorities.Elect(configuration, 1UL << configuration.IndexOf(replica.Id)));
     }
 
-    /// <summary>What was acknowledged, and stands in the survivor's log: it is not to be lost.</summary>
+    /// <summary>The acknowledged entries in the survivor's log, which must not be lost.</summary>
     private static List<(ulong Value, ulong Index)> Kept(Monitors before, SimulatedReplica survivor) =>
     [
         .. before.Committed.Acknowledged.Select(static pair => (Value: pair.Key, Index: pair.Value))
             .Where(entry => before.Prefix.IsIn(survivor.Core.Log, entry.Index)),
     ];
 
-    /// <summary>An operator asks until he sees that it is done: an answer may be Unknown.</summary>
+    /// <summary>Repeats a request until its effect is visible, because the outcome may be Unknown.</summary>
     private bool Ask(Func<Task<MembershipOutcome>> ask, Func<bool> isDone, string error)
     {
         Task<MembershipOutcome>? asked = null;
@@ -206,7 +206,7 @@ internal sealed class LostQuorum(World world, Prng random, Func<Func<bool>, stri
             && replica.Runtime.Frontiers.Applied == leader.Runtime.Frontiers.Applied
             && replica.Machine.StateDigest == leader.Machine.StateDigest);
 
-    /// <summary>A refusal comes at once: time must pass before the next try.</summary>
+    /// <summary>Refusals are immediate, so time must pass before a retry.</summary>
     private bool IsTime()
     {
         bool isTime = world.Now >= _nextNs;

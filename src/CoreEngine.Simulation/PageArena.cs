@@ -4,7 +4,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>Pages of simulated files, by number: taken one by one, given back all at once.</summary>
+/// <summary>Numbered pages of simulated files, allocated one by one and freed all at once.</summary>
 /// <remarks>Not thread-safe. Number 0 is no page.</remarks>
 internal sealed class PageArena
 {
@@ -17,7 +17,7 @@ internal sealed class PageArena
     /// <summary>Pages in use.</summary>
     internal int Taken => _taken - 1;
 
-    /// <summary>A page with what its last user left in it.</summary>
+    /// <summary>Allocates a page without clearing it.</summary>
     internal int Take()
     {
         Invariant.Holds(_taken < int.MaxValue);
@@ -32,6 +32,6 @@ internal sealed class PageArena
     internal Span<byte> this[int page] =>
         _chunks[page / ChunkPages].AsSpan(page % ChunkPages * PageBytes, PageBytes);
 
-    /// <summary>Every page is free again; nobody may hold one.</summary>
+    /// <summary>Frees all pages. None may still be in use.</summary>
     internal void Reset() => _taken = 1;
 }

@@ -5,20 +5,19 @@ using CoreEngine.Model;
 namespace CoreEngine.Simulation;
 
 /// <summary>
-/// Bytes of a sparse file: a page that was never written costs nothing and reads as zeroes; a page that two maps hold
-/// alike is one page until either writes to it.
+/// The bytes of a sparse file. Unwritten pages use no memory and read as zeroes. Maps share pages by copy-on-write.
 /// </summary>
 internal sealed class PageMap(PageArena arena)
 {
     private const int PageBytes = PageArena.PageBytes;
     private const int Hole = 0;
 
-    /// <summary>Marks a number whose page another map may hold as well: it is replaced, never changed.</summary>
+    /// <summary>Flags a page that another map may share, and that must be copied before a write.</summary>
     private const int Shared = int.MinValue;
 
     private readonly List<int> _pages = [];
 
-    /// <summary>Bytes; never falls but by <see cref="Become"/>.</summary>
+    /// <summary>The length in bytes. Only <see cref="Become"/> can reduce it.</summary>
     internal long Length { get; private set; }
 
     /// <summary>The page that holds this byte was never written.</summary>
@@ -87,7 +86,7 @@ internal sealed class PageMap(PageArena arena)
         }
     }
 
-    /// <summary>Takes a range over from another map of the same arena.</summary>
+    /// <summary>Copies a range from another map of the same arena.</summary>
     internal void CopyFrom(PageMap other, long offset, int length)
     {
         Grow(offset + length);
@@ -112,7 +111,7 @@ internal sealed class PageMap(PageArena arena)
         }
     }
 
-    /// <summary>Holds exactly what the other map of the same arena holds.</summary>
+    /// <summary>Makes this map a copy of another map of the same arena.</summary>
     internal void Become(PageMap other)
     {
         Length = other.Length;
@@ -133,7 +132,7 @@ internal sealed class PageMap(PageArena arena)
 
     private ReadOnlySpan<byte> PageAt(long offset) => arena[NumberAt(offset) & ~Shared];
 
-    /// <summary>The page's number, for another map to hold as well.</summary>
+    /// <summary>Marks a page as shared and returns its number.</summary>
     private int Share(int page)
     {
         if (page >= _pages.Count || _pages[page] == Hole)
@@ -144,8 +143,8 @@ internal sealed class PageMap(PageArena arena)
         return _pages[page] |= Shared;
     }
 
-    /// <summary>The page that holds this byte, for this map to change.</summary>
-    /// <param name="isKept">What it holds matters; false when all of it is overwritten.</param>
+    /// <summary>Returns a writable, unshared page that holds this byte.</summary>
+    /// <param name="isKept">Whether to preserve the contents; false if the whole page will be overwritten.</param>
     private Span<byte> Own(long offset, bool isKept)
     {
         int page = (int)(offset / PageBytes);

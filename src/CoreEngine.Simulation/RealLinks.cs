@@ -44,7 +44,7 @@ internal sealed class RealLinks
     /// <summary>A segment's delay varies by up to this share.</summary>
     internal int JitterPercent { get; init; }
 
-    /// <summary>So many of a thousand segments are lost once, and so take a further round trip.</summary>
+    /// <summary>Segments per thousand that are lost once and take an extra round trip.</summary>
     internal int LossPerMille { get; init; }
 
     /// <summary>How long the queue in front of a busy uplink gets. Control frames wait in it too.</summary>

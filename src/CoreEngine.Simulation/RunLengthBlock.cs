@@ -2,8 +2,8 @@ using System;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>Makes LZ4 blocks that know only bytes which repeat: a run must not depend on what this machine's library
-/// makes of the bytes.</summary>
+/// <summary>Produces LZ4 blocks by run-length encoding only, so that a simulation does not depend on the installed LZ4
+/// library.</summary>
 internal static class RunLengthBlock
 {
     private const int LengthMask = 15;
@@ -38,7 +38,7 @@ internal static class RunLengthBlock
         return writer.Written;
     }
 
-    /// <summary>How often the first byte stands here.</summary>
+    /// <summary>The length of the run of the first byte.</summary>
     private static int RunAt(ReadOnlySpan<byte> bytes)
     {
         int other = bytes.IndexOfAnyExcept(bytes[0]);
@@ -53,8 +53,8 @@ internal static class RunLengthBlock
 
         internal readonly int Written => _isFull ? 0 : _length;
 
-        /// <param name="literals">Are copied.</param>
-        /// <param name="repeats">So often the last of them stands behind them again; 0: the block ends.</param>
+        /// <param name="literals">The bytes to copy verbatim.</param>
+        /// <param name="repeats">How often the last literal is repeated; 0 ends the block.</param>
         internal void Add(ReadOnlySpan<byte> literals, int repeats)
         {
             int more = repeats == 0 ? 0 : repeats - MatchMin;

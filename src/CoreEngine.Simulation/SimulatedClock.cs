@@ -2,9 +2,7 @@ using System;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>
-/// The monotonic clock of one replica: goes faster or slower than the world's by some parts in a million, never back.
-/// </summary>
+/// <summary>One replica's monotonic clock. It drifts from simulation time by some parts per million.</summary>
 internal sealed class SimulatedClock
 {
     private const long Million = 1_000_000;
@@ -22,12 +20,12 @@ internal sealed class SimulatedClock
         _rate = partsPerMillion;
     }
 
-    /// <summary>What the replica's clock shows at a time of the world.</summary>
+    /// <summary>Converts simulation time to the replica's clock.</summary>
     internal long Local(long now) => _rate == 0
         ? _localBase + now - _worldBase
         : _localBase + (long)((Int128)(now - _worldBase) * (Million + _rate) / Million);
 
-    /// <summary>The first time of the world at which the replica's clock shows this or more.</summary>
+    /// <summary>The earliest simulation time at which the replica's clock reaches this value.</summary>
     internal long WorldOf(long local)
     {
         if (local == long.MaxValue || _rate == 0)

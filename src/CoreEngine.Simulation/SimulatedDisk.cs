@@ -7,10 +7,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>One replica's directory: its files, and which names a power cut would leave.</summary>
+/// <summary>One replica's directory: its files, and the directory entries that would survive power loss.</summary>
 internal sealed class SimulatedDisk(PageArena arena)
 {
-    /// <summary>Pages at the end of the log that may still be part of writes under way, generously.</summary>
+    /// <summary>A generous bound on the pages at the log's end that in-flight writes may cover.</summary>
     private const int NewPages = 32;
 
     private readonly SortedDictionary<string, SimulatedFile> _names = new(StringComparer.Ordinal);
@@ -30,13 +30,13 @@ internal sealed class SimulatedDisk(PageArena arena)
     /// old segments does not help and the log stays full.</summary>
     internal bool RecyclesWhenFull { get; set; }
 
-    /// <summary>Another segment may find no room.</summary>
+    /// <summary>Whether there may be no space for another segment.</summary>
     internal bool IsFull => BytesFree < long.MaxValue;
 
-    /// <summary>Beyond the contract: acknowledges durable writes and keeps them in its cache only.</summary>
+    /// <summary>Outside the fault model: acknowledges durable writes and keeps them in its cache only.</summary>
     internal bool IsLying { get; set; }
 
-    /// <summary>What goes wrong here beyond crashes.</summary>
+    /// <summary>The disk's faults other than crashes.</summary>
     internal DiskFaults Faults { get; } = new();
 
     internal IReadOnlyCollection<string> Names => _names.Keys;
@@ -102,16 +102,15 @@ internal sealed class SimulatedDisk(PageArena arena)
         return true;
     }
 
-    /// <summary>Every name is on the medium.</summary>
+    /// <summary>Makes all directory entries durable.</summary>
     internal void SyncNames()
     {
         _durableNames = new SortedDictionary<string, SimulatedFile>(_names, StringComparer.Ordinal);
         _unsynced.Clear();
     }
 
-    /// <summary>
-    /// The power failed: a prefix of the unsynced name changes happened, and of each file what its medium holds.
-    /// </summary>
+    /// <summary>Simulates power loss. A prefix of the unsynced directory changes survives, and each file keeps only
+    /// what reached the disk.</summary>
     internal void PowerCut(Prng random)
     {
         int kept = (int)random.Between(0, _unsynced.Count + 1);
@@ -131,8 +130,8 @@ internal sealed class SimulatedDisk(PageArena arena)
     }
 
     /// <summary>Flips some bits in pages of log segments that were written a while ago, and of snapshots.</summary>
-    /// <returns>False when there is none: the end of a log is spared, where damage looks like a write that a crash cut
-    /// off.</returns>
+    /// <returns>False if no page qualifies. The log's end is excluded, because corruption there looks like a torn
+    /// write.</returns>
     internal bool TryRot(Prng random)
     {
         var pages = new List<(SimulatedFile File, long Offset)>();
@@ -167,8 +166,8 @@ internal sealed class SimulatedDisk(PageArena arena)
         return true;
     }
 
-    /// <summary>Files of given-up segments are used again: what an earlier life left behind the log's end is of no
-    /// use to anybody, and would stand for the end that is to be spared.</summary>
+    /// <summary>Excludes stale pages of recycled segment files. They lie after the log's end and would be mistaken for
+    /// the tail that must stay intact.</summary>
     private static void RemoveLeftovers(List<(SimulatedFile File, long Offset)> pages)
     {
         byte[] page = new byte[LogFormat.PageBytes];
@@ -187,7 +186,7 @@ internal sealed class SimulatedDisk(PageArena arena)
         });
     }
 
-    /// <summary>Puts the pages of snapshots in the place of the log's, when there are any.</summary>
+    /// <summary>Replaces the log's pages with snapshot pages, if there are any.</summary>
     private void AddSnapshots(List<(SimulatedFile File, long Offset)> pages)
     {
         bool any = false;
@@ -202,7 +201,7 @@ internal sealed class SimulatedDisk(PageArena arena)
         }
     }
 
-    /// <summary>What the medium alone holds at this instant, as a disk of its own.</summary>
+    /// <summary>A copy of the disk with only its durable contents.</summary>
     internal SimulatedDisk OfDisk()
     {
         var copy = new SimulatedDisk(arena);

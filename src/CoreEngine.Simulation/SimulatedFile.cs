@@ -4,15 +4,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>
-/// A file as a disk with a volatile cache keeps it: what a reader sees, and what a power cut would leave.
-/// </summary>
+/// <summary>A file on a disk with a volatile cache. Tracks both the visible and the durable contents.</summary>
 internal sealed class SimulatedFile(PageArena arena)
 {
-    /// <summary>A write reaches the medium whole or by sectors of this size, never by less.</summary>
+    /// <summary>The unit of atomic writes.</summary>
     internal const int SectorBytes = 512;
 
-    /// <summary>The unit in which the medium remembers what was written.</summary>
+    /// <summary>The granularity at which written ranges are tracked.</summary>
     internal const int PageBytes = PageArena.PageBytes;
 
     private readonly List<(long Offset, int Length)> _dirty = [];
@@ -51,7 +49,7 @@ internal sealed class SimulatedFile(PageArena arena)
         _dirty.Add((offset, length));
     }
 
-    /// <summary>Writes through to the medium.</summary>
+    /// <summary>Writes through to the disk.</summary>
     internal void WriteDurably(long offset, ReadOnlySpan<byte> source)
     {
         _cache.Write(offset, source);
@@ -59,10 +57,10 @@ internal sealed class SimulatedFile(PageArena arena)
         _disk.CopyFrom(_cache, offset, source.Length);
     }
 
-    /// <summary>A lie beyond the contract: says durable, reaches the cache only; a power cut loses it all.</summary>
+    /// <summary>Simulates a false sync: writes only to the cache, so power loss discards the data.</summary>
     internal void PretendDurably(long offset, ReadOnlySpan<byte> source) => _cache.Write(offset, source);
 
-    /// <summary>All of the cache is on the medium.</summary>
+    /// <summary>Flushes the cache to disk.</summary>
     internal void Sync()
     {
         _disk.Grow(_cache.Length);
@@ -74,9 +72,7 @@ internal sealed class SimulatedFile(PageArena arena)
         _dirty.Clear();
     }
 
-    /// <summary>
-    /// The power fails while a durable write is under way: some of its sectors are there, in no order.
-    /// </summary>
+    /// <summary>Simulates a torn write: a random subset of its sectors reaches the disk.</summary>
     internal void Tear(long offset, ReadOnlySpan<byte> source, Prng random)
     {
         _disk.Grow(offset + source.Length);
@@ -90,7 +86,7 @@ internal sealed class SimulatedFile(PageArena arena)
         }
     }
 
-    /// <summary>The power failed: unsynced sectors are there or not; what the medium holds is what remains.</summary>
+    /// <summary>Simulates power loss: each unsynced sector randomly survives, and the cache is dropped.</summary>
     internal void PowerCut(Prng random)
     {
         foreach ((long offset, int length) in _dirty)
@@ -102,7 +98,7 @@ internal sealed class SimulatedFile(PageArena arena)
         _cache.Become(_disk);
     }
 
-    /// <summary>What the medium alone holds at this instant, as a file of its own.</summary>
+    /// <summary>A copy of the file with only its durable contents.</summary>
     internal SimulatedFile OfDisk()
     {
         var copy = new SimulatedFile(arena);
@@ -111,7 +107,7 @@ internal sealed class SimulatedFile(PageArena arena)
         return copy;
     }
 
-    /// <summary>Adds the offset of every page of the medium that was ever written.</summary>
+    /// <summary>Adds the offset of every page of the disk that was ever written.</summary>
     internal void AddWritten(List<(SimulatedFile File, long Offset)> pages)
     {
         for (long offset = 0; offset + PageBytes <= long.Min(_disk.Length, _cache.Length); offset += PageBytes)
@@ -123,7 +119,7 @@ internal sealed class SimulatedFile(PageArena arena)
         }
     }
 
-    /// <summary>Flips one bit on the medium and in the cache: rot.</summary>
+    /// <summary>Flips one bit on disk and in the cache, to simulate bit rot.</summary>
     internal void FlipBit(long bit)
     {
         IsRotten = true;

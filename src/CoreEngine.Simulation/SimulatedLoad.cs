@@ -17,7 +17,7 @@ internal sealed class SimulatedLoad(World world, IReadOnlyList<Operation> planne
     private long _nextDraw = long.MaxValue;
     private int _next;
 
-    /// <summary>By chance.</summary>
+    /// <summary>Creates a random load.</summary>
     internal SimulatedLoad(World world, Swarm swarm, Prng random, PlanRecorder? recorder)
         : this(world, [], recorder)
     {
@@ -97,7 +97,7 @@ internal sealed class SimulatedLoad(World world, IReadOnlyList<Operation> planne
             return;
         }
 
-        // Answers reach the checkers by themselves; a replica that dies never answers.
+        // Results are reported to the checkers automatically. A crashed replica never replies.
         Operations++;
         recorder?.Operations.Add(operation);
         switch (operation.Kind)

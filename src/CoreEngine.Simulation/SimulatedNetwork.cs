@@ -5,7 +5,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>What the network does to frames, drawn or scripted.</summary>
+/// <summary>The network's fault rates and delays, random or scripted.</summary>
 internal sealed record NetworkFaults(
     int LossPercent = 0,
     int DuplicatePercent = 0,
@@ -14,13 +14,13 @@ internal sealed record NetworkFaults(
     int SlowPercent = 0,
     long SlowMaxNs = 1);
 
-/// <summary>Is shown every frame at the instant at which its sender lets it go.</summary>
+/// <summary>Observes every frame when it is sent.</summary>
 internal interface IFrameWatcher
 {
     /// <param name="body">Valid during the call.</param>
     void OnSent(in FrameHeader header, ReadOnlySpan<byte> body);
 
-    /// <summary>A replica is about to hear a frame; of no interest unless said otherwise.</summary>
+    /// <summary>Called just before a frame is delivered. Does nothing by default.</summary>
     void OnDelivered(in FrameHeader header)
     {
     }
@@ -37,16 +37,15 @@ internal enum FrameFate
     Hold,
 }
 
-/// <summary>Decides about every frame as its sender lets it go.</summary>
+/// <summary>Decides what happens to each frame when it is sent.</summary>
 /// <param name="body">Valid during the call.</param>
 internal delegate FrameFate FrameFilter(in FrameHeader header, ReadOnlySpan<byte> body);
 
 /// <summary>
-/// Carries frames between simulated replicas in virtual time: delayed, lost, duplicated, reordered, cut in one
+/// Carries frames between simulated replicas in virtual time: delayed, lost, duplicated, reordered, partitioned in one
 /// direction or both.
 /// </summary>
-/// <remarks>Each direction of each link has chance of its own: what happens on one leaves the others as they
-/// were.</remarks>
+/// <remarks>Each direction of each link has its own RNG, so traffic on one does not affect the others.</remarks>
 internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> clock, Trace trace)
 {
     private const int FramesKeptMax = 4096;
@@ -66,7 +65,7 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
 
     internal IFrameWatcher? Watcher { get; set; }
 
-    /// <summary>A script's word about each frame that is not cut off or lost; null for none.</summary>
+    /// <summary>A script's filter for frames that are not partitioned or lost; null for none.</summary>
     internal FrameFilter? Filter { get; set; }
 
     /// <summary>Frames that the filter held, oldest first.</summary>
@@ -74,7 +73,7 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
 
     internal long Delivered { get; private set; }
 
-    /// <summary>Links that an end refused.</summary>
+    /// <summary>The number of connections rejected by either end.</summary>
     internal long Refused { get; private set; }
 
     /// <summary>Every frame takes up to this much longer, so that many overtake others; 0 for none.</summary>
@@ -83,7 +82,7 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
     internal long Now => clock();
 
     /// <summary>Links a replica with every other, as the handshake of the real transport would.</summary>
-    /// <param name="admits">Whom it admits under which incarnation; both ends of a link must.</param>
+    /// <param name="admits">Whether it accepts a peer ID and incarnation. Both ends of a link must accept.</param>
     internal SimulatedTransport Join(uint replica, ulong incarnation, Func<uint, ulong, bool> admits)
     {
         var end = new SimulatedTransport(this, replica, incarnation, admits);
@@ -103,7 +102,7 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
         return end;
     }
 
-    /// <summary>Frames of a type that are on their way are lost.</summary>
+    /// <summary>Drops all in-flight frames of a type.</summary>
     internal void Forget(byte type)
     {
         foreach (SimulatedTransport end in _ends.Values)
@@ -112,8 +111,8 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
         }
     }
 
-    /// <summary>A replica admits others than before: links that an end had refused are tried again, as transports do
-    /// time and again.</summary>
+    /// <summary>Retries rejected connections after a replica's set of accepted peers changes, as real transports do
+    /// periodically.</summary>
     internal void Redial(uint replica)
     {
         foreach (uint other in _ends.Keys)
@@ -171,18 +170,18 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
     /// <summary>A frame has left on a real link, and arrives at the given time.</summary>
     internal void Deliver(SimulatedFrame frame, long time) => _ends[frame.Header.To].Arrive(frame, time);
 
-    /// <summary>Frames from one replica to another vanish, until as many <see cref="Mend"/> or one
+    /// <summary>Drops frames in one direction until a matching <see cref="Mend"/> for each call, or one
     /// <see cref="Heal"/>.</summary>
     internal void Cut(uint from, uint to) => LinkOf(from, to).Cuts++;
 
-    /// <summary>Takes one cut back, if one is left.</summary>
+    /// <summary>Undoes one <see cref="Cut"/>, if any remains.</summary>
     internal void Mend(uint from, uint to)
     {
         SimulatedLink link = LinkOf(from, to);
         link.Cuts = int.Max(0, link.Cuts - 1);
     }
 
-    /// <summary>Nobody hears the replica, and it hears nobody.</summary>
+    /// <summary>Blocks all frames to and from a replica.</summary>
     internal void Isolate(uint replica)
     {
         for (uint other = 1; other <= replicas; other++)
@@ -203,8 +202,7 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
         ScatterNs = 0;
     }
 
-    /// <summary>A replica reads nothing any more while its links stand: what is sent to it finds them full, as over
-    /// TCP.</summary>
+    /// <summary>Makes a replica stop reading while its links stay up. Senders see full buffers, as with TCP.</summary>
     internal void StopReading(uint replica, bool stops = true)
     {
         for (uint other = 1; other <= replicas; other++)
@@ -213,16 +211,16 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
         }
     }
 
-    /// <summary>The link takes no frame now.</summary>
+    /// <summary>Whether the link's send buffer is full.</summary>
     internal bool IsFull(uint from, uint to) => LinkOf(from, to).IsFull;
 
-    /// <summary>One direction of one link takes longer by this.</summary>
+    /// <summary>Adds a delay to one direction of a link.</summary>
     internal void Slow(uint from, uint to, long extraNs) => LinkOf(from, to).ExtraNs = extraNs;
 
-    /// <summary>Brings an old frame of a link once more.</summary>
+    /// <summary>Redelivers an old frame of a link.</summary>
     /// <remarks>
-    /// Only within one life of both ends: a transport keeps frames of a connection that is gone from coming through the
-    /// next one (TCP's sequence numbers, and the handshake's session), and the contract counts on it.
+    /// Only if neither end has restarted. The fault model assumes that TCP sequence numbers and the handshake's session
+    /// keep frames of a closed connection out of the next one.
     /// </remarks>
     /// <returns>False when there is none.</returns>
     internal bool TryRepeat(uint from, uint to)
@@ -305,7 +303,7 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
         }
     }
 
-    /// <summary>A frame that nobody sent, or that somebody sent long ago, arrives at this instant.</summary>
+    /// <summary>Delivers a forged or replayed frame now.</summary>
     internal void Inject(in FrameHeader header, ReadOnlySpan<byte> body) =>
         _ends[header.To].Arrive(Rent(header, body, default), Now);
 
@@ -318,7 +316,7 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
             Now, TraceKind.Delivered, header.To, header.From | ((ulong)header.Type << 32), header.Term);
     }
 
-    /// <summary>Takes a frame's memory back; nobody may hold its body.</summary>
+    /// <summary>Returns a frame to the pool. Its body must no longer be in use.</summary>
     internal void Release(SimulatedFrame frame)
     {
         if (_free.Count < FramesKeptMax)
@@ -374,27 +372,27 @@ internal sealed class SimulatedLink(uint from, uint to, Prng random)
 
     internal uint To => to;
 
-    /// <summary>Decides what becomes of each frame.</summary>
+    /// <summary>The RNG that decides each frame's delay, loss and duplication.</summary>
     internal Prng Chance { get; } = random;
 
-    /// <summary>By how much longer frames take here.</summary>
+    /// <summary>The extra delay on this link.</summary>
     internal long ExtraNs { get; set; }
 
-    /// <summary>The first frame since the last one that was repeated, and the ends between which it went.</summary>
+    /// <summary>The first frame since the last redelivery, and its two endpoints.</summary>
     internal SimulatedFrame? Oldest { get; set; }
 
     internal SimulatedTransport? FromEnd { get; set; }
 
     internal SimulatedTransport? ToEnd { get; set; }
 
-    /// <summary>The other side reads nothing: there is no room for another frame.</summary>
+    /// <summary>Whether the send buffer is full because the receiver has stopped reading.</summary>
     internal bool IsFull { get; set; }
 
-    /// <summary>Reasons for which nothing passes; none when 0.</summary>
+    /// <summary>The number of active partitions that block this link.</summary>
     internal int Cuts { get; set; }
 }
 
-/// <summary>A frame under way, in memory that is used again.</summary>
+/// <summary>A pooled in-flight frame.</summary>
 internal sealed class SimulatedFrame
 {
     private byte[] _bytes = new byte[256];

@@ -13,12 +13,12 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>What a look from outside tells: of the medium, and of what the loop waits for.</summary>
+/// <summary>Inspects a replica's disk and loop without affecting them.</summary>
 internal sealed partial class SimulatedReplica
 {
     private int _openings;
 
-    /// <summary>What it last told its host's log, for people.</summary>
+    /// <summary>The replica's last log message, for diagnostics.</summary>
     internal string LastWord { get; private set; } = "";
 
     private void Say(string text)
@@ -27,17 +27,17 @@ internal sealed partial class SimulatedReplica
         world.Trace.Say(world.Now, id, text);
     }
 
-    /// <summary>What the medium alone holds of the group: recovered from a copy, the replica untouched.</summary>
+    /// <summary>Recovers the group from a copy of the durable data, without affecting the replica.</summary>
     internal RecoveredGroup ReadDisk() => RecoverDisk().Find(1);
 
-    /// <summary>It could open what the medium alone holds, and would find no damage in it.</summary>
+    /// <summary>Whether recovery from the durable data would succeed and find no corruption.</summary>
     internal bool IsDiskIntact => RecoverDisk(out LogOpenResult result) is var recovery
         && result.Log is not null
         && !recovery.Find(1).IsCorrupt;
 
     /// <summary>
-    /// The medium holds the entry's record, voided by a truncation or not: in the turn that truncated it nobody noted
-    /// that it had been flushed before.
+    /// Whether the entry's record is on disk, even if it was truncated since. A flush in the same turn as the
+    /// truncation is not recorded elsewhere.
     /// </summary>
     internal bool HasFlushed(ulong index, ulong term)
     {
@@ -47,16 +47,16 @@ internal sealed partial class SimulatedReplica
         return probe.IsFound;
     }
 
-    /// <summary>It knows the lives of all founders, or will when it starts again; who has given up the log of that time
-    /// behind a snapshot knows it by what it has.</summary>
+    /// <summary>Whether the replica knows the incarnations of all initial members, or will after a restart. A snapshot
+    /// that replaced that part of the log also counts.</summary>
     internal bool HasFounded => IsSound
         ? Core.ConfigEpoch != 0
         : RecoverDisk().Find(1) is { First: not null } or { Trimmed.Index: > 0 } or { Suffix.LastIndex: > 0 };
 
-    /// <summary>Which lives of others it has met, or has noted on its medium.</summary>
+    /// <summary>The peer incarnations that the replica knows, in memory or on disk.</summary>
     internal PeerIncarnations PeersMet => IsSound ? Loop!.Peers : RecoverDisk().Peers;
 
-    /// <summary>Who was refused is admitted now, for somebody has told: the transports try again.</summary>
+    /// <summary>Reconnects once a peer has confirmed a previously rejected incarnation.</summary>
     private void RedialIfLearned()
     {
         if (Loop!.Service<IncarnationResolver>().Openings != _openings)
@@ -66,7 +66,7 @@ internal sealed partial class SimulatedReplica
         }
     }
 
-    /// <summary>A ring of its own over a copy of what the medium alone holds.</summary>
+    /// <summary>A separate I/O ring over a copy of the durable data.</summary>
     internal SimulatedRing RingOverDisk() =>
         new(Disk.OfDisk(), new Prng(id), () => world.Now, new DiskTiming());
 
@@ -80,7 +80,7 @@ internal sealed partial class SimulatedReplica
 
     private GroupRecovery RecoverDisk(out LogOpenResult result)
     {
-        // Chance of its own: looking must not change what happens.
+        // Uses a separate RNG, so that inspection does not change the run.
         using SimulatedRing ring = RingOverDisk();
         var recovery = new GroupRecovery(ShardBuilder.Recoveries, ChunkBytes, world.Options.SuffixBytes);
         result = SegmentedLog.Open(ring, LogOptionsOf(1), id, world.Cluster, recovery);
@@ -90,7 +90,7 @@ internal sealed partial class SimulatedReplica
         return recovery;
     }
 
-    /// <summary>What it wants a turn for, for people.</summary>
+    /// <summary>Why the replica needs another turn, for diagnostics.</summary>
     internal string WhyAwake => string.Create(
         CultureInfo.InvariantCulture,
         $"again {_again}, ring {_ring?.NextEnd}, frame {_transport?.NextArrival}, deadline {_deadline}, "
@@ -112,11 +112,11 @@ internal sealed partial class SimulatedReplica
 
         public void OnCorruption(LogCorruption corruption)
         {
-            // What cannot be read bears nothing out.
+            // An unreadable record proves nothing.
         }
     }
 
-    /// <summary>What would end the thread of a shard is a find.</summary>
+    /// <summary>Runs one turn. An exception that would end a shard's thread is a violation.</summary>
     private bool TurnLoop()
     {
         try

@@ -8,24 +8,24 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>Its part in the group: founder or not, its life, and what its host asks of the members.</summary>
+/// <summary>The replica's membership: its initial role, its incarnation and membership requests.</summary>
 internal sealed partial class SimulatedReplica
 {
-    /// <summary>The life of its directory, of the last format on.</summary>
+    /// <summary>The incarnation ID from the directory's last format.</summary>
     internal ulong Incarnation { get; private set; }
 
-    /// <summary>The newest formats that the build speaks with which it starts next.</summary>
+    /// <summary>The highest feature level that the replica supports at its next start.</summary>
     internal int FeatureLevel { get; set; } = FeatureLevels.Highest;
 
-    /// <summary>It is started to join a group that others have founded.</summary>
+    /// <summary>Whether the replica starts by joining an existing group.</summary>
     internal bool Joins { get; private set; } = id > (world.Options.Founders ?? world.Options.Replicas);
 
-    /// <summary>Its quorum was lost and the group has begun again without it: it goes on in a history that is over, and
-    /// no monitor judges it by the new one.</summary>
+    /// <summary>Whether a forced recovery dropped this replica. It continues the old history, so monitors do not check
+    /// it against the new one.</summary>
     internal bool IsGivenUp { get; set; }
 
-    /// <summary>A new directory under the old number, by leave: the group counts on nothing of the old one any
-    /// more.</summary>
+    /// <summary>Reformats the directory with the same replica ID, once the group no longer depends on the old
+    /// one.</summary>
     internal void FormatToJoin()
     {
         Invariant.Holds(Loop is null);
@@ -43,7 +43,7 @@ internal sealed partial class SimulatedReplica
         }
     }
 
-    /// <summary>The configuration by which it counts, for people; behind &lt; a part in the outgoing half.</summary>
+    /// <summary>Its current configuration, for display. A role in the outgoing half follows &lt;.</summary>
     internal string MembersAsSeen
     {
         get
@@ -62,7 +62,7 @@ internal sealed partial class SimulatedReplica
         }
     }
 
-    /// <summary>The members of a configuration, for people.</summary>
+    /// <summary>The members of a configuration, for display.</summary>
     internal static StringBuilder TextOf(Configuration seen)
     {
         var text = new StringBuilder();
@@ -76,14 +76,14 @@ internal sealed partial class SimulatedReplica
         return text;
     }
 
-    /// <summary>Its host changes the members.</summary>
+    /// <summary>Requests a membership change at this replica.</summary>
     internal Task<MembershipOutcome> ChangeAsync(MembershipChange change)
     {
         _again = true;
         return Group.ChangeMembersAsync(change);
     }
 
-    /// <summary>Its host begins again with it alone.</summary>
+    /// <summary>Forces recovery with this replica as the only member.</summary>
     internal Task<MembershipOutcome> ForceRecoverAsync()
     {
         _again = true;

@@ -20,7 +20,7 @@ using Monitor = CoreEngine.Simulation.Monitoring.Monitor;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>One replica of a world: its disk stays through crashes, its loop does not.</summary>
+/// <summary>One simulated replica. Its disk survives crashes; its loop does not.</summary>
 internal sealed partial class SimulatedReplica(World world, uint id, Prng random) : IDisposable
 {
     private readonly InlineWorkers _workers = new();
@@ -44,10 +44,10 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
     /// <summary>How fast the disk is.</summary>
     internal DiskTiming Timing { get; set; } = world.Options.Disk;
 
-    /// <summary>Until then the process stands still, as in a long collection or a stopped machine.</summary>
+    /// <summary>The process is paused until this time, as in a long GC pause or a suspended VM.</summary>
     internal long PausedUntil { get; set; }
 
-    /// <summary>What its monotonic clock shows.</summary>
+    /// <summary>The replica's monotonic clock.</summary>
     internal SimulatedClock Clock { get; } = new();
 
     /// <summary>How far this replica's wall clock is off.</summary>
@@ -57,7 +57,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
 
     internal JournalMachine Machine { get; private set; } = new();
 
-    /// <summary>Set before a start to give the next life another machine.</summary>
+    /// <summary>Creates the state machine at the next start.</summary>
     internal Func<JournalMachine> MachineMaker { get; set; } = static () => new JournalMachine();
 
     /// <summary>Lets a test open further groups at each start.</summary>
@@ -66,7 +66,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
     /// <summary>What recovery reported at the last start.</summary>
     internal RecoveryReport? Report { get; private set; }
 
-    /// <summary>Why the last start ended before it began.</summary>
+    /// <summary>Why the last start failed.</summary>
     internal LogOpenResult? Refusal { get; private set; }
 
     internal SimulatedRing Ring => _ring!;
@@ -78,13 +78,13 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
 
     internal GroupRuntime Runtime => _runtime!;
 
-    /// <summary>The groups beside the watched one.</summary>
+    /// <summary>The groups other than the monitored one.</summary>
     internal List<(GroupRuntime Group, JournalMachine Machine)> Others { get; } = [];
 
-    /// <summary>Its part in the document; null in a world without one, and while it is down.</summary>
+    /// <summary>Its document components; null if there is no document or the replica is down.</summary>
     internal DocumentPart? Document { get; private set; }
 
-    /// <summary>The core's own variables.</summary>
+    /// <summary>The Raft core's state.</summary>
     internal RaftState Core => _core!.State;
 
     internal bool IsRunning => Loop is not null;
@@ -96,7 +96,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
     /// <summary>Up, and its shard has not stopped on a fault.</summary>
     internal bool IsSound => Loop is not null && Loop.Fault is null && Runtime.Fault is null;
 
-    /// <summary>Up, and something of its log cannot be read.</summary>
+    /// <summary>Whether the replica is running and part of its log is unreadable.</summary>
     internal bool IsCorrupt => IsRunning && CorruptionRules.NeedsRepair(Core);
 
     /// <summary>When the replica has something to do next; <see cref="long.MaxValue"/> when it is down.</summary>
@@ -114,7 +114,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         SegmentedLog.Format(ring, new LogIdentity(world.Cluster, id, Incarnation), LogOptionsOf());
     }
 
-    /// <summary>The directory is wiped and formatted again under the old number.</summary>
+    /// <summary>Wipes the directory and reformats it with the same replica ID.</summary>
     internal void Reformat()
     {
         Invariant.Holds(Loop is null);
@@ -124,7 +124,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         Disk.Faults.Harm = DiskHarm.Wiped;
     }
 
-    /// <summary>A disk that was never formatted stands in the place of the old one.</summary>
+    /// <summary>Replaces the disk with an unformatted one.</summary>
     internal void ReplaceDisk()
     {
         Invariant.Holds(Loop is null);
@@ -140,7 +140,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
     }
 
     /// <summary>Recovers from the disk and joins the network.</summary>
-    /// <exception cref="InvariantException">It refuses its disk.</exception>
+    /// <exception cref="InvariantException">Recovery rejected the disk.</exception>
     internal void Start()
     {
         bool started = TryStart();
@@ -148,9 +148,9 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
     }
 
     /// <summary>Recovers from the disk and joins the network.</summary>
-    /// <returns>False when it refuses its disk, which is excused by what was done to that disk: it stays down, and
-    /// <see cref="Refusal"/> says why.</returns>
-    /// <exception cref="InvariantException">It refuses a disk to which nothing was done.</exception>
+    /// <returns>False if recovery rejected the disk because of an injected fault. The replica stays down, and
+    /// <see cref="Refusal"/> has the reason.</returns>
+    /// <exception cref="InvariantException">Recovery rejected a disk without injected faults.</exception>
     internal bool TryStart()
     {
         LogOpenResult result = Recover();
@@ -163,7 +163,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
     }
 
     /// <summary>Recovers from the disk and joins the network, or stays down with the reason; nothing is
-    /// judged.</summary>
+    /// checked.</summary>
     internal LogOpenResult Recover()
     {
         Invariant.Holds(Loop is null);
@@ -171,7 +171,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         PausedUntil = 0;
         Disk.Faults.ForgetFailedReads();
 
-        // Chance of its own for each life: what the disk did before does not decide what comes.
+        // Each start gets its own RNG, so earlier disk activity does not affect later choices.
         var chances = new Prng(unchecked(world.Options.Seed + ((ulong)BootId << 32) + id));
         _ring = new SimulatedRing(Disk, random, () => world.Now, Timing);
         var recovery = new GroupRecovery(ShardBuilder.Recoveries, ChunkBytes, world.Options.SuffixBytes);
@@ -186,7 +186,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         _log = result.Log;
         if ((Disk.Faults.Harm & DiskHarm.LostWrite) != 0 && !Disk.Faults.IsLossFound(result.Corruptions))
         {
-            // Nothing in the log may tell: it is not let in, so that nobody is blamed for what the disk forgot.
+            // The lost write may be undetectable. Keep the replica down, or it would look like an engine bug.
             _ring.Dispose();
             _log.Dispose();
             return result with { Log = null };
@@ -253,7 +253,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         world.ThrowIfBroken();
     }
 
-    /// <summary>Its election timeout ends at this instant.</summary>
+    /// <summary>Expires the election timeout now.</summary>
     internal void TimeOut()
     {
         Core.ElectionDeadlineNs = world.Now;
@@ -263,35 +263,34 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
     /// <summary>Why it makes no progress, by its own clock.</summary>
     internal ProgressReport Explain() => StallExplainer.Explain(Runtime.Context, Clock.Local(world.Now));
 
-    /// <summary>What it hands to workers is not done: the host's machine stands still.</summary>
+    /// <summary>Whether worker tasks are held back, which stalls the state machine.</summary>
     internal bool AreWorkersHeld { get; set; }
 
-    /// <summary>It turns at this instant, whatever it waits for.</summary>
+    /// <summary>Forces a turn now, regardless of the replica's deadline.</summary>
     internal void Nudge()
     {
         Loop!.Schedule.Signal(Runtime);
         _again = true;
     }
 
-    /// <summary>Its host has asked for something: it turns at this instant.</summary>
+    /// <summary>Schedules an immediate turn after a call from the application.</summary>
     internal void Wake() => _again = true;
 
-    /// <summary>One turn of the loop, and what it handed to workers.</summary>
+    /// <summary>Runs one turn of the loop, then its worker tasks.</summary>
     internal void Turn()
     {
         _again = TurnLoop() | (!AreWorkersHeld && _workers.RunAll());
         RedialIfLearned();
         Document?.Turn();
 
-        // Whatever moves it between turns asks for another turn.
+        // Anything that changes the deadline between turns also requests a turn.
         _deadline = Clock.WorldOf(Loop!.NextDeadline());
         RaftState core = Core;
         world.Trace.Add(
             world.Now, TraceKind.Turned, id, (core.Term << 8) | (ulong)core.Role, Runtime.Frontiers.Committed);
     }
 
-    /// <summary>The host disposes the engine: it hands over what it leads, and goes when <see cref="TryStop"/> lets
-    /// it.</summary>
+    /// <summary>Starts a graceful shutdown, which transfers leadership. <see cref="TryStop"/> completes it.</summary>
     internal void BeginStop()
     {
         Closing.Begin(Loop!);
@@ -299,8 +298,8 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         _again = true;
     }
 
-    /// <summary>The stop has come to its end, or its time is over: the log is sealed.</summary>
-    /// <returns>False while something is waited for.</returns>
+    /// <summary>Seals the log if the shutdown has completed or timed out.</summary>
+    /// <returns>False while the shutdown is still in progress.</returns>
     internal bool TryStop()
     {
         if (Loop!.Fault is null && !Closing.IsDrained(Loop) && world.Now < _stopBy)
@@ -324,7 +323,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         Leave();
     }
 
-    /// <summary>The power fails: unsynced data and writes under way are torn.</summary>
+    /// <summary>The power fails: unsynced data and writes in flight are torn.</summary>
     internal void PowerCut()
     {
         world.Trace.Add(world.Now, TraceKind.PowerCut, id, 0, 0);
@@ -340,7 +339,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         }
     }
 
-    /// <summary>Proposes one value; the world's checker hears of the receipt.</summary>
+    /// <summary>Proposes one value and reports the receipt to the checkers.</summary>
     internal Task<Receipt> ProposeAsync(ulong value, Model.Durability level = Model.Durability.QuorumDurable)
     {
         world.Trace.Add(world.Now, TraceKind.Proposed, id, value, 0);
@@ -349,15 +348,15 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         return Watch(value, pending);
     }
 
-    /// <summary>Its host wants another leader; 0: whoever is fittest.</summary>
+    /// <summary>Requests a leadership transfer. Target 0 selects the best candidate.</summary>
     internal Task<TransferResult> TransferAsync(uint target, long withinNs)
     {
         _again = true;
         return Runtime.Driver.TransferAsync(target, withinNs).AsTask();
     }
 
-    /// <summary>Proposes one value to a group beside the watched one; the world's checker hears of the
-    /// receipt.</summary>
+    /// <summary>Proposes one value to a group other than the monitored one, and reports the receipt to the
+    /// checkers.</summary>
     internal Task<Receipt> ProposeTo(uint id, ulong value)
     {
         Span<byte> command = stackalloc byte[sizeof(ulong)];
@@ -367,11 +366,11 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         return world.Monitors.Others.Watch(this, group, value, new Group(group).ProposeAsync(command));
     }
 
-    /// <summary>Asks for a linearizable count of the entries taken in.</summary>
+    /// <summary>Reads the number of applied entries linearizably.</summary>
     internal Task<QueryResult<int>> CountAsync() => CountAsync(Read.Linearizable);
 
-    /// <summary>Asks for a count of the entries taken in, of any freshness.</summary>
-    /// <param name="meanwhile">Runs inside the machine, after the count; null for nothing.</param>
+    /// <summary>Reads the number of applied entries at the given read level.</summary>
+    /// <param name="meanwhile">An optional action that runs inside the query, after counting.</param>
     internal Task<QueryResult<int>> CountAsync(in Read read, Action? meanwhile = null)
     {
         int floor = world.Monitors.Reads.Floor;
@@ -430,7 +429,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
     {
         _transport!.Dispose();
 
-        // Also after an orderly end: the next start finds the least that background work may leave.
+        // Even after a graceful stop, discard background I/O so that the next start sees the worst case.
         _ring!.Abandon();
         _ring.Dispose();
         _log!.Dispose();
@@ -468,7 +467,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         CloseTarget = world.Options.CloseTarget,
         DigestEvery = world.Options.DigestEvery,
 
-        // The second statement of the rules knows no snapshots: a traced world keeps its logs.
+        // The trace specification does not model snapshots, so traced runs keep their whole logs.
         Snapshots = world.Tracer is null ? world.Options.Snapshots : WorldOptions.NoSnapshots,
     };
 

@@ -22,10 +22,10 @@ internal sealed record DiskTiming(long WriteMinNs = 70_000, long WriteMaxNs = 25
 internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func<long> clock, DiskTiming timing)
     : IIoRing
 {
-    /// <summary>Operations that may be under way at once: as many as in the rings of real disks.</summary>
+    /// <summary>Operations that may be in flight at once: as many as in the rings of real disks.</summary>
     private const int SlotsMax = PortableIoRing.SlotsMax;
 
-    /// <summary>By number; null when closed. Numbers are not used again.</summary>
+    /// <summary>Indexed by file handle; null if closed. Handles are not reused.</summary>
     private readonly List<OpenFile?> _files = [];
     private readonly PriorityQueue<Operation, (long EndsAt, long Sequence)> _operations = new();
     private readonly Queue<Operation> _ended = new();
@@ -45,29 +45,29 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
 
     public string Description => "simulated disk; durability class power";
 
-    /// <summary>When the next operation ends; <see cref="long.MaxValue"/> when none is under way.</summary>
+    /// <summary>When the next operation ends; <see cref="long.MaxValue"/> when none is in flight.</summary>
     internal long NextEnd => _ended.Count > 0 ? clock()
         : IsHeld ? long.MaxValue
         : _operations.TryPeek(out _, out (long EndsAt, long Sequence) next) ? next.EndsAt
         : long.MaxValue;
 
-    /// <summary>The disk stands still: operations start and do not end.</summary>
+    /// <summary>Whether the disk is stalled: operations start but do not complete.</summary>
     internal bool IsHeld { get; set; }
 
-    /// <summary>Operations under way.</summary>
+    /// <summary>Operations in flight.</summary>
     internal int UnderWay => _operations.Count;
 
-    /// <summary>How fast the disk is for what starts from now on.</summary>
+    /// <summary>The timing of operations that start from now on.</summary>
     internal DiskTiming Timing { get; set; } = timing;
 
-    /// <summary>Is told of every operation that ended.</summary>
+    /// <summary>Called for every completed operation.</summary>
     internal Action<ulong, int>? Ended { get; set; }
 
     public IReadOnlyList<string> ListFiles() => [.. disk.Names];
 
     public bool TryEnqueue(in IoOp op, ulong token)
     {
-        // Before any chance is taken: a refused operation leaves no trace.
+        // Check before using the RNG, so that a rejected operation does not affect the run.
         if (_operations.Count + _ended.Count >= SlotsMax)
         {
             return false;
@@ -103,13 +103,13 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
 
     public void Wake()
     {
-        // The world turns every loop that has something to do; nobody sleeps.
+        // The simulator runs every loop that has work, so no loop needs waking.
     }
 
-    /// <summary>Some write is under way.</summary>
+    /// <summary>Some write is in flight.</summary>
     internal bool IsWriting => _operations.UnorderedItems.Any(static item => item.Element.Op.Kind == IoKind.Write);
 
-    /// <summary>The power fails: durable writes under way are torn, everything else about them is forgotten.</summary>
+    /// <summary>The power fails: durable writes in flight are torn, everything else about them is forgotten.</summary>
     internal void PowerCut()
     {
         foreach (Operation operation in InOrder())
@@ -125,7 +125,7 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
         disk.PowerCut(random);
     }
 
-    /// <summary>The process dies: of what is under way the kernel finishes some, in the order of its start.</summary>
+    /// <summary>Simulates a process crash: some in-flight operations complete, in submission order.</summary>
     internal void Kill()
     {
         foreach (Operation operation in InOrder())
@@ -139,15 +139,15 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
         _operations.Clear();
     }
 
-    /// <summary>The process is gone and the kernel has done nothing more: what is under way is forgotten.</summary>
+    /// <summary>Discards all in-flight operations without completing any.</summary>
     internal void Abandon()
     {
         _operations.Clear();
         _ended.Clear();
     }
 
-    /// <summary>What is under way ends, as with any ring, and nobody hears of it.</summary>
-    /// <remarks>Reads are left out: what they would bring has no reader any more.</remarks>
+    /// <summary>Completes in-flight operations, as any ring does, without reporting them.</summary>
+    /// <remarks>Reads are skipped, because nothing would use their results.</remarks>
     public void Dispose()
     {
         foreach (Operation operation in (List<Operation>)[.. _ended, .. InOrder()])
@@ -164,9 +164,8 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
     private List<Operation> InOrder() =>
         [.. _operations.UnorderedItems.Select(static item => item.Element).OrderBy(static item => item.Sequence)];
 
-    /// <summary>While the disk is held, one write ends all the same: in the turn that follows, before any
-    /// other.</summary>
-    /// <param name="place">Its place among the writes under way, in the order of their start.</param>
+    /// <summary>Completes one write although the disk is stalled. It is reported first in the next turn.</summary>
+    /// <param name="place">Its index among the in-flight writes, in submission order.</param>
     internal void EndWrite(int place)
     {
         Invariant.Holds(IsHeld);
@@ -183,7 +182,7 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng random, Func
             return true;
         }
 
-        // Recovery blocks on the ring: it has the virtual machine to itself, so its operations end at once.
+        // Recovery blocks on the ring while nothing else runs, so its operations complete immediately.
         if (_operations.Count == 0 || (!blocking && NextEnd > clock()))
         {
             taken = default;

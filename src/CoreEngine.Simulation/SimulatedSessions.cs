@@ -8,9 +8,9 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Simulation;
 
 /// <summary>
-/// Clients of a world that propose in sessions: they ask any replica, repeat what they do not know the end of and also
-/// what they do, settle, forget their session and open another. What they do follows from the operation's value and
-/// from what they were told.
+/// Simulated clients that propose in sessions. They call any replica, retry both unknown and completed proposals,
+/// resolve outcomes, and replace their sessions. Each action is determined by the operation's value and earlier
+/// replies.
 /// </summary>
 internal sealed class SimulatedSessions(World world)
 {
@@ -56,24 +56,24 @@ internal sealed class SimulatedSessions(World world)
         }
     }
 
-    /// <summary>Proposes a value under a sequence once, and watches the answer.</summary>
+    /// <summary>Proposes a value under a sequence once, and checks the receipt.</summary>
     internal Task<Receipt> ProposeAsync(
         SimulatedReplica replica, ulong session, ulong sequence, ulong value, bool isRetried = false) =>
         ProposeAsync(null, replica, session, sequence, value, isRetried);
 
-    /// <summary>Settles a sequence, and watches the answer.</summary>
+    /// <summary>Resolves the outcome of a sequence, and checks the receipt.</summary>
     internal Task<Receipt> SettleAsync(SimulatedReplica replica, ulong session, ulong sequence, ulong value)
     {
         var settle = EntryIdentity.OfControl(SessionControl.Settle, session, sequence);
         return AskAsync(null, replica, new ProposalTerms(settle), default, value);
     }
 
-    /// <summary>Asks the session table for something else.</summary>
+    /// <summary>Sends a control command to the session table.</summary>
     internal static async Task<Receipt> ControlAsync(
         SimulatedReplica replica, SessionControl control, ulong session, ulong argument) =>
         await Ask(replica, control, session, argument).ConfigureAwait(false);
 
-    // Only engine's answers are awaited, never tasks: those would go on in whatever thread the runner of a test has.
+    // Await only the engine's completions. A Task could resume on any thread of the test runner.
     private static ValueTask<Receipt> Ask(
         SimulatedReplica replica, SessionControl control, ulong session, ulong argument)
     {
@@ -140,13 +140,13 @@ internal sealed class SimulatedSessions(World world)
     {
         internal ulong Session { get; set; }
 
-        /// <summary>Counts them: only the newest one that ends makes the session.</summary>
+        /// <summary>Counts open requests. Only the completion of the newest one sets the session.</summary>
         internal int Openings { get; set; }
 
         /// <summary>What was proposed under each sequence, from 1.</summary>
         internal List<ulong> Values { get; } = [];
 
-        /// <summary>The client knows what became of it.</summary>
+        /// <summary>Whether the client knows the outcome of each sequence.</summary>
         internal List<bool> Ended { get; } = [];
 
         internal void Told(ulong sequence, in Receipt receipt)
@@ -161,7 +161,7 @@ internal sealed class SimulatedSessions(World world)
             }
         }
 
-        /// <summary>The first sequence whose end is not known; 0 when there is none.</summary>
+        /// <summary>The first sequence whose outcome is not known; 0 when there is none.</summary>
         internal ulong OldestOpen() => (ulong)(Ended.IndexOf(false) + 1);
     }
 }

@@ -49,7 +49,7 @@ internal sealed class SimulatedTransport(
 
     public string Description => "simulated network";
 
-    /// <summary>When the next frame arrives; <see cref="long.MaxValue"/> when none is under way.</summary>
+    /// <summary>When the next frame arrives; <see cref="long.MaxValue"/> when none is in flight.</summary>
     internal long NextArrival => Links.Count > 0 ? network.Now : NextFrame();
 
     public bool TrySend(
@@ -95,7 +95,7 @@ internal sealed class SimulatedTransport(
 
     public void Dispose() => network.Leave(replica);
 
-    /// <summary>Frames under way to this end.</summary>
+    /// <summary>Frames in flight to this end.</summary>
     internal int Count => _inbox.Count;
 
     internal void Arrive(SimulatedFrame frame, long time) => _inbox.Enqueue(frame, (time, _sequence++));

@@ -6,10 +6,10 @@ using CoreEngine.Model;
 namespace CoreEngine.Simulation;
 
 /// <summary>
-/// The memory of worlds, kept from one to the next: making and clearing it for every start of a replica would cost more
-/// than what the replica does.
+/// Buffers reused across simulations. Allocating and clearing them at every replica start would cost more than running
+/// the replica.
 /// </summary>
-/// <remarks>One world at a time; not thread-safe. What it holds has no influence on what happens.</remarks>
+/// <remarks>For one simulation at a time; not thread-safe. Its contents do not affect a run.</remarks>
 internal sealed class SimulationMemory : IDisposable
 {
     private readonly List<byte[]> _scratch = [];
@@ -20,7 +20,7 @@ internal sealed class SimulationMemory : IDisposable
     /// <summary>Pages of the simulated disks.</summary>
     internal PageArena Pages { get; } = new();
 
-    /// <summary>Room for a frame body of one replica's loop; a replica has one loop at a time.</summary>
+    /// <summary>A buffer for a frame body of one replica's loop; a replica has one loop at a time.</summary>
     internal byte[] ScratchOf(uint replica)
     {
         while (_scratch.Count < replica)

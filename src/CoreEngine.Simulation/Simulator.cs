@@ -10,8 +10,8 @@ using CoreEngine.Simulation.Monitoring;
 namespace CoreEngine.Simulation;
 
 /// <summary>
-/// Runs one seed: first faults throughout, where nothing may be wrong; then a random quorum is healed and the rest
-/// stays dead, and it must make progress within a bound.
+/// Runs one seed. It first checks safety under continuous faults. It then heals a random quorum, keeps the other
+/// replicas down, and requires progress within a time limit.
 /// </summary>
 internal sealed class Simulator : IDisposable
 {
@@ -56,7 +56,7 @@ internal sealed class Simulator : IDisposable
         _nextAudit = _world.Now + _audits.Between(1, AuditPeriodNs);
     }
 
-    /// <summary>What each stream of chance decides: each is independent, so that one can be left out.</summary>
+    /// <summary>The independent RNG streams. Omitting one does not affect the others.</summary>
     private enum ChanceOf : ulong
     {
         Swarm,
@@ -74,7 +74,7 @@ internal sealed class Simulator : IDisposable
 
     private bool IsOver => _world.Trace.Events >= _options.EventsMax;
 
-    /// <summary>Runs a seed to its end, or to the first thing that is wrong.</summary>
+    /// <summary>Runs a seed to its end, or to the first violation.</summary>
     internal static SeedResult Run(SimulatorOptions options)
     {
         using var simulator = new Simulator(options);
@@ -92,7 +92,7 @@ internal sealed class Simulator : IDisposable
             return drawn with { Founders = plan.Founders, Spares = spares, Network = plan.Network, Disk = plan.Disk };
         }
 
-        // The second statement of the rules knows one configuration.
+        // The trace specification does not model membership changes.
         return options.Protocol is null ? drawn : drawn with { Spares = 0, ChangePeriodNs = 0 };
     }
 
@@ -237,7 +237,7 @@ internal sealed class Simulator : IDisposable
         bool[]? core = HealedQuorum.Draw(_world, Stream(ChanceOf.Core), leftOut, _options.Plan?.Core ?? []);
         if (core is null)
         {
-            // Beyond the contract: it may stop. What it said stays true: every step was checked.
+            // Outside the fault model, the group may stop. Safety was still checked at every step.
             _world.Monitors.Rare.Sometimes(RareState.QuorumOfDisksLost);
             return;
         }
@@ -249,7 +249,7 @@ internal sealed class Simulator : IDisposable
         }
     }
 
-    /// <summary>What is healed elects, commits and becomes equal.</summary>
+    /// <summary>Requires the healed quorum to elect a leader, commit and converge.</summary>
     private void GoOn(bool[] core)
     {
         foreach (SimulatedReplica replica in _world.Replicas)
@@ -282,7 +282,7 @@ internal sealed class Simulator : IDisposable
         DocumentConvergence.Await(_world, core);
     }
 
-    /// <summary>Instead of a healed quorum: a lost one, and an operator's word.</summary>
+    /// <summary>Runs quorum loss and forced recovery instead of healing a quorum.</summary>
     private bool LosesQuorum()
     {
         var lost = new LostQuorum(_world, Stream(ChanceOf.LostQuorum), (condition, error) =>
@@ -293,8 +293,8 @@ internal sealed class Simulator : IDisposable
         return lost.TryRun();
     }
 
-    /// <summary>Waits for what takes a leader. One who was there at once may have been deposed long ago.</summary>
-    /// <returns>False when nobody can be elected any more, by no fault of the group.</returns>
+    /// <summary>Waits for a condition that needs a leader. The initial leader may already be deposed.</summary>
+    /// <returns>False if injected faults have made an election impossible.</returns>
     private bool Comes(Func<bool> condition, string error, long end, bool[] core)
     {
         bool mayElect = true;
@@ -307,9 +307,9 @@ internal sealed class Simulator : IDisposable
         return mayElect;
     }
 
-    /// <summary>Those who were drawn may have gone on since: when by now only a witness holds the newest entries, one
-    /// more is healed (Raft S33).</summary>
-    /// <returns>False when nobody is left who would help: the contract has been left.</returns>
+    /// <summary>Heals one more replica if the healed ones have advanced so that only a witness holds the newest entries
+    /// (Raft S33).</summary>
+    /// <returns>False if no remaining replica would help: the faults have exceeded the fault model.</returns>
     private bool MayElect(bool[] core)
     {
         if (IsOver || _world.Now < _nextGrowth)
@@ -327,8 +327,8 @@ internal sealed class Simulator : IDisposable
         return grown != 0 || !HealedQuorum.IsBeyondHelp(_world, core);
     }
 
-    /// <summary>Founders that have not met do now.</summary>
-    /// <returns>False when a disk was harmed before: the group cannot begin.</returns>
+    /// <summary>Completes bootstrap if the initial members have not done so yet.</summary>
+    /// <returns>False if an earlier disk fault prevents bootstrap.</returns>
     private bool TryBootstrap(bool[] core)
     {
         bool isFounded = BootstrapPhase.HasFounded(_world, core);
@@ -347,7 +347,7 @@ internal sealed class Simulator : IDisposable
         return true;
     }
 
-    /// <summary>All voters run, and every delay is the same, until a leader was heard by all.</summary>
+    /// <summary>Runs all voters with equal delays until all of them know the leader.</summary>
     /// <returns>That leader.</returns>
     private uint FallInStep(bool[] all)
     {
@@ -364,7 +364,7 @@ internal sealed class Simulator : IDisposable
         return _world.Leader?.Id ?? 0;
     }
 
-    /// <summary>The leader counts on it, or sends to it: who was removed is left behind.</summary>
+    /// <summary>Whether the replica is in the leader's configuration. Removed ones do not catch up.</summary>
     private bool IsMember(SimulatedReplica replica) =>
         _world.Leader?.Core.Configuration.Find(replica.Id) is not null;
 
@@ -393,7 +393,7 @@ internal sealed class Simulator : IDisposable
             return true;
         }
 
-        // A refusal comes at once: time must pass before the next try.
+        // Refusals are immediate, so time must pass before a retry.
         if (last is not { IsCompleted: false } && _world.Now >= _nextTry)
         {
             _nextTry = _world.Now + RetryPeriodNs;
@@ -419,7 +419,7 @@ internal sealed class Simulator : IDisposable
             && !replica.Runtime.Reads.Inbox.HasQueued;
     }
 
-    /// <summary>Who is behind, and what it waits for.</summary>
+    /// <summary>Describes the lagging replicas and what they are waiting for.</summary>
     private string Stalled(bool[] core)
     {
         var text = new System.Text.StringBuilder("the quorum is");

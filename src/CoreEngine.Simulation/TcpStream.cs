@@ -47,7 +47,7 @@ internal sealed class TcpStream(uint from, uint to, Lane lane)
     internal long NextAcknowledgementNs =>
         _acknowledgements.TryPeek(out (long TimeNs, long) next) ? next.TimeNs : long.MaxValue;
 
-    /// <summary>The transport's default send queue stands in front of the socket's buffer.</summary>
+    /// <summary>The transport's default send queue is in front of the socket's buffer.</summary>
     internal bool HasRoomFor(int bytes) =>
         _written - _acknowledged + bytes <= WindowBytesMax + ((lane == Lane.Control ? 1 : 8) * 1024 * 1024);
 

@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>What an event of the world was.</summary>
+/// <summary>The kinds of simulation event.</summary>
 internal enum TraceKind : byte
 {
     Sent,
@@ -21,28 +21,25 @@ internal enum TraceKind : byte
     Refused,
 }
 
-/// <summary>
-/// A rolling hash over every event of a world: two runs of a seed are the same run exactly when it is the same.
-/// </summary>
+/// <summary>A rolling hash of all simulation events, used to check that two runs of a seed are identical.</summary>
 /// <remarks>Takes numbers only, never addresses or strings' hashes: those differ per process.</remarks>
 internal sealed class Trace
 {
-    /// <summary>Of everything so far.</summary>
+    /// <summary>The hash of all events.</summary>
     internal ulong Hash { get; private set; } = 0xCBF29CE484222325;
 
     internal long Events { get; private set; }
 
-    /// <summary>When set, is given every event as a line.</summary>
+    /// <summary>When set, receives every event as a line.</summary>
     internal Action<string>? Writer { get; set; }
 
-    /// <summary>When set, is given each line that a replica logs.</summary>
+    /// <summary>When set, receives each line that a replica logs.</summary>
     internal Action<uint, string>? Listener { get; set; }
 
-    /// <summary>After so many events each, <see cref="HashWriter"/> is given their number and the hash so
-    /// far.</summary>
+    /// <summary>The number of events between calls of <see cref="HashWriter"/>.</summary>
     internal long HashEvery { get; set; } = long.MaxValue;
 
-    /// <summary>Where two runs part can be found between two of its calls.</summary>
+    /// <summary>If set, receives the event count and hash, to locate where two runs diverge.</summary>
     internal Action<long, ulong>? HashWriter { get; set; }
 
     internal void Add(long now, TraceKind kind, uint replica, ulong first, ulong second)
@@ -62,7 +59,7 @@ internal sealed class Trace
             $"{Events,8} {now / 1_000_000.0,12:F6} ms  {kind,-9} replica {replica}  {first:x} {second:x}"));
     }
 
-    /// <summary>A replica told its host's log something: a line, and no event.</summary>
+    /// <summary>Outputs a replica's log message. It does not count as an event.</summary>
     internal void Say(long now, uint replica, string text)
     {
         Listener?.Invoke(replica, text);

@@ -13,16 +13,16 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>What a world is made of.</summary>
+/// <summary>The settings of a simulated cluster.</summary>
 internal sealed record WorldOptions
 {
-    /// <summary>Decides everything that chance decides.</summary>
+    /// <summary>The seed for all random choices.</summary>
     public required ulong Seed { get; init; }
 
     /// <summary>Replicas, numbered from 1.</summary>
     public int Replicas { get; init; } = 3;
 
-    /// <summary>So many of them, the first ones, found the group; the others wait to be added. Null: all.</summary>
+    /// <summary>How many of the first replicas are initial members; null for all. The rest can join later.</summary>
     public int? Founders { get; init; }
 
     /// <summary>Bytes of a log segment.</summary>
@@ -34,7 +34,7 @@ internal sealed record WorldOptions
     /// <summary>Stream bytes of a log batch.</summary>
     public int BatchBytes { get; init; } = 256 * 1024;
 
-    /// <summary>With a write in flight another one starts only when so many bytes wait; null for the usual.</summary>
+    /// <summary>Pending bytes needed to start a second concurrent write; null for the default.</summary>
     public int? SubmitBytesMin { get; init; }
 
     /// <summary>Bytes of recent entries that a replica keeps in memory.</summary>
@@ -43,7 +43,7 @@ internal sealed record WorldOptions
     /// <summary>The log's chunks, reads and spare segments are as in production, instead of small.</summary>
     public bool HasDefaultBuffers { get; init; }
 
-    /// <summary>Windows of the cores.</summary>
+    /// <summary>The replication windows of the Raft cores.</summary>
     public ReplicationWindows Windows { get; init; } = new();
 
     /// <summary>Bytes of a group's queue of proposals.</summary>
@@ -56,26 +56,26 @@ internal sealed record WorldOptions
     public int ProposalTimeoutMs { get; init; } = 10_000;
 
     /// <summary>When replicas take snapshots, and how much log they keep.</summary>
-    /// <remarks>Uncompressed: a run must not depend on what this machine's library makes of the bytes.</remarks>
+    /// <remarks>Uncompressed, so that a run does not depend on the installed compression library.</remarks>
     public SnapshotOptions Snapshots
     {
         get;
         init => field = value with { Compression = SnapshotCompression.None };
     } = NoSnapshots;
 
-    /// <summary>Bytes per second at which replicas look for rot; 0: only an opening or a read finds it.</summary>
+    /// <summary>Scrub rate in bytes per second. If 0, only recovery or a read finds corruption.</summary>
     public long ScrubBytesPerSecond { get; init; }
 
-    /// <summary>How often a look at everything begins at most.</summary>
+    /// <summary>The minimum interval between the starts of two scrub passes.</summary>
     public int ScrubEveryMs { get; init; } = 1000;
 
     /// <summary>The newest part of a log that stays uncompressed.</summary>
     public long UncompressedLogBytes { get; init; } = long.MaxValue;
 
-    /// <summary>Microseconds for which small proposals gather before a write.</summary>
+    /// <summary>Batch delay for small proposals, in microseconds.</summary>
     public int GatherMicros { get; init; }
 
-    /// <summary>Only when somebody asks.</summary>
+    /// <summary>Takes snapshots only on request.</summary>
     internal static SnapshotOptions NoSnapshots { get; } = new()
     {
         LogBytes = 0,
@@ -83,13 +83,13 @@ internal sealed record WorldOptions
         Compression = SnapshotCompression.None,
     };
 
-    /// <summary>How often a leader shows that it lives.</summary>
+    /// <summary>The leader's heartbeat interval.</summary>
     public int HeartbeatMs { get; init; } = 50;
 
-    /// <summary>Shortest silence of a leader after which a replica campaigns.</summary>
+    /// <summary>The minimum election timeout.</summary>
     public int ElectionMinMs { get; init; } = 300;
 
-    /// <summary>Longest such silence.</summary>
+    /// <summary>The maximum election timeout.</summary>
     public int ElectionMaxMs { get; init; } = 600;
 
     /// <summary>Groups of every replica: the first is watched by all monitors, the others by
@@ -99,7 +99,7 @@ internal sealed record WorldOptions
     /// <summary>Group 4, if there is one, has no snapshots and stays closed after every second start.</summary>
     public bool NeglectsGroup { get; init; }
 
-    /// <summary>Every replica has a group for itself too, <see cref="OtherGroups.Local"/>.</summary>
+    /// <summary>Whether each replica also has a local group, <see cref="OtherGroups.Local"/>.</summary>
     public bool HasLocalGroups { get; init; }
 
     /// <summary>The document that every replica has; null for none.</summary>
@@ -114,26 +114,26 @@ internal sealed record WorldOptions
     /// <summary>Mean time between two proposals in the other groups, in milliseconds; 0: none.</summary>
     public int OtherPeriodMs { get; init; }
 
-    /// <summary>A group in which nothing happens for so long rests; 0: never, as scripts want.</summary>
+    /// <summary>Idle time after which a group quiesces; 0 means never, which scripts need.</summary>
     public int QuiesceAfterMs { get; init; }
 
-    /// <summary>So many active groups make a shard slow its heartbeats and turn in slices; null for the default.
-    /// </summary>
+    /// <summary>The number of active groups at which a shard slows its heartbeats and processes its groups in slices;
+    /// null for the default.</summary>
     public int? CrowdedGroups { get; init; }
 
-    /// <summary>Disks of a majority may be harmed: the group may stop then, and must not lie.</summary>
+    /// <summary>Whether corruption may affect a majority. The group may then stop but must stay safe.</summary>
     public bool IsBeyondContract { get; init; }
 
     /// <summary>Leases of the group; null for none.</summary>
     public LeaseOptions? Lease { get; init; }
 
-    /// <summary>How far closed time may fall behind; null for any.</summary>
+    /// <summary>How far the closed timestamp may lag; null for no limit.</summary>
     public TimeSpan? CloseTarget { get; init; }
 
     /// <summary>Entries between two comparisons of states.</summary>
     public int DigestEvery { get; init; } = 4096;
 
-    /// <summary>Makes the commands of a host's machine; null when the journal is the machine.</summary>
+    /// <summary>Generates commands for a user's state machine; null if only the journal is used.</summary>
     public Func<Prng, byte[]>? Command { get; init; }
 }
 
@@ -154,12 +154,12 @@ internal sealed class World : IDisposable
     private readonly Prng _others;
     private long _nextOtherNs;
     private ulong _otherValue;
-    /// <summary>Steps at one instant after which somebody is taken to spin.</summary>
+    /// <summary>The number of steps at one instant that counts as a busy loop.</summary>
     private const int PassesMax = 1_000;
 
     private int _pass;
 
-    /// <param name="memory">Kept from world to world by the caller; null: this world's own.</param>
+    /// <param name="memory">Buffers that the caller reuses across runs; null allocates new ones.</param>
     internal World(WorldOptions options, SimulationMemory? memory = null)
     {
         Options = options;
@@ -191,22 +191,22 @@ internal sealed class World : IDisposable
     /// <summary>Virtual nanoseconds.</summary>
     internal long Now { get; private set; } = StartNs;
 
-    /// <summary>Now as plans name it: since the start, and how many steps were made at this time before.</summary>
+    /// <summary>The current time as used in plans: time since the start, and the step within that time.</summary>
     internal Instant Instant => new(Now - StartNs, _pass);
 
     internal SimulatedNetwork Network { get; }
 
     internal Trace Trace { get; } = new();
 
-    /// <summary>Tells the steps of the protocol; null: nobody asks. Set before the start.</summary>
+    /// <summary>Traces protocol steps; null disables tracing. Set before the start.</summary>
     internal IProtocolTracer? Tracer { get; set; }
 
-    /// <summary>What watches every step.</summary>
+    /// <summary>The monitors that check every step.</summary>
     internal Monitors Monitors { get; private set; }
 
     internal HistoryChecker Committed => Monitors.Committed;
 
-    /// <summary>What was found wrong first; null while all is well.</summary>
+    /// <summary>The first violation found, or null.</summary>
     internal Violation? Violation { get; private set; }
 
     internal SimulatedReplica[] Replicas => _replicas;
@@ -254,19 +254,19 @@ internal sealed class World : IDisposable
         }
     }
 
-    /// <summary>Commands that were ever made.</summary>
+    /// <summary>The number of commands generated so far.</summary>
     internal ulong Proposed => _nextValue - 1;
 
     /// <summary>A command that nobody has proposed before.</summary>
     internal ulong NextValue() => _nextValue++;
 
-    /// <summary>A command was taken from a plan: what comes from here is above it.</summary>
+    /// <summary>Records a value from a plan, so that generated values are higher.</summary>
     internal void NoteValue(ulong value) => _nextValue = ulong.Max(_nextValue, value + 1);
 
     /// <summary>Virtual time of an instant.</summary>
     internal static long TimeOf(Instant instant) => StartNs + instant.Ns;
 
-    /// <summary>What a host's client proposes as this value; null in a world without a host.</summary>
+    /// <summary>The user command for a value; null without a user's state machine.</summary>
     internal byte[]? CommandOf(ulong value) =>
         Options.Command?.Invoke(new Prng(unchecked(~Options.Seed + (value * 0x9E3779B97F4A7C15))));
 
@@ -279,9 +279,8 @@ internal sealed class World : IDisposable
     /// <summary>Clients that propose in sessions.</summary>
     internal SimulatedSessions Sessions { get; }
 
-    /// <summary>Goes to the next instant at which anything happens, but not beyond a limit, and lets it
-    /// happen.</summary>
-    /// <exception cref="InvariantException">A monitor found the cluster in a state that must not be.</exception>
+    /// <summary>Advances to the next event, but not beyond a limit, and runs it.</summary>
+    /// <exception cref="InvariantException">A monitor found a violation.</exception>
     internal void Step(long limit = long.MaxValue)
     {
         long next = long.MaxValue;
@@ -320,7 +319,7 @@ internal sealed class World : IDisposable
         ThrowIfBroken();
     }
 
-    /// <summary>A shard that wants a turn at once, again and again, would burn a core: time must go on.</summary>
+    /// <summary>Detects a shard that keeps requesting immediate turns, which would spin a CPU core.</summary>
     private void CheckSpin()
     {
         if (_pass < PassesMax)
@@ -339,20 +338,19 @@ internal sealed class World : IDisposable
         ThrowIfBroken();
     }
 
-    /// <summary>Another history begins, with what one replica holds: what the monitors know of the one before does not
-    /// bind it.</summary>
+    /// <summary>Resets the monitors after a forced recovery, which starts a new history from one replica's
+    /// log.</summary>
     internal void BeginHistory()
     {
-        // The document has no such history: it goes on.
+        // Forced recovery does not affect the document, so its monitors are kept.
         Monitors = new Monitors(this, Monitors.Rare) { Documents = Monitors.Documents };
         Network.Watcher = Monitors;
     }
 
-    /// <summary>Operators ask for nothing any more, and what they have asked for and nobody has begun is
-    /// forgotten.</summary>
+    /// <summary>Stops membership requests and discards those that have not started.</summary>
     internal void CloseChanges()
     {
-        // What was asked at this instant is begun, or on its way.
+        // Requests made at this instant either start or are sent.
         Step(Now);
         foreach (SimulatedReplica replica in _replicas)
         {
@@ -365,14 +363,14 @@ internal sealed class World : IDisposable
         Network.Forget((byte)MessageType.MemberRequest);
     }
 
-    /// <summary>Nothing more is proposed in the other groups, and nobody changes the document.</summary>
+    /// <summary>Stops the load on the other groups and the document.</summary>
     internal void CalmOthers()
     {
         _nextOtherNs = long.MaxValue;
         Documents.Calm();
     }
 
-    /// <summary>Bursts of proposals in the other groups, with pauses in which they may come to rest.</summary>
+    /// <summary>Bursts of proposals in the other groups, with pauses in which they may quiesce.</summary>
     private void LoadOthers()
     {
         if (Now < _nextOtherNs)
@@ -398,9 +396,9 @@ internal sealed class World : IDisposable
         }
     }
 
-    /// <summary>Notes a violation when the condition is false; the step in which it happened ends by
+    /// <summary>Records a violation when the condition is false; the step in which it happened ends by
     /// throwing.</summary>
-    /// <remarks>Checkers run inside the engine's own turns, whose frames must not be unwound by them.</remarks>
+    /// <remarks>Checkers run inside engine turns and must not throw through the engine's stack frames.</remarks>
     internal void Check(
         Monitor monitor, bool holds, [InterpolatedStringHandlerArgument(nameof(holds))] ref ViolationText violation)
     {
@@ -420,12 +418,12 @@ internal sealed class World : IDisposable
         }
     }
 
-    /// <summary>Where the world stands: what a violation is printed with.</summary>
+    /// <summary>Describes the simulation's state, for a violation report.</summary>
     internal string Scene() => string.Create(
         CultureInfo.InvariantCulture,
         $"seed {Options.Seed}, event {Trace.Events}, {Now / 1_000_000} virtual ms; {Describe()}");
 
-    /// <summary>A proposer at a replica was answered.</summary>
+    /// <summary>Checks the receipt of a completed proposal.</summary>
     internal void Answered(SimulatedReplica replica, ulong value, in Receipt receipt)
     {
         Trace.Add(Now, TraceKind.Answered, replica.Id, value, (ulong)receipt.Outcome);

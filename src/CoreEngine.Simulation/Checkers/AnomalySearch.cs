@@ -9,7 +9,7 @@ namespace CoreEngine.Simulation.Checkers;
 /// </summary>
 /// <remarks>
 /// An edge lies on a cycle exactly when both its ends are in one strongly connected component (Tarjan 1972). Only the
-/// search for G-single is more than linear; past the bound it is left, and a cycle is still found and named.
+/// search for G-single is more than linear; past the bound it is abandoned, and a cycle is still found and named.
 /// </remarks>
 internal sealed class AnomalySearch(DependencyGraph graph, List<HistoryTransaction> transactions, long stepsMax)
 {
@@ -33,7 +33,7 @@ internal sealed class AnomalySearch(DependencyGraph graph, List<HistoryTransacti
         return _found;
     }
 
-    /// <summary>Adds a cycle with an edge of the one kind, the rest of which is within the given kinds.</summary>
+    /// <summary>Adds a cycle with one edge of the first kind and all other edges of the remaining kinds.</summary>
     private void AddFirst(TransactionAnomaly anomaly, Dependencies kind, Dependencies rest)
     {
         int[] components = StrongComponents.Find(graph, rest);

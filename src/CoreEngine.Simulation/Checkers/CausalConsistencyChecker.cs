@@ -47,7 +47,7 @@ public static class CausalConsistencyChecker
                 return Undecided($"Writes are not unique: {operation} of key \"{operation.Key}\".");
             }
 
-            // An unknown read told nobody anything.
+            // A read with an unknown outcome returned no value, so it constrains nothing.
             if (!operation.IsUnknown || operation.Function == HistoryFunction.Write)
             {
                 used.Add(operation);

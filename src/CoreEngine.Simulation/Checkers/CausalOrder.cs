@@ -19,7 +19,7 @@ internal sealed class CausalOrder
     /// <summary>First operation of each process.</summary>
     private readonly List<int> _first = [];
 
-    /// <summary>Of a read the write it returned; -1 for the initial value and for writes.</summary>
+    /// <summary>For each read, the write it returned; -1 for the initial value and for writes.</summary>
     private readonly int[] _source;
 
     /// <summary>
@@ -64,20 +64,20 @@ internal sealed class CausalOrder
 
     internal int Count => _operations.Count;
 
-    /// <summary>Operations each of which directly precedes the next, and the last the first; empty when none.</summary>
+    /// <summary>A cycle in the causal order; empty if there is none.</summary>
     internal List<HistoryOperation> Circle { get; } = [];
 
     internal HistoryOperation this[int operation] => _operations[operation];
 
     internal int SourceOf(int read) => _source[read];
 
-    /// <summary>True when the one is in the causal past of the other, and is not the other.</summary>
+    /// <summary>Whether the first operation strictly precedes the second in causal order.</summary>
     internal bool Precedes(int one, int other) => one != other && IsIn(one, other);
 
     /// <summary>A write of the read's key in its past; -1 when there is none.</summary>
     internal int FirstWriteBefore(int read) => LatestWritesBefore(read).FirstOrDefault(-1);
 
-    /// <summary>Of each process the latest write of the read's key in the read's past.</summary>
+    /// <summary>Each process's latest write of the read's key in the read's causal past.</summary>
     internal IEnumerable<int> LatestWritesBefore(int read)
     {
         if (!_writes.TryGetValue(_operations[read].Key, out List<List<int>>? byProcess))
@@ -120,7 +120,7 @@ internal sealed class CausalOrder
     /// <summary>The operation just before in its process, -1 when it is the first.</summary>
     private int Previous(int operation) => operation == _first[_process[operation]] ? -1 : operation - 1;
 
-    /// <summary>Goes through the processes in turn, each as far as what it read is known.</summary>
+    /// <summary>Computes vector clocks, advancing each process until it reads a write without a clock.</summary>
     private void SetClocks()
     {
         int[] next = [.. _first];

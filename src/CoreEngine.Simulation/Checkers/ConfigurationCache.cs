@@ -5,10 +5,10 @@ namespace CoreEngine.Simulation.Checkers;
 
 /// <summary>The configurations that a search has entered: a set with dominance, in one block of memory.</summary>
 /// <remarks>
-/// A configuration is (state, operations placed, unknown operations spent). One with the same state and the same
-/// operations placed that spent a part of what another spent can do all that the other can: the other need not be
-/// entered. Layout of an item: hash | next item, words | low, state | words of the bitset | spent count | spent (class,
-/// count)... Reused from key to key; not thread-safe.
+/// A configuration is (state, operations placed, unknown operations spent). It dominates another with the same state
+/// and placed operations if it spent a subset of that one's unknown operations. Dominated ones are skipped. Layout of
+/// an item: hash | next item, words | low, state | words of the bitset | spent count | spent (class, count)... Reused
+/// from key to key; not thread-safe.
 /// </remarks>
 internal sealed class ConfigurationCache
 {
@@ -16,7 +16,7 @@ internal sealed class ConfigurationCache
 
     private ulong[] _items = new ulong[4096];
 
-    /// <summary>Place of the first item of a chain, or -1. The length is a power of two.</summary>
+    /// <summary>Offset of the first item of a chain, or -1. The length is a power of two.</summary>
     private int[] _buckets = new int[1024];
 
     /// <summary>Words of <see cref="_items"/> in use.</summary>
@@ -39,7 +39,7 @@ internal sealed class ConfigurationCache
     /// one.</param>
     /// <param name="spent">Unknown operations spent by class, ascending: class in the high half, count in the low
     /// half.</param>
-    /// <returns>Added, or Dominated when one that is no worse is here, or Full when the bound is reached.</returns>
+    /// <returns>Added; Dominated if a dominating configuration is cached; Full at the memory limit.</returns>
     internal CacheResult TryAdd(int state, int low, ReadOnlySpan<ulong> words, ReadOnlySpan<ulong> spent)
     {
         ulong place = Pack(low, state);
@@ -171,7 +171,7 @@ internal sealed class ConfigurationCache
     }
 }
 
-/// <summary>What became of an addition.</summary>
+/// <summary>The result of adding a configuration.</summary>
 internal enum CacheResult
 {
     Added,

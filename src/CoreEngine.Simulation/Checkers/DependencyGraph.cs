@@ -75,7 +75,7 @@ internal sealed class DependencyGraph
         var seen = new HashSet<long>(key.Longest);
         List<int> writers = [.. key.Longest.Select(element => key.Writers.GetValueOrDefault(element, -1))];
 
-        // Lists only grow: what a list that was read does not hold was appended after it.
+        // Lists only grow, so an element missing from a read was appended after that read.
         var unseen = new List<int>();
         foreach ((long element, int writer) in key.Appends)
         {
@@ -106,7 +106,7 @@ internal sealed class DependencyGraph
             }
             else
             {
-                // Nobody orders the unseen among themselves: each of them overwrites the last version that was seen.
+                // Unobserved appends have no order among themselves. Each overwrites the last observed version.
                 foreach (int writer in unseen)
                 {
                     Add(read.Reader, writer, Dependencies.ReadWrite, key.Key);
@@ -115,9 +115,7 @@ internal sealed class DependencyGraph
         }
     }
 
-    /// <summary>
-    /// Per place the nearest member that wrote before it, -1 when none; one place more than elements.
-    /// </summary>
+    /// <summary>For each list position and for the end, the nearest earlier committed writer, or -1.</summary>
     private int[] Previous(List<int> writers)
     {
         int[] previous = new int[writers.Count + 1];
@@ -130,7 +128,7 @@ internal sealed class DependencyGraph
         return previous;
     }
 
-    /// <summary>Per place the nearest member that wrote there or after it, -1 when none; one place more.</summary>
+    /// <summary>For each list position and the end, the first committed writer from there on, or -1.</summary>
     private int[] Next(List<int> writers)
     {
         int[] next = new int[writers.Count + 1];

@@ -3,11 +3,11 @@ using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Simulation.Checkers;
 
-/// <summary>An operation in the numbers of <see cref="RegisterStates"/>.</summary>
+/// <summary>An operation whose values are IDs from <see cref="RegisterStates"/>.</summary>
 internal readonly record struct RegisterStep(HistoryFunction Function, int Value, int Expected);
 
-/// <summary>Unknown operations that do the same. They are interchangeable but for their invocations.</summary>
-/// <param name="Step">What each of them does.</param>
+/// <summary>Equivalent operations of unknown outcome. They differ only in their invocation times.</summary>
+/// <param name="Step">Their common effect.</param>
 /// <param name="Invoked">Their invocations, ascending.</param>
 internal sealed record UnknownClass(RegisterStep Step, List<HistoryOperation> Invoked);
 
@@ -27,10 +27,10 @@ internal sealed class KeyProblem
 
     internal RegisterStates States { get; }
 
-    /// <summary>Operations that surely happened, by invocation.</summary>
+    /// <summary>Operations known to have taken effect, in invocation order.</summary>
     internal List<HistoryOperation> Known { get; }
 
-    /// <summary>The same in numbers.</summary>
+    /// <summary>The known operations, with their values replaced by IDs.</summary>
     internal RegisterStep[] Steps { get; }
 
     /// <summary>Unknown operations that matter, in the order of their first invocations.</summary>
@@ -62,7 +62,7 @@ internal sealed class KeyProblem
             return false;
         }
 
-        // An unknown read returns nothing to anybody: only what was really seen, or decides a cas, is an observation.
+        // A read of unknown outcome observes nothing. Only returned values and cas comparisons count.
         switch (operation.Function)
         {
             case HistoryFunction.Read when !operation.IsUnknown:
@@ -110,7 +110,7 @@ internal sealed class KeyProblem
         return true;
     }
 
-    /// <summary>The result of an append depends on the state, so it is judged when it is tried.</summary>
+    /// <summary>The result of an append depends on the state, so it is checked when it is tried.</summary>
     private bool IsWithoutEffect(UnknownClass item) => item.Step.Function switch
     {
         HistoryFunction.Write or HistoryFunction.Cas => !States.IsObservable(item.Step.Value),

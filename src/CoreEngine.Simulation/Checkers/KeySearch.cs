@@ -7,19 +7,19 @@ namespace CoreEngine.Simulation.Checkers;
 
 /// <summary>Looks for an order of one key's operations that explains every reply.</summary>
 /// <remarks>
-/// The algorithm of Wing and Gong (1993) with Lowe's memory of configurations (2017), in the manner of Porcupine: the
-/// invocations and returns stand in a linked list; placing an operation takes its two entries out; the first return in
-/// the list ends the window of operations that may be placed next. Three rules make it fast, and none of them changes
-/// the verdict:
+/// The algorithm of Wing and Gong (1993) with Lowe's memoization of configurations (2017), in the manner of Porcupine:
+/// the invocations and returns are kept in a linked list; placing an operation takes its two entries out; the first
+/// return in the list ends the window of operations that may be placed next. Three rules make it fast, and none of them
+/// changes the verdict:
 /// <list type="number">
 /// <item>A read that returns the present value is placed at once and never reconsidered: wherever a valid order has it
-/// later, it may as well stand here, since it changes nothing.</item>
+/// later, it may as well go here, since it changes nothing.</item>
 /// <item>An unknown operation is spent only where it changes the state and the next operation placed observes that
 /// state (a read, a cas that matches, an append; known or unknown). Take a valid order that spends as few as possible:
-/// an operation followed by an overwrite, or by nothing, would be spent in vain, and leaving it out would make a valid
+/// an operation followed by an overwrite, or by nothing, would be redundant, and leaving it out would make a valid
 /// order that spends fewer.</item>
-/// <item>Of unknown operations that do the same, the one invoked first is spent first: exchanging two of them in a
-/// valid order, so that the earlier invoked stands earlier, keeps it valid.</item>
+/// <item>Among equivalent unknown operations, the one invoked first is spent first: exchanging two of them in a valid
+/// order, so that the earlier invoked comes first, keeps it valid.</item>
 /// </list>
 /// The smallest prefix without a valid order ends at the furthest return that any configuration of a failed search met:
 /// no configuration got past it, and some configuration got to it.
@@ -71,7 +71,7 @@ internal sealed class KeySearch
         Link();
     }
 
-    /// <summary>Why the search was given up; null when it was not.</summary>
+    /// <summary>Why the search was aborted; null if it was not.</summary>
     internal string? GaveUp { get; private set; }
 
     /// <summary>Operations placed or spent, over all attempts.</summary>
@@ -87,7 +87,7 @@ internal sealed class KeySearch
     internal List<HistoryOperation> StuckWindow { get; } = [];
 
     /// <summary>
-    /// True when an order was found. False otherwise: there is none, or <see cref="GaveUp"/> tells why it is open.
+    /// Returns true if an order was found; false if none exists or the search was aborted (see <see cref="GaveUp"/>).
     /// </summary>
     internal bool Run()
     {
@@ -158,7 +158,7 @@ internal sealed class KeySearch
             RegisterStep step = _problem.Steps[entry / 2];
             if (step.Function == HistoryFunction.Read && step.Value == _state)
             {
-                // The window may reach further now; what stands before was looked at with this same state.
+                // The window may have grown. Earlier entries were already examined in this state.
                 int before = _previous[entry];
                 Place(entry / 2, _state, isForced: true);
                 entry = _next[before];
@@ -171,7 +171,7 @@ internal sealed class KeySearch
     }
 
     /// <summary>
-    /// Enters a configuration. False when one that is no worse was entered before, or the bound is reached.
+    /// Visits a configuration. Returns false if a dominating one was already visited or the limit is reached.
     /// </summary>
     private bool TryEnter()
     {
@@ -203,9 +203,8 @@ internal sealed class KeySearch
         return _spentScratch.AsSpan(0, count);
     }
 
-    /// <summary>
-    /// Places the next operation that may come here: known ones from an entry on, then unknown ones from a class on.
-    /// </summary>
+    /// <summary>Places the next eligible operation. Tries known operations from the given entry, then unknown ones from
+    /// the given class.</summary>
     private bool TryPlace(int entry, ref int unknown)
     {
         for (; IsCall(entry); entry = _next[entry])
@@ -291,7 +290,7 @@ internal sealed class KeySearch
         }
     }
 
-    /// <summary>Takes back the last choice and says where to go on. False when no choice is left.</summary>
+    /// <summary>Undoes the last choice and returns where to resume. False if no choice is left.</summary>
     private bool TryBacktrack(out int entry, out int unknown)
     {
         entry = _head;
@@ -352,7 +351,7 @@ internal sealed class KeySearch
 
     private HistoryOperation SpentOperation(int unknown) => _problem.Classes[unknown].Invoked[_spent[unknown] - 1];
 
-    /// <summary>Place in the history of the first return in the list: it ends the window.</summary>
+    /// <summary>Position in the history of the first return in the list: it ends the window.</summary>
     private int FirstReturn()
     {
         int entry = _next[_head];

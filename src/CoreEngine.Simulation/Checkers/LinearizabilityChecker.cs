@@ -63,7 +63,7 @@ public static class LinearizabilityChecker
         };
     }
 
-    /// <summary>Parts by key, in the order of first appearance, each in the order of invocation.</summary>
+    /// <summary>Groups operations by key, in the order of first appearance, each in the order of invocation.</summary>
     private static List<List<HistoryOperation>> Partition(IReadOnlyList<HistoryOperation> operations) =>
         [.. operations.GroupBy(static operation => operation.Key).Select(ProcessPrograms.InOrder)];
 

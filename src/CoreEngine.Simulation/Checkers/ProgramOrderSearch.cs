@@ -6,12 +6,12 @@ using CoreEngine.Simulation.Histories;
 namespace CoreEngine.Simulation.Checkers;
 
 /// <summary>
-/// Searches one order of several programs by placing operations one after another and going back (Wing and Gong 1993),
-/// with a memory of configurations (Lowe 2017), over program order instead of real time.
+/// Searches for an interleaving of several programs by placing operations one after another and backtracking (Wing and
+/// Gong 1993), with memoization of configurations (Lowe 2017), over program order instead of real time.
 /// </summary>
 /// <remarks>
 /// A read that fits is placed at once: it changes nothing, so an order that places it later also works with it here.
-/// The memory compares whole configurations, never hashes alone: a refusal is certain. Single use; not thread-safe.
+/// The cache compares whole configurations, never hashes alone: a rejection is exact. Single use; not thread-safe.
 /// </remarks>
 internal sealed class ProgramOrderSearch
 {
@@ -19,18 +19,18 @@ internal sealed class ProgramOrderSearch
     private readonly RegisterStates _states = new();
     private readonly Dictionary<string, int> _keys = new(StringComparer.Ordinal);
 
-    /// <summary>The operations of each process in numbers, in their order.</summary>
+    /// <summary>Each process's encoded operations, in program order.</summary>
     private readonly Step[][] _programs;
 
-    /// <summary>Of each (key, value): the operations not yet placed that can set it.</summary>
+    /// <summary>For each (key, value): the operations not yet placed that can set it.</summary>
     private readonly Dictionary<(int Key, int Value), int> _setters = [];
 
-    /// <summary>Keys with appends: what they can become is not known in advance.</summary>
+    /// <summary>Keys with appends, whose possible values are not known in advance.</summary>
     private readonly HashSet<int> _appended = [];
     private readonly HashSet<int[]> _visited = new(new SameNumbers());
     private readonly Stack<Placement> _placed = new();
 
-    /// <summary>Place of the next operation of each process, then the state of each key.</summary>
+    /// <summary>Index of the next operation of each process, then the state of each key.</summary>
     private int[] _now = [];
 
     /// <summary>Operations of known outcome not yet placed. 0 means an order is found.</summary>
@@ -46,13 +46,13 @@ internal sealed class ProgramOrderSearch
 
     internal long Steps { get; private set; }
 
-    /// <summary>The bound that ended the search; null when it came to an end.</summary>
+    /// <summary>The limit that aborted the search; null if it completed.</summary>
     internal string? GaveUp { get; private set; }
 
     /// <summary>Next operation of each process where the most operations were placed.</summary>
     internal int[] DeepestNext { get; private set; } = [];
 
-    /// <summary>Numbers the programs. Null when the values exceed the bound on characters.</summary>
+    /// <summary>Encodes the programs. Null when the values exceed the bound on characters.</summary>
     internal static ProgramOrderSearch? TryBuild(List<List<HistoryOperation>> programs, CheckerLimits limits)
     {
         var search = new ProgramOrderSearch(programs.Count, limits);
@@ -182,7 +182,7 @@ internal sealed class ProgramOrderSearch
     }
 
     /// <summary>
-    /// Places the next operation of the first process, from the given one on, that has one that fits.
+    /// Places the next operation of the first process that has an applicable one, starting at the given process.
     /// </summary>
     private bool TryPlaceFrom(int first)
     {
@@ -238,7 +238,7 @@ internal sealed class ProgramOrderSearch
         Invariant.Holds(_knownLeft >= 0);
     }
 
-    /// <summary>Takes back placements up to the last choice that has another process to try, and tries it.</summary>
+    /// <summary>Backtracks to the last choice with an untried process, and tries that process.</summary>
     private bool TryGoBack()
     {
         while (_placed.TryPop(out Placement last))
@@ -268,7 +268,7 @@ internal sealed class ProgramOrderSearch
 
     private int StateOf(int key) => _now[_programs.Length + key];
 
-    /// <summary>An operation in the numbers of <see cref="RegisterStates"/>.</summary>
+    /// <summary>An operation whose values are IDs from <see cref="RegisterStates"/>.</summary>
     private readonly record struct Step(HistoryFunction Function, int Key, int Value, int Expected, bool IsUnknown)
     {
         internal bool NeedsState => Function is HistoryFunction.Read or HistoryFunction.Cas;

@@ -4,20 +4,20 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation.Checkers;
 
-/// <summary>The values of one key as small numbers, and what appends make of them.</summary>
-/// <remarks>Equal numbers mean equal strings, exactly. Reused from key to key; not thread-safe.</remarks>
+/// <summary>Interns the values of one key as integer IDs, and computes the results of appends.</summary>
+/// <remarks>IDs are equal if and only if the strings are. Reused from key to key; not thread-safe.</remarks>
 internal sealed class RegisterStates
 {
     /// <summary>The key is absent.</summary>
     internal const int Absent = 0;
 
-    /// <summary>No number: the bound on characters is reached.</summary>
+    /// <summary>Returned instead of an ID when the character limit is reached.</summary>
     internal const int None = -1;
 
     private readonly Dictionary<string, int> _ids = new(StringComparer.Ordinal);
     private readonly Dictionary<(int State, int Argument), int> _appended = [];
 
-    /// <summary>Value by number; place 0 stands for absent and is never read.</summary>
+    /// <summary>Values by ID. Index 0 represents an absent key and is never read.</summary>
     private readonly List<string> _values = [string.Empty];
 
     /// <summary>Whether some operation may see the state: null until asked.</summary>
@@ -38,7 +38,7 @@ internal sealed class RegisterStates
         _hasAppends = false;
     }
 
-    /// <summary>The number of a value, or <see cref="None"/>.</summary>
+    /// <summary>The ID of a value, or <see cref="None"/>.</summary>
     internal int Intern(string? value)
     {
         if (value is null)
@@ -96,12 +96,12 @@ internal sealed class RegisterStates
     internal string? ValueOf(int state) => state == Absent ? null : _values[state];
 
     /// <summary>
-    /// Notes that some operation returns or expects this value. All of them before the first question.
+    /// Records that some operation returns or expects this value. All calls must precede the first observability query.
     /// </summary>
     internal void Observe(int state) => _observed.Add(state);
 
     /// <summary>
-    /// Notes that the key has appends: then a state may also be seen as the beginning of a longer value.
+    /// Records that the key has appends: then a state may also be seen as the beginning of a longer value.
     /// </summary>
     internal void NoteAppend() => _hasAppends = true;
 

@@ -89,7 +89,7 @@ public static class StaleReadPlanter
         private bool _isSorted;
         private int _returned;
 
-        /// <summary>Of the changes that returned so far, the one invoked last.</summary>
+        /// <summary>The last-invoked change among those that have returned so far.</summary>
         private HistoryOperation? _latest;
 
         /// <summary>
@@ -115,7 +115,7 @@ public static class StaleReadPlanter
         }
 
         /// <summary>
-        /// A value that was overwritten before the read was invoked and that nothing brings back.
+        /// A value that was overwritten before the read was invoked and that no other operation can restore.
         /// </summary>
         internal string? FindStale(in HistoryOperation read)
         {

@@ -40,7 +40,7 @@ internal static class StrongComponents
                 edge = Advance(graph.Leaving[node], edge, kinds, node, order, low, component);
                 if (edge > 0)
                 {
-                    // The edge is looked at once more when its end is done, to take over its lowest.
+                    // Revisit the edge once its target is finished, to propagate the low-link value.
                     calls.Push((node, edge));
                     calls.Push((graph.Leaving[node][edge - 1].To, 0));
                 }
@@ -54,9 +54,8 @@ internal static class StrongComponents
         return component;
     }
 
-    /// <summary>
-    /// Goes on over a node's edges. Returns 1 + the edge whose end must be walked first, 0 when all are done.
-    /// </summary>
+    /// <summary>Continues through a node's edges. Returns 1 + the index of the edge whose target must be visited first,
+    /// or 0 if all are done.</summary>
     private static int Advance(
         List<Dependency> edges, int edge, Dependencies kinds, int node, int[] order, int[] low, int[] component)
     {

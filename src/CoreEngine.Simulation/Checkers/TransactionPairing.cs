@@ -4,7 +4,7 @@ using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Simulation.Checkers;
 
-/// <summary>Makes transactions of events.</summary>
+/// <summary>Builds transactions from history events.</summary>
 internal static class TransactionPairing
 {
     /// <summary>

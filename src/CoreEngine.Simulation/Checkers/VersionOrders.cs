@@ -10,7 +10,7 @@ namespace CoreEngine.Simulation.Checkers;
 /// <param name="Length">Elements of the version: that many of the key's longest list.</param>
 internal readonly record struct VersionRead(int Reader, int Length);
 
-/// <summary>What a history tells of one key.</summary>
+/// <summary>The versions of one key, as inferred from a history.</summary>
 internal sealed class KeyVersions(string key)
 {
     internal string Key { get; } = key;
@@ -18,7 +18,7 @@ internal sealed class KeyVersions(string key)
     /// <summary>Writer of each element.</summary>
     internal Dictionary<long, int> Writers { get; } = [];
 
-    /// <summary>The same in the order of the history.</summary>
+    /// <summary>The appended elements and their writers, in history order.</summary>
     internal List<(long Element, int Writer)> Appends { get; } = [];
 
     /// <summary>Last element that each transaction appended.</summary>
@@ -62,7 +62,7 @@ internal sealed class VersionOrders
 
     internal List<FoundAnomaly> Anomalies { get; } = [];
 
-    /// <summary>Why this is no list-append history; else null.</summary>
+    /// <summary>Why the input is not a valid list-append history, or null.</summary>
     internal string? Fault { get; private set; }
 
     private KeyVersions Versions(string key)
@@ -202,7 +202,7 @@ internal sealed class VersionOrders
     private static bool HoldsOwn(KeyVersions versions, IReadOnlyList<long> list, int length, int reader) =>
         list.Take(length).Any(element => versions.Writers.TryGetValue(element, out int writer) && writer == reader);
 
-    /// <summary>True when the part stands in the list at the given place.</summary>
+    /// <summary>Whether the list contains the sublist at the given index.</summary>
     private static bool IsAt(IReadOnlyList<long> list, int at, IReadOnlyList<long> part)
     {
         bool isSame = list.Count - at >= part.Count;

@@ -3,15 +3,15 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>A replica loses its number for a reason only: while no process has ended, no medium was harmed and no
-/// member has left, nobody can have copied or forgotten anything.</summary>
-/// <remarks>A number that is retired costs its writer a new one, and its last changes are made again: no promise
-/// breaks, so no other check sees it.</remarks>
+/// <summary>Checks that no actor ID is retired without cause. State cannot have been copied or lost unless a process
+/// ended, a disk was corrupted or a member left.</summary>
+/// <remarks>After a retirement the writer gets a new ID and reapplies its last changes. That violates no guarantee, so
+/// no other check would detect it.</remarks>
 internal sealed class ActorIdChecker(World world)
 {
     private bool _isExcused;
 
-    /// <summary>A replica has taken something in.</summary>
+    /// <summary>Checks a replica after it has applied changes.</summary>
     internal void Observe(SimulatedReplica replica, DocumentPart part)
     {
         foreach (SimulatedReplica other in world.Replicas)

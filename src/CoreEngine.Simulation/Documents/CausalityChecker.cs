@@ -4,17 +4,17 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>Nobody shows an event without what its writer had seen before it.</summary>
-/// <remarks>Judged by what the writer itself showed before the turn in which it wrote: the events' own word for what
-/// they need is not asked. Each life has its own: a document that was lost begins again under the same number, until
-/// others tell its writer that they know another one.</remarks>
+/// <summary>Checks that no replica exposes an event without its causal predecessors.</summary>
+/// <remarks>Predecessors come from the writer's state before the turn in which it wrote, not from the event's declared
+/// dependencies. They are tracked per actor generation, because a lost document restarts under the same actor ID until
+/// peers report the conflict.</remarks>
 internal sealed class CausalityChecker(World world)
 {
     private readonly Dictionary<(int Actor, ulong BootId), List<Written>> _written = [];
 
-    /// <param name="replica">Who has moved.</param>
-    /// <param name="state">What it shows.</param>
-    /// <param name="before">What it showed at the last look.</param>
+    /// <param name="replica">The replica whose state changed.</param>
+    /// <param name="state">Its current state.</param>
+    /// <param name="before">Its version vector at the previous check.</param>
     internal void Observe(SimulatedReplica replica, DocumentState state, VersionVector before)
     {
         for (int actor = 1; actor < state.Vector.Length; actor++)
@@ -30,7 +30,7 @@ internal sealed class CausalityChecker(World world)
         {
             if (!state.Vector.Includes(before))
             {
-                // The state of others has taken the place of this one since the last look.
+                // A peer's state has replaced this one since the previous check.
                 before = new VersionVector(before);
                 before.Meet(state.Vector);
             }
@@ -82,7 +82,7 @@ internal sealed class CausalityChecker(World world)
         }
     }
 
-    /// <param name="Last">Of the events that were written in a turn, or in several.</param>
-    /// <param name="Saw">What their writer had shown before.</param>
+    /// <param name="Last">The last of the events written in one or more turns.</param>
+    /// <param name="Saw">The writer's version vector before those events.</param>
     private readonly record struct Written(ulong Last, VersionVector Saw);
 }

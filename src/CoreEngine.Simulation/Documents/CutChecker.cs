@@ -4,15 +4,15 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>What the control group calls stable every member has on its medium.</summary>
+/// <summary>Checks that every member has persisted the control group's stable cut.</summary>
 internal sealed class CutChecker(World world, HeldChecker held)
 {
     private readonly VersionVector _checked = new();
 
-    /// <summary>Cuts that told something new.</summary>
+    /// <summary>The number of stable cuts that advanced.</summary>
     internal long Cuts { get; private set; }
 
-    /// <summary>A replica has taken something in.</summary>
+    /// <summary>Checks a replica after it has applied changes.</summary>
     internal void Observe(SimulatedReplica replica, DocumentPart part)
     {
         VersionVector stable = part.State.Stable;
@@ -20,8 +20,8 @@ internal sealed class CutChecker(World world, HeldChecker held)
         bool isTold = Vectors.Covers(cut.Vector, stable.Sequences);
         if (_checked.Includes(stable) || cut.Epoch != part.Control.Epoch || !isTold)
         {
-            // Who was a member then is not to be known any more; or not yet, where a state that was fetched is ahead
-            // of the control group's log here. The next cut counts on those of now.
+            // The membership at the cut is no longer known, or not yet known if a fetched state is ahead of the local
+            // control log. The next cut uses the current members.
             return;
         }
 
@@ -40,7 +40,7 @@ internal sealed class CutChecker(World world, HeldChecker held)
         }
     }
 
-    /// <summary>Actor 0 is the control group itself: its events are told with the cuts.</summary>
+    /// <summary>Actor 0 is the control group itself, whose events are delivered with the cuts.</summary>
     private static bool Includes(VersionVector held, VersionVector stable)
     {
         bool includes = true;

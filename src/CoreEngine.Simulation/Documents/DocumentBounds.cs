@@ -5,8 +5,8 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>What a document keeps beside its own state has a bound, and its groups stop only where the medium was
-/// harmed.</summary>
+/// <summary>Checks that a document's auxiliary state is bounded, and that its groups stop only after a disk
+/// fault.</summary>
 internal static class DocumentBounds
 {
     internal static void Check(World world, SimulatedReplica replica, DocumentPart part)
@@ -19,7 +19,7 @@ internal static class DocumentBounds
             $"replica {replica.Id} keeps {state.Events.Bytes} bytes of events, the bound is {bound}");
     }
 
-    /// <summary>A group of the document that stopped is a bug, unless its medium was harmed.</summary>
+    /// <summary>Reports a stopped document group as a bug, unless its disk had a fault.</summary>
     internal static void CheckFaults(World world, SimulatedReplica replica)
     {
         if (replica.Document is not { } part || replica.Loop!.Fault is not null)

@@ -12,21 +12,21 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>What must come about when nobody changes the document any more and all who are left can talk.</summary>
+/// <summary>Checks convergence once writes have stopped and the remaining replicas are connected.</summary>
 internal static class DocumentConvergence
 {
-    /// <summary>Longer than replicas wait between two looks at each other while something may differ.</summary>
+    /// <summary>Longer than the anti-entropy interval of replicas that may differ.</summary>
     private const long SilenceNs = 5_000_000_000;
 
-    /// <summary>Wall clocks may be a minute ahead: what was written then is not taken sooner.</summary>
+    /// <summary>Wall clocks may be a minute ahead, which delays acceptance of those writes by as much.</summary>
     private const long TimeoutNs = 200_000_000_000;
 
     private static readonly Dictionary<int, ActorEnd> None = [];
 
-    /// <summary>Who was healed becomes equal, and then tells nothing more.</summary>
-    /// <remarks>The control group may count on others than the watched group does: where those who were healed do not
-    /// decide in it, everybody is who can be. So it is where members have changed, for a number that was retired ends
-    /// when every member has said what it has of it.</remarks>
+    /// <summary>Waits until the healed replicas converge and stop sending messages.</summary>
+    /// <remarks>The control group's members may differ from the monitored group's. If the healed replicas are not a
+    /// quorum of it, every recoverable member is healed. The same applies after a membership change, because retiring
+    /// an actor ID needs a report from every member.</remarks>
     internal static void Await(World world, bool[] core)
     {
         if (world.Options.Document is null || world.Documents.Operator.Newest is not { } newest)
@@ -40,7 +40,7 @@ internal static class DocumentConvergence
             HealAll(world, newest, core);
             if (!GoesOn(world, newest, core))
             {
-                // Beyond the contract: nobody can say who has the document.
+                // Outside the fault model: the document's membership cannot be determined.
                 return;
             }
         }
@@ -55,14 +55,14 @@ internal static class DocumentConvergence
 
         CheckEqual(world, Members(world, core));
 
-        // One whose clock was ahead may carry out changes again that the others take later.
+        // A replica whose clock was ahead may reapply changes that the others accept only later.
         _ = Comes(
             world, core, () => AreEqual(world, Members(world, core)) && IsSilent(world, Members(world, core)),
             Monitor.DocumentsSilent, "equal documents keep exchanging messages");
         CheckEqual(world, Members(world, core));
     }
 
-    /// <summary>Every member that can be healed runs from here on.</summary>
+    /// <summary>Starts every member that can be healed.</summary>
     private static void HealAll(World world, Configuration members, bool[] core)
     {
         foreach (SimulatedReplica replica in world.Replicas)
@@ -73,8 +73,8 @@ internal static class DocumentConvergence
         }
     }
 
-    /// <summary>Who has the document is about to change, or some replica has not heard yet where a retired number ends,
-    /// or lacks what it ends with: only somebody who is away may have that.</summary>
+    /// <summary>Whether a membership change is pending, or a replica lacks a retired actor's final sequence or last
+    /// events, which only an offline replica may have.</summary>
     private static bool HasOpenEnds(World world)
     {
         bool any = !world.Documents.Operator.IsDone;
@@ -98,12 +98,12 @@ internal static class DocumentConvergence
         return Majorities.GoOn(members, places);
     }
 
-    /// <summary>Its log of the control group is damaged in a place that only the others know: it obeys nobody until
-    /// every one of them has spoken, and some may be lost.</summary>
+    /// <summary>Whether corruption may have cost the member part of its control log. It then follows no leader until
+    /// all peers have replied, and some of them may be lost.</summary>
     private static bool IsInDoubt(World world, ConfigurationMember row) =>
         world[row.Replica].Document?.ControlLog.Core.Status.Repair.PossibleLoss is not (null or StateLoss.None);
 
-    /// <summary>Of the healed ones those who have the document.</summary>
+    /// <summary>The healed replicas that are members of the document.</summary>
     private static bool[] Members(World world, bool[] core)
     {
         bool[] members = new bool[core.Length];
@@ -117,7 +117,7 @@ internal static class DocumentConvergence
         return members;
     }
 
-    /// <summary>Everybody, by number.</summary>
+    /// <summary>All replicas, indexed by ID.</summary>
     internal static bool[] All(World world)
     {
         bool[] all = new bool[world.Options.Replicas + 1];
@@ -125,7 +125,7 @@ internal static class DocumentConvergence
         return all;
     }
 
-    /// <summary>All of them reflect the same events.</summary>
+    /// <summary>Whether the given replicas have applied the same events.</summary>
     internal static bool AreEqual(World world, bool[] core)
     {
         VersionVector? first = null;
@@ -148,8 +148,8 @@ internal static class DocumentConvergence
         return true;
     }
 
-    /// <summary>Whoever reflects the same events shows the same, byte by byte, and nothing acknowledged is
-    /// missing.</summary>
+    /// <summary>Checks that replicas with the same events have byte-identical states, and that no acknowledged change
+    /// is missing.</summary>
     internal static void CheckEqual(World world, bool[] core)
     {
         byte[]? first = null;
@@ -176,7 +176,7 @@ internal static class DocumentConvergence
         world.ThrowIfBroken();
     }
 
-    /// <returns>False when the control group cannot decide any more, by no fault of its own.</returns>
+    /// <returns>False if injected faults have permanently cost the control group its quorum.</returns>
     private static bool Comes(World world, bool[] core, Func<bool> condition, Monitor monitor, string error)
     {
         long end = world.Now + TimeoutNs;
@@ -185,7 +185,7 @@ internal static class DocumentConvergence
         {
             if (!areAllHealed && HasOpenEnds(world) && world.Documents.Operator.Newest is { } newest)
             {
-                // A number was retired meanwhile: it ends when every member has spoken.
+                // An actor ID was retired meanwhile, which needs a report from every member.
                 HealAll(world, newest, core);
                 areAllHealed = true;
             }
@@ -227,7 +227,7 @@ internal static class DocumentConvergence
         return text.ToString();
     }
 
-    /// <summary>What the control group has heard, as far as one replica knows.</summary>
+    /// <summary>The reports that the control group has received, as known to one replica.</summary>
     private static string Reports(DocumentPart part)
     {
         CoreStatus log = part.ControlLog.Core.Status;
@@ -245,7 +245,7 @@ internal static class DocumentConvergence
         return text.ToString();
     }
 
-    /// <summary>None of them has told anybody anything for a while.</summary>
+    /// <summary>Whether none of the members has sent a document message recently.</summary>
     internal static bool IsSilent(World world, bool[] members) =>
         world.Replicas.All(replica =>
             !members[replica.Id] || world.Now - world.Monitors.Documents.LastSentNs(replica.Id) > SilenceNs);

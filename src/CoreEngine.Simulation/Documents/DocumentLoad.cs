@@ -7,8 +7,8 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>Clients of the document: they change few objects at any replica, wait for copies, and read elsewhere what
-/// they have seen.</summary>
+/// <summary>Document clients that change a few objects at any replica, wait for replication, and read at other
+/// replicas.</summary>
 internal sealed class DocumentLoad
 {
     private const int Readers = 4;
@@ -36,7 +36,7 @@ internal sealed class DocumentLoad
     /// <summary>When the next client acts.</summary>
     internal long NextInstant { get; private set; }
 
-    /// <summary>Says who has the document.</summary>
+    /// <summary>Manages the document's membership.</summary>
     internal DocumentOperator Operator { get; }
 
     /// <summary>The clients of the text, the list and the trees.</summary>
@@ -45,16 +45,16 @@ internal sealed class DocumentLoad
     /// <summary>Changes that were acknowledged.</summary>
     internal long Acknowledged { get; private set; }
 
-    /// <summary>What the pair of counters must show at least: all that was acknowledged.</summary>
+    /// <summary>Lower bound of the counter pair: the sum of acknowledged increments.</summary>
     internal long PairMin { get; private set; }
 
-    /// <summary>What it may show at most: all that was ever asked for.</summary>
+    /// <summary>Upper bound of the counter pair: the sum of requested increments.</summary>
     internal long PairMax { get; private set; }
 
-    /// <summary>Nothing more is asked for.</summary>
+    /// <summary>Stops issuing requests.</summary>
     internal void Calm() => NextInstant = long.MaxValue;
 
-    /// <summary>Whoever is due acts.</summary>
+    /// <summary>Runs the clients that are due.</summary>
     internal void Turn()
     {
         if (_world.Now < NextInstant)
@@ -82,7 +82,7 @@ internal sealed class DocumentLoad
         }
     }
 
-    /// <summary>A client goes on at another replica than the last time: it must see there what it saw before.</summary>
+    /// <summary>Moves a client to another replica, where it must see everything that it saw before.</summary>
     private void Read(SimulatedReplica replica, DocumentPart part)
     {
         VersionVector seen = _seen[_random.Between(0, Readers)];
@@ -96,7 +96,7 @@ internal sealed class DocumentLoad
         _world.Monitors.Documents.Promises.Await(replica, seen, DocumentRead.AtLeast(token));
     }
 
-    /// <summary>Objects that no sum or count is kept of.</summary>
+    /// <summary>Changes objects whose expected value is not tracked.</summary>
     private void ChangeOther()
     {
         switch (_random.Between(0, 7))
@@ -205,7 +205,7 @@ internal sealed class DocumentLoad
     private void Write(OperationCode code, byte[] path, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value) =>
         _change.Write(code, path, element, value);
 
-    /// <summary>An element leaves one set for the other.</summary>
+    /// <summary>Moves an element from one set to the other.</summary>
     private void Move(byte[] element)
     {
         if (element.Length > 0)

@@ -5,7 +5,7 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>Watches the document of a world: after every turn of a replica that has moved it.</summary>
+/// <summary>Checks the simulated document after every turn in which a replica changed it.</summary>
 internal sealed class DocumentMonitors
 {
     private readonly World _world;
@@ -28,7 +28,7 @@ internal sealed class DocumentMonitors
         Sequences = new SequenceChecker(world);
     }
 
-    /// <summary>What each medium holds.</summary>
+    /// <summary>Tracks the events on each disk.</summary>
     internal HeldChecker Held { get; }
 
     internal CausalityChecker Causality { get; }
@@ -37,7 +37,7 @@ internal sealed class DocumentMonitors
 
     internal CutChecker Cuts { get; }
 
-    /// <summary>What clients were told.</summary>
+    /// <summary>Checks the guarantees given to clients.</summary>
     internal PromiseChecker Promises { get; }
 
     internal ReceiptChecker Receipts { get; }
@@ -48,7 +48,7 @@ internal sealed class DocumentMonitors
 
     internal SequenceChecker Sequences { get; }
 
-    /// <summary>A replica has turned.</summary>
+    /// <summary>Runs the checks after each turn of a replica.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         if (replica.Document is not { IsOpen: true } part)
@@ -86,7 +86,7 @@ internal sealed class DocumentMonitors
         Rights.Observe(replica, part);
     }
 
-    /// <summary>A directory was formatted anew: what it held is lost with leave.</summary>
+    /// <summary>Resets the expectations for a replica whose disk was deliberately wiped.</summary>
     internal void Wiped(SimulatedReplica replica)
     {
         _seen[replica.Id].Vector.Clear();
@@ -94,11 +94,11 @@ internal sealed class DocumentMonitors
         Removals.Wiped(replica);
     }
 
-    /// <summary>A frame has left its replica.</summary>
+    /// <summary>Called when a replica sends a frame.</summary>
     internal void Sent(in FrameHeader header) =>
         _sentNs[header.From] = header.Type == (byte)MessageType.Document ? _world.Now : _sentNs[header.From];
 
-    /// <summary>When a replica last told another one anything about the document.</summary>
+    /// <summary>When a replica last sent a document message.</summary>
     internal long LastSentNs(uint replica) => _sentNs[replica];
 
     private void Tell(SimulatedReplica replica, DocumentState state)
@@ -113,7 +113,7 @@ internal sealed class DocumentMonitors
         }
     }
 
-    /// <summary>Two counters that every transaction changes alike are alike wherever anybody looks.</summary>
+    /// <summary>Checks atomicity: two counters that every transaction changes equally are always equal.</summary>
     private void CheckWhole(SimulatedReplica replica, DocumentState state)
     {
         (long left, long right) = DocumentObjects.Pair(state.Store);
@@ -123,7 +123,7 @@ internal sealed class DocumentMonitors
             $"replica {replica.Id} shows {left} and {right} where every transaction changes both alike");
     }
 
-    /// <summary>The same events make the same state, at any time, if they are all part of the history.</summary>
+    /// <summary>Checks that equal event sets yield equal states, unless some events will be discarded.</summary>
     private void CheckEqual(SimulatedReplica replica, DocumentState state)
     {
         foreach (SimulatedReplica other in _world.Replicas)
@@ -141,7 +141,7 @@ internal sealed class DocumentMonitors
         }
     }
 
-    /// <summary>What was seen of a replica at the last look.</summary>
+    /// <summary>A replica's state at the previous check.</summary>
     private sealed class Seen
     {
         internal int BootId { get; set; }

@@ -8,7 +8,7 @@ using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>The few objects that a world's clients change: one of every type, so that they meet on them.</summary>
+/// <summary>The objects that simulated clients change. One of each type makes conflicts likely.</summary>
 internal static class DocumentObjects
 {
     /// <summary>Two counters that are changed together only.</summary>
@@ -16,7 +16,7 @@ internal static class DocumentObjects
 
     internal static readonly byte[] Right = Path(ObjectKind.Counter, "right");
 
-    /// <summary>Only grows: who reads less than before has gone back.</summary>
+    /// <summary>A grow-only counter: a lower value than before reveals a non-monotonic read.</summary>
     internal static readonly byte[] Visits = Path(ObjectKind.GrowCounter, "visits");
 
     /// <summary>Elements that are added once and removed, or moved to the other one.</summary>
@@ -40,7 +40,7 @@ internal static class DocumentObjects
 
     internal static readonly byte[] Stock = Path(ObjectKind.BoundedCounter, "stock");
 
-    /// <summary>What the two counters show.</summary>
+    /// <summary>The values of the two counters.</summary>
     internal static (long Left, long Right) Pair(DotStore store) =>
         (CounterRule.Value(store, store.Objects.Find(Left)), CounterRule.Value(store, store.Objects.Find(Right)));
 
@@ -48,17 +48,17 @@ internal static class DocumentObjects
     internal static byte[] Under(ReadOnlySpan<byte> map, ObjectKind kind, string key) =>
         DocumentMap.PathOf(map, kind, key);
 
-    /// <summary>An element that the set shows; empty when it shows none.</summary>
+    /// <summary>An element of the set; empty if it has none.</summary>
     internal static byte[] Any(DotStore store, byte[] path, long draw)
     {
-        // By their dots: the order within the store is another one after a restart, and that is no matter of chance.
+        // Sort by dot: the store's order changes after a restart and must not affect the random choice.
         List<ulong> elements = [.. SequenceChecker.SlotsOf(store, path).Select(slot => store[slot].Dot).Order()];
         return elements.Count == 0
             ? []
             : store.ElementOf(store.Find(elements[(int)(draw % elements.Count)])).ToArray();
     }
 
-    /// <summary>All entries, as every replica with the same events writes them.</summary>
+    /// <summary>Serializes all entries canonically, so that equal event sets give equal bytes.</summary>
     internal static byte[] Canonical(DocumentState state)
     {
         var bytes = new Protocol.Wire.ByteBuffer(1024);
@@ -66,7 +66,7 @@ internal static class DocumentObjects
         return bytes.Written.ToArray();
     }
 
-    /// <summary>Entries that only one of two states has, or has otherwise, in words.</summary>
+    /// <summary>Describes the entries that differ between two states.</summary>
     internal static string Difference(DotStore left, DotStore right) =>
         $"only the first has [{Others(left, right)}], only the second [{Others(right, left)}]";
 

@@ -6,8 +6,8 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>Who has the documents follows the members of the watched group, one change after the other: what an
-/// operator does who adds and removes replicas.</summary>
+/// <summary>A simulated operator that makes the documents' membership follow the monitored group's, one change at a
+/// time.</summary>
 internal sealed class DocumentOperator(World world)
 {
     private const long PeriodNs = 200_000_000;
@@ -16,8 +16,8 @@ internal sealed class DocumentOperator(World world)
     private (uint Replica, int BootId) _askedAt;
     private long _nextNs;
 
-    /// <summary>The configuration of the control group's leader: a replica that was to join may have a newer one from
-    /// somebody who leads no more. Where nobody leads, the newest that any replica has; null where none runs.</summary>
+    /// <summary>The control group leader's configuration (a joining replica may have a newer one from a deposed
+    /// leader). Without a leader, the newest at any replica; null if none is running.</summary>
     internal Configuration? Newest
     {
         get
@@ -38,20 +38,20 @@ internal sealed class DocumentOperator(World world)
         }
     }
 
-    /// <summary>Whoever is to have the documents has them, and nobody else.</summary>
+    /// <summary>Whether the documents' membership matches the target.</summary>
     internal bool IsDone =>
         Newest is not { } have || (!have.IsJoint && Next(have, world.Monitors.Configurations.Newest) is null);
 
-    /// <summary>Nothing breaks any more: whoever has lost its disk is given up.</summary>
+    /// <summary>Whether faults have ended. Members that lost their disks are then removed.</summary>
     internal bool IsCalm { get; set; }
 
-    /// <summary>The group of the documents may still count on the directory of a replica.</summary>
+    /// <summary>Whether the control group's configuration still contains a replica.</summary>
     internal bool IsNamed(uint replica) => Newest?.Find(replica) is not null;
 
-    /// <summary>Asks for the next change, when it is time.</summary>
+    /// <summary>Requests the next membership change when it is due.</summary>
     internal void Turn()
     {
-        // Who was asked may be gone: its answer never comes.
+        // The replica that received the request may have crashed, and then never replies.
         SimulatedReplica asked = world[uint.Max(1, _askedAt.Replica)];
         bool isWaiting = _asked is { IsCompleted: false } && asked.IsSound && asked.BootId == _askedAt.BootId;
         if (world.Now < _nextNs || isWaiting)
@@ -71,7 +71,7 @@ internal sealed class DocumentOperator(World world)
         }
     }
 
-    /// <summary>The newest one, if several believe that they lead.</summary>
+    /// <summary>The control group's leader; the newest if several claim to lead.</summary>
     private SimulatedReplica? Leader()
     {
         SimulatedReplica? leader = null;
@@ -94,7 +94,7 @@ internal sealed class DocumentOperator(World world)
         int voters = Majorities.VotersOf(have);
         foreach (ConfigurationMember row in have.Members)
         {
-            // A new directory under an old number is another replica.
+            // A reformatted directory with the same ID counts as a different replica.
             bool isAnother = row.Incarnation != 0 && row.Incarnation != world[row.Replica].Incarnation;
             bool isGivenUp = isAnother || (IsCalm && HealedQuorum.IsLost(world[row.Replica], row));
             if ((want.Find(row.Replica) is null || isGivenUp) && (voters > 2 || !row.IsVoter))

@@ -11,12 +11,12 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>A replica's part in the document of a world, for one life of its process: the control group, the document's
-/// own log and its replication, all of them the real ones.</summary>
+/// <summary>A replica's document components for one process start: the real control group, document log and
+/// replication.</summary>
 internal sealed class DocumentPart(
     EngineLoop loop, GroupRuntime control, GroupRuntime log, WorldOptions options, ulong incarnation)
 {
-    /// <summary>Its number.</summary>
+    /// <summary>The document's ID.</summary>
     internal const uint Number = 2_000;
 
     private readonly GroupRuntime _control = control;
@@ -26,35 +26,35 @@ internal sealed class DocumentPart(
     private Task<ReadResult>? _recovered;
     private Func<bool> _isWanted = static () => true;
 
-    /// <summary>Null while the log is being recovered: nobody is told of such a state.</summary>
+    /// <summary>Null during log recovery, so that peers never see a partially recovered state.</summary>
     internal DocumentReplication? Replication { get; private set; }
 
-    /// <summary>The document as a host has it; null as long.</summary>
+    /// <summary>The document's public API; null during log recovery.</summary>
     internal Document? Document { get; private set; }
 
-    /// <summary>The same for the named documents; null in a world without them.</summary>
+    /// <summary>The components for named documents; null if the simulation has none.</summary>
     internal DocumentPart? Partition { get; private init; }
 
     /// <summary>The document's state at this replica.</summary>
     internal DocumentState State => ((DocumentMachine)_log.Machine).State;
 
-    /// <summary>What the control group has decided, as known here.</summary>
+    /// <summary>The control group's state at this replica.</summary>
     internal ControlState Control => ((ControlMachine)_control.Machine).State;
 
     /// <summary>The document's own log.</summary>
     internal GroupRuntime Log => _log;
 
-    /// <summary>The control group's part here.</summary>
+    /// <summary>The control group's runtime at this replica.</summary>
     internal GroupRuntime ControlLog => _control;
 
     /// <summary>Its groups.</summary>
     internal IEnumerable<GroupRuntime> Groups =>
         Partition is null ? [_control, _log] : [_control, _log, Partition._log];
 
-    /// <summary>It was recovered, and runs.</summary>
+    /// <summary>Whether the document has been recovered and is running.</summary>
     internal bool IsOpen => Replication is not null && _log.Fault is null;
 
-    /// <summary>It takes part in the loop of a replica that starts.</summary>
+    /// <summary>Opens the document in the loop of a starting replica.</summary>
     internal static DocumentPart Open(
         World world, EngineLoop loop, GroupRecovery recovery, GroupOptions options, GroupMembership membership)
     {
@@ -88,7 +88,7 @@ internal sealed class DocumentPart(
         }
     }
 
-    /// <summary>The replica has turned: once all that its log held is applied, the others may hear of it.</summary>
+    /// <summary>Called after each turn. Starts replication once the recovered log is applied.</summary>
     internal void Turn()
     {
         Partition?.Turn();
@@ -107,7 +107,7 @@ internal sealed class DocumentPart(
         Document = new Document(new Group(_log), Replication, new Group(_control));
     }
 
-    /// <summary>What is damaged here others have: the document begins anew and is given back.</summary>
+    /// <summary>Opens the document's log. A corrupt one is reset and refilled from peers.</summary>
     private static GroupRuntime OpenLog(
         World world,
         EngineLoop loop,

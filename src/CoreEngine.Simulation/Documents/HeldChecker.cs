@@ -4,23 +4,23 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>What a replica has shown it has on its medium: it comes back with all of that.</summary>
+/// <summary>Checks that every event a replica has exposed is durable and survives a restart.</summary>
 internal sealed class HeldChecker(World world)
 {
     private readonly VersionVector[] _held = world.PerReplica(static () => new VersionVector());
     private readonly VersionVector[] _lost = world.PerReplica(static () => new VersionVector());
 
-    /// <summary>The events that a medium must hold.</summary>
+    /// <summary>The events that a disk must hold.</summary>
     internal VersionVector Of(uint replica) => _held[replica];
 
-    /// <summary>How many media hold an event, by what was seen of them; one that was lost since counts: nobody has
-    /// heard of that yet.</summary>
+    /// <summary>Counts the disks observed to hold an event. Disks lost since then count too, because peers do not know
+    /// of the loss yet.</summary>
     internal int Holders(Dot dot)
     {
         int holders = 0;
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            // It may have been taken in within this very turn.
+            // It may have been applied during the current turn.
             bool isShown = replica.Document is { IsOpen: true } part && part.State.Vector.Covers(dot.Value);
             bool isHeld = _held[replica.Id].Covers(dot.Value) || _lost[replica.Id].Covers(dot.Value);
             holders += isShown || isHeld ? 1 : 0;
@@ -29,7 +29,7 @@ internal sealed class HeldChecker(World world)
         return holders;
     }
 
-    /// <summary>A replica has recovered the document.</summary>
+    /// <summary>Checks a replica that has just recovered the document.</summary>
     internal void Opened(SimulatedReplica replica, DocumentState state)
     {
         VersionVector held = _held[replica.Id];
@@ -42,7 +42,7 @@ internal sealed class HeldChecker(World world)
         held.CopyFrom(state.Vector);
     }
 
-    /// <summary>A replica has taken something in.</summary>
+    /// <summary>Checks a replica after it has applied changes.</summary>
     internal void Observe(SimulatedReplica replica, DocumentState state)
     {
         VersionVector held = _held[replica.Id];
@@ -54,15 +54,15 @@ internal sealed class HeldChecker(World world)
         held.CopyFrom(state.Vector);
     }
 
-    /// <summary>Its directory was formatted anew.</summary>
+    /// <summary>Resets the expectations for a replica whose disk was deliberately wiped.</summary>
     internal void Wiped(SimulatedReplica replica)
     {
         _lost[replica.Id].Join(_held[replica.Id]);
         _held[replica.Id].Clear();
     }
 
-    /// <summary>What nobody will take of a number that was retired is given up, and written again under another one.
-    /// Its writer may not have heard of that yet.</summary>
+    /// <summary>Drops a retired actor's events after its final sequence. They are rewritten under a new ID, though
+    /// their writer may not know that yet.</summary>
     private void DropBeyondEnds(uint replica, DocumentState state)
     {
         VersionVector held = _held[replica];

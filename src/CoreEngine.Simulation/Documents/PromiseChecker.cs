@@ -6,25 +6,25 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>What clients of the document were told, held against what the media and the states show.</summary>
+/// <summary>Checks the guarantees given to document clients against disks and states.</summary>
 internal sealed class PromiseChecker(World world, HeldChecker held)
 {
     private readonly List<Copies>[] _copies = world.PerReplica(static () => new List<Copies>());
     private readonly List<Session>[] _sessions = world.PerReplica(static () => new List<Session>());
 
-    /// <summary>Changes that were said to be on more than one medium.</summary>
+    /// <summary>Changes confirmed to be on more than one disk.</summary>
     internal long Copied { get; private set; }
 
-    /// <summary>Readings that had to see what a client knew.</summary>
+    /// <summary>Reads that had to reflect a client's earlier observations.</summary>
     internal long Reached { get; private set; }
 
-    /// <summary>A change was acknowledged: its replica has it on its medium.</summary>
+    /// <summary>Checks that an acknowledged change is on its replica's disk.</summary>
     internal void Acknowledged(SimulatedReplica replica, in DocumentReceipt receipt)
     {
         Dot dot = receipt.Coordinate.Dot;
         DocumentState state = replica.Document!.State;
 
-        // The state of others may have taken the place of this one right behind the change: it is made again.
+        // A peer's state may have replaced this one just after the change, which is then reapplied.
         bool isReturning = state.Ends.TryGetValue(dot.Actor, out ActorEnd end) && end.IsFinal
             && dot.Sequence > end.Last;
         world.Check(
@@ -33,17 +33,17 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
             $"replica {replica.Id} acknowledged {dot} and does not show it");
     }
 
-    /// <summary>A client waits until so many replicas have a change.</summary>
+    /// <summary>Tracks a client's wait until the given number of replicas have a change.</summary>
     internal void Await(SimulatedReplica replica, DocumentToken token, VersionVector before, int copies) =>
         _copies[replica.Id].Add(new Copies(
             replica.BootId, token.Dot, before, copies, replica.Document!.Replication!.Waits.ForCopies(token, copies)));
 
-    /// <summary>A client that has seen something elsewhere reads here.</summary>
+    /// <summary>Tracks a read that must reflect what the client saw at another replica.</summary>
     internal void Await(SimulatedReplica replica, VersionVector seen, DocumentRead read) =>
         _sessions[replica.Id].Add(new Session(
             replica.BootId, new VersionVector(seen), replica.Document!.Replication!.Waits.ForState(read)));
 
-    /// <summary>A replica has turned: some waits may be over.</summary>
+    /// <summary>Checks the waits that completed during a replica's turn.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         List<Copies> copies = _copies[replica.Id];

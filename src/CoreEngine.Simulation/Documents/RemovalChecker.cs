@@ -6,7 +6,7 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>An entry that a replica knew to be gone never comes back there.</summary>
+/// <summary>Checks that a removed entry never reappears at a replica.</summary>
 internal sealed class RemovalChecker(World world)
 {
     private const long PeriodNs = 100_000_000;
@@ -14,13 +14,13 @@ internal sealed class RemovalChecker(World world)
     private readonly Look[] _looks = world.PerReplica(static () => new Look());
     private readonly List<ulong> _live = [];
 
-    /// <summary>Entries that were found gone.</summary>
+    /// <summary>The number of removals observed.</summary>
     internal long Gone { get; private set; }
 
-    /// <summary>A replica has recovered the document: it is looked at now.</summary>
+    /// <summary>Schedules an immediate check of a replica that has recovered the document.</summary>
     internal void Opened(SimulatedReplica replica) => _looks[replica.Id].NextNs = 0;
 
-    /// <summary>A replica has taken something in: now and then all that it shows is compared.</summary>
+    /// <summary>Called after a replica applies changes. Periodically compares all of its entries.</summary>
     internal void Observe(SimulatedReplica replica, DocumentPart part)
     {
         DocumentState state = part.State;
@@ -33,8 +33,8 @@ internal sealed class RemovalChecker(World world)
         if (look.Actor != state.Actor || HasGivenUp(look.Vector, state)
             || RetiredActors.EndBefore(world, state.Vector, part.Log.Id))
         {
-            // Removals that nobody had taken under a number that was retired are made again under another one: until
-            // then they count for nothing. Nor does what was closed beside events that will never count.
+            // A retired actor's unreplicated removals are reapplied under a new ID and do not count until then. Nor do
+            // entries collected at a closed cut while the state held events that will be discarded.
             _looks[replica.Id] = look = new Look { Actor = state.Actor };
         }
 
@@ -59,10 +59,10 @@ internal sealed class RemovalChecker(World world)
         look.Vector.CopyFrom(state.Vector);
     }
 
-    /// <summary>Its directory was formatted anew.</summary>
+    /// <summary>Resets the expectations for a replica whose disk was deliberately wiped.</summary>
     internal void Wiped(SimulatedReplica replica) => _looks[replica.Id] = new Look();
 
-    /// <summary>Events behind a retired number's end had been taken in, and do not count any more.</summary>
+    /// <summary>Whether applied events were discarded because they follow a retired actor's last event.</summary>
     private static bool HasGivenUp(VersionVector before, DocumentState state) =>
         state.Ends.Any(end =>
             end.Value.IsFinal && before[end.Key] > end.Value.Last && state.Vector[end.Key] <= end.Value.Last);

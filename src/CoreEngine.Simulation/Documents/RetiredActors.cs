@@ -3,11 +3,11 @@ using CoreEngine.Protocol.Crdt.Control;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>Where the events of retired numbers end, as anybody knows it.</summary>
+/// <summary>The final sequences of retired actors, as known to any replica.</summary>
 internal static class RetiredActors
 {
-    /// <summary>Some of these events will never count: their writer's number was retired, and ends before them. Who has
-    /// taken them, and has not heard of that, closes things beside them that the others never see.</summary>
+    /// <summary>Whether some of these events follow a retired actor's final sequence and will be discarded. A replica
+    /// that applied them and does not know yet may process a closed cut differently from its peers.</summary>
     internal static bool EndBefore(World world, VersionVector vector, uint document)
     {
         bool isBeyond = false;

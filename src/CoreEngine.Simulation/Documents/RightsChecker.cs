@@ -2,11 +2,11 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
 
-/// <summary>Rights of bounded counters are in one hand: who may still take under a number that was retired keeps the
-/// others from handing its rights on, whatever clocks and links do.</summary>
+/// <summary>Checks that bounded-counter rights have one owner: a retired actor's rights are not reassigned while it can
+/// still spend them, under any clock or network fault.</summary>
 internal sealed class RightsChecker(World world)
 {
-    /// <summary>A replica has turned: in its next one it could work out an ordered change.</summary>
+    /// <summary>Called after each turn, because the replica could compute an ordered change in its next.</summary>
     internal void Observe(SimulatedReplica replica, DocumentPart part)
     {
         if (part.State.Ends.Count == 0)

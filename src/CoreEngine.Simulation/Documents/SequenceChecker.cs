@@ -57,7 +57,7 @@ internal sealed class SequenceChecker(World world)
         expected == actual,
         $"{subject} gives [{Numbers(actual)}] instead of [{Numbers(expected)}]");
 
-    /// <summary>Records the moves of a state that has changed. Nothing is collected before a cut.</summary>
+    /// <summary>Records the moves of a state that has changed. Nothing is collected before a stable cut.</summary>
     internal void Observe(DocumentState state)
     {
         DotStore store = state.Store;
@@ -175,8 +175,8 @@ internal sealed class SequenceChecker(World world)
         }
     }
 
-    /// <param name="Boot">The actor's life, because a restored directory writes other events under the same dots.
-    /// </param>
+    /// <param name="Boot">The actor's generation, because a restored directory writes other events under the same
+    /// dots.</param>
     private readonly record struct Event(ulong Dot, ulong Boot)
     {
         internal static Event Of(DocumentState state, ulong dot) =>

@@ -17,7 +17,7 @@ internal sealed class SequenceLoad(World world)
     internal static readonly byte[] Tree = DocumentMap.PathOf(default, ObjectKind.Tree, "folders");
     internal static readonly byte[] NestedTree = DocumentMap.PathOf(DocumentObjects.Scores, ObjectKind.Tree, "key 0");
 
-    /// <summary>Few items make concurrent edits meet.</summary>
+    /// <summary>Kept small so that concurrent edits conflict.</summary>
     private const int ItemsMax = 8;
     private const int CharactersMax = 40;
 
@@ -187,7 +187,7 @@ internal sealed class SequenceLoad(World world)
 
     private sealed record Editor(TextSession Session)
     {
-        /// <summary>Those that no flush has stored yet.</summary>
+        /// <summary>Edits that have not been flushed yet.</summary>
         internal List<SequenceEdit> Edits { get; } = [];
 
         /// <summary>The boot of the replica in which a flush is in flight; -1 if there is none.</summary>

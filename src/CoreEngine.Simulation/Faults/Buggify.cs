@@ -4,45 +4,45 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>Rare places at which a fault hurts most.</summary>
+/// <summary>Rarely reached points at which a fault is most likely to expose a bug.</summary>
 internal enum BuggifySite
 {
-    /// <summary>A granted vote has just left: the voter restarts, and must remember it.</summary>
+    /// <summary>A vote was just sent: the voter restarts and must remember it.</summary>
     VoteSent,
 
-    /// <summary>An election was just won: the winner is cut off.</summary>
+    /// <summary>An election was just won: the winner is isolated.</summary>
     ElectionWon,
 
-    /// <summary>A proposer was just told Committed: the power of its replica fails.</summary>
+    /// <summary>A proposer just received Committed: its replica loses power.</summary>
     Answered,
 
     /// <summary>An election was just won: the winner's power fails before its first entry is durable.</summary>
     Winning,
 
-    /// <summary>A leader has just committed, and its followers do not know: it is cut off.</summary>
+    /// <summary>A leader has just committed, and its followers do not know: it is isolated.</summary>
     Committed,
 
     /// <summary>A tail was just truncated: the power fails.</summary>
     Truncated,
 
-    /// <summary>The log has just got another file: the power fails.</summary>
+    /// <summary>The log just started a new segment: the power fails.</summary>
     NewSegment,
 
-    /// <summary>An acknowledgement has just left a follower: the way back to the leader dies.</summary>
+    /// <summary>A follower just sent an acknowledgement: its link to the leader fails.</summary>
     AckSent,
 
     /// <summary>Entries have just been sent: an old frame of the leader arrives once more.</summary>
     EntriesSent,
 
-    /// <summary>A leader stands still beyond everybody's patience.</summary>
+    /// <summary>A leader pauses for longer than every election timeout.</summary>
     Leading,
 
     /// <summary>A leader has just entered a joint configuration: its power fails.</summary>
     InJoint,
 }
 
-/// <summary>Strikes at rare places, with odds on two levels: is it armed in this seed, does it fire now.</summary>
-/// <remarks>Sites are visited in the middle of turns, so what fires is left for the driver to carry out.</remarks>
+/// <summary>Injects faults at rare sites. A site is randomly enabled per seed, then fires randomly per visit.</summary>
+/// <remarks>Sites are visited in the middle of turns, so faults are queued for the driver to inject.</remarks>
 internal sealed class Buggify
 {
     private static readonly int Sites = Enum.GetValues<BuggifySite>().Length;
@@ -55,18 +55,18 @@ internal sealed class Buggify
         _random = random;
         for (int i = 0; i < Sites; i++)
         {
-            // Only operators lead there: in worlds of theirs it is always armed.
+            // Only membership changes reach this site, so it is always enabled.
             _armed[i] = i == (int)BuggifySite.InJoint || random.Chance(1, 3);
         }
     }
 
-    /// <summary>Off while the world is to be left alone.</summary>
+    /// <summary>Whether injection is suspended.</summary>
     internal bool IsOff { get; set; }
 
-    /// <summary>What has fired and was not carried out yet.</summary>
+    /// <summary>Sites that have fired and await injection.</summary>
     internal Queue<(BuggifySite Site, uint Replica)> Fired { get; } = new();
 
-    /// <summary>Where a site is passed often, most visits must pass in peace.</summary>
+    /// <summary>A site's odds of firing. Frequently visited sites fire less often.</summary>
     private static int Odds(BuggifySite site) => site switch
     {
         BuggifySite.Answered or BuggifySite.Committed or BuggifySite.AckSent => 200,

@@ -4,15 +4,15 @@ using CoreEngine.Simulation.Documents;
 
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>What the document of a seed's world is like.</summary>
-/// <remarks>Chance of its own: a world without a document is the same as ever.</remarks>
+/// <summary>Generates random document options for a seed.</summary>
+/// <remarks>Uses a separate RNG, so that runs without a document are unaffected.</remarks>
 internal static class DocumentDrawing
 {
-    /// <summary>Further than faults put wall clocks apart.</summary>
+    /// <summary>Larger than any wall clock skew that faults cause.</summary>
     private static readonly TimeSpan AnyDrift = TimeSpan.FromMinutes(10);
 
-    /// <summary>Draws one.</summary>
-    /// <param name="snapshots">As the other groups of that world have them.</param>
+    /// <summary>Generates the options.</summary>
+    /// <param name="snapshots">The snapshot options of the simulation's other groups.</param>
     internal static DocumentOptions Draw(Prng random, SnapshotOptions snapshots) => new()
     {
         Number = DocumentPart.Number,

@@ -4,15 +4,15 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>Draws faults by a swarm's weights, half of them against the leader: there they hurt.</summary>
+/// <summary>Generates faults by a swarm's weights. Half target the leader, where they matter most.</summary>
 internal sealed class FaultDrawing(World world, Swarm swarm, Prng random)
 {
     private const long Millisecond = 1_000_000;
 
-    /// <summary>Bound of a wall clock's step: safety trusts none, stamps must stay in order all the same.</summary>
+    /// <summary>Largest wall clock step. Safety and HLC timestamp order must not depend on wall clocks.</summary>
     private const long WallStepMaxNs = 60_000 * Millisecond;
 
-    /// <summary>Bound of a monotonic clock's drift, in parts in a million: far worse than any oscillator.</summary>
+    /// <summary>Bound of a monotonic clock's drift, in parts per million: far worse than any oscillator.</summary>
     internal const int DriftMax = 50_000;
 
     /// <summary>When the next fault is due.</summary>
@@ -44,7 +44,7 @@ internal sealed class FaultDrawing(World world, Swarm swarm, Prng random)
         };
     }
 
-    /// <summary>What a strike at a rare place does.</summary>
+    /// <summary>Creates the fault for a site that has fired.</summary>
     internal Fault Strike(Instant now, BuggifySite site, uint replica)
     {
         long duration = random.Between(1, 2 * swarm.StabilityNs);

@@ -4,8 +4,7 @@ using System.Collections.Generic;
 namespace CoreEngine.Simulation.Faults;
 
 /// <summary>
-/// Hurts a world: by chance and at the rare places that <see cref="Buggify"/> names, or exactly as a plan says; and
-/// notes what it did.
+/// Injects and records faults, either randomly and at <see cref="Buggify"/> sites, or exactly as a plan specifies.
 /// </summary>
 internal sealed class FaultDriver(World world, IReadOnlyList<Fault> planned, PlanRecorder? recorder)
 {
@@ -17,7 +16,7 @@ internal sealed class FaultDriver(World world, IReadOnlyList<Fault> planned, Pla
     private readonly Buggify? _buggify;
     private int _next;
 
-    /// <summary>By chance.</summary>
+    /// <summary>Creates a driver that injects random faults.</summary>
     internal FaultDriver(
         World world, FaultDrawing drawing, MemberDrawing changes, Buggify buggify, PlanRecorder? recorder)
         : this(world, [], recorder)
@@ -27,7 +26,7 @@ internal sealed class FaultDriver(World world, IReadOnlyList<Fault> planned, Pla
         _buggify = buggify;
     }
 
-    /// <summary>Faults done so far, by kind.</summary>
+    /// <summary>Faults injected so far, by kind.</summary>
     internal ReadOnlySpan<long> Counts => _effects.Counts;
 
     /// <summary>When the driver has something to do next.</summary>
@@ -66,7 +65,7 @@ internal sealed class FaultDriver(World world, IReadOnlyList<Fault> planned, Pla
         }
     }
 
-    /// <summary>Stops hurting: forgets its plans, heals network, clocks and disks; dead replicas stay dead.</summary>
+    /// <summary>Stops injection and heals the network, clocks and disks. Crashed replicas stay down.</summary>
     internal void Rest()
     {
         _effects.Forget();

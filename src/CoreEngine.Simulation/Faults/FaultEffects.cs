@@ -7,7 +7,7 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>Carries faults out and undoes them when their time is over. Knows no chance: all of it stands in the
+/// <summary>Applies faults and undoes them when they expire. Deterministic: all random choices are stored in the
 /// fault.</summary>
 internal sealed class FaultEffects
 {
@@ -30,14 +30,14 @@ internal sealed class FaultEffects
         _application = new ApplicationFaults(world);
     }
 
-    /// <summary>Faults done so far, by kind.</summary>
+    /// <summary>Faults injected so far, by kind.</summary>
     internal ReadOnlySpan<long> Counts => _counts;
 
-    /// <summary>When the next fault ends; <see cref="long.MaxValue"/> when none is under way.</summary>
+    /// <summary>When the next fault ends; <see cref="long.MaxValue"/> when none is active.</summary>
     internal long NextEnd =>
         _ends.TryPeek(out _, out (long Time, long Sequence) at) ? at.Time : long.MaxValue;
 
-    /// <summary>Undoes what is over.</summary>
+    /// <summary>Undoes expired faults.</summary>
     internal void EndDue()
     {
         while (NextEnd <= _world.Now)
@@ -46,11 +46,11 @@ internal sealed class FaultEffects
         }
     }
 
-    /// <summary>Forgets what would still end: everything is healed at once elsewhere.</summary>
+    /// <summary>Drops the pending undo actions. The caller heals everything at once.</summary>
     internal void Forget() => _ends.Clear();
 
-    /// <summary>Does one thing.</summary>
-    /// <returns>False when the contract leaves no room for it now: nothing was done.</returns>
+    /// <summary>Applies one fault.</summary>
+    /// <returns>False, without any effect, if the fault model does not allow it now.</returns>
     internal bool TryDo(in Fault fault)
     {
         SimulatedReplica replica = _world[fault.Replica];
@@ -79,7 +79,7 @@ internal sealed class FaultEffects
                 Harm(fault, replica);
                 return true;
             case FaultKind.ChangeMembers:
-                // Done already: only an operator knows whether anything fits.
+                // Already applied: only the operator can determine whether a change is possible.
                 return true;
             case FaultKind.Transfer:
                 _ = replica.TransferAsync(fault.Other, long.Max(1, fault.DurationNs));
@@ -94,7 +94,7 @@ internal sealed class FaultEffects
         }
     }
 
-    /// <summary>Looks again and again whether it may go; then it starts again after a while.</summary>
+    /// <summary>Polls until a graceful shutdown completes, then restarts the replica after a delay.</summary>
     private void AwaitStop(SimulatedReplica replica, int bootId, long downNs)
     {
         if (!replica.IsRunning || replica.BootId != bootId)
@@ -137,8 +137,8 @@ internal sealed class FaultEffects
     }
 
     /// <summary>
-    /// The atlas: disks that were ever harmed are a minority, so every acknowledged entry stands on a sound disk of any
-    /// majority of sound ones. Harm that checksums show may go further in worlds beyond the contract.
+    /// Limits persistent disk faults to a minority, so that every acknowledged entry stays on an intact disk. Runs
+    /// outside the fault model may exceed this with corruption that checksums detect.
     /// </summary>
     private bool MayHarm(SimulatedReplica replica, bool isSeen)
     {
@@ -160,8 +160,8 @@ internal sealed class FaultEffects
         return isMember && (isMinority || (isSeen && _world.Options.IsBeyondContract));
     }
 
-    /// <summary>With this one the lost members are a minority of the voters, in both halves; who learns may
-    /// vote.</summary>
+    /// <summary>Whether the lost members plus this one are a minority of voters in both halves of a joint
+    /// configuration. Learners may become voters.</summary>
     private bool IsMinority(Configuration configuration, SimulatedReplica next)
     {
         (int voters, int outgoing, int lost) = (0, 0, 0);
@@ -234,7 +234,7 @@ internal sealed class FaultEffects
     {
         if (fault.Kind == FaultKind.PowerCutAll)
         {
-            // One after another: the amount seeds how long each stays down.
+            // Replicas restart separately. The amount seeds each one's downtime.
             var random = new Prng(unchecked((ulong)fault.Amount));
             foreach (SimulatedReplica each in _world.Replicas)
             {
@@ -264,7 +264,7 @@ internal sealed class FaultEffects
         End(() => links.ForEach(link => _world.Network.Mend(link.From, link.To)), fault.DurationNs);
     }
 
-    /// <summary>The directions that a fault closes.</summary>
+    /// <summary>The directed links that a fault blocks.</summary>
     private List<(uint From, uint To)> LinksOf(Fault fault) =>
     [
         .. _world.Replicas.SelectMany(_ => _world.Replicas, static (sender, to) => (From: sender.Id, To: to.Id))
@@ -334,7 +334,7 @@ internal sealed class FaultEffects
         switch (fault.Kind)
         {
             case FaultKind.BitRot:
-                // Done already: only the disk knows whether it has a place that may rot. Often it is met at a start.
+                // Already applied: only the disk knows which pages may be corrupted. A restart often finds it.
                 if (fault.Amount % 2 == 0 && replica.IsRunning)
                 {
                     replica.Kill();
@@ -377,7 +377,7 @@ internal sealed class FaultEffects
         Start(replica);
     }
 
-    /// <summary>What refuses its disk for now is tried again.</summary>
+    /// <summary>Starts a replica, and retries later if recovery rejects its disk.</summary>
     private void Start(SimulatedReplica replica)
     {
         if (!replica.IsRunning && !replica.TryStart() && !replica.Disk.Faults.IsHarmed)

@@ -1,11 +1,10 @@
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>What can be done to a world.</summary>
+/// <summary>The faults that can be injected.</summary>
 /// <remarks>
-/// The declared contract (<see cref="Model.Contract"/>) promises survival of crashes, of any network and of clocks that
-/// go wrong, over disks on which what was synced stays. Kinds that hurt a disk for good are beyond it: they stay within
-/// a minority, so that a majority of good copies is left, and what they hurt may stop with a named reason, but never
-/// lie.
+/// The fault model (<see cref="Model.Contract"/>) tolerates crashes and arbitrary network and clock faults, provided
+/// that synced data persists. Persistent disk faults are outside it. They are limited to a minority, so that a majority
+/// of intact copies remains. An affected replica may stop with a stated reason, but must never return wrong results.
 /// </remarks>
 internal enum FaultKind
 {
@@ -18,38 +17,38 @@ internal enum FaultKind
     /// <summary>The power of one replica fails; it starts again when the fault ends.</summary>
     PowerCut,
 
-    /// <summary>The power of all replicas fails; each starts again after a time of its own.</summary>
+    /// <summary>The power of all replicas fails; each starts again after its own delay.</summary>
     PowerCutAll,
 
-    /// <summary>One replica hears nobody, and nobody hears it.</summary>
+    /// <summary>One replica can neither send nor receive.</summary>
     Isolate,
 
-    /// <summary>The replicas fall into two camps; the amount's bit of a replica's number is its camp.</summary>
+    /// <summary>A two-way partition. Bit i of the amount selects the side of replica i.</summary>
     Split,
 
     /// <summary>One direction of one link is dead.</summary>
     OneWay,
 
-    /// <summary>One process stands still.</summary>
+    /// <summary>One process pauses.</summary>
     Pause,
 
     /// <summary>One disk is slow.</summary>
     SlowDisk,
 
-    /// <summary>One disk fails the write or sync that comes after an amount of others; of a minority at a time. An
-    /// operator restarts the replica when the fault ends.</summary>
+    /// <summary>One disk fails a write or sync after the given number of others; only a minority at a time. The replica
+    /// is restarted when the fault ends.</summary>
     FailSync,
 
-    /// <summary>One disk has no room for another segment.</summary>
+    /// <summary>One disk has no space for another segment.</summary>
     FullDisk,
 
     /// <summary>One direction of one link takes longer by an amount of nanoseconds.</summary>
     SlowLink,
 
-    /// <summary>Two camps, by the bits of the amount, hear one replica only and each their own.</summary>
+    /// <summary>A two-way partition, by the bits of the amount, in which one replica reaches both sides.</summary>
     Bridge,
 
-    /// <summary>Everybody hears one replica, and nobody else.</summary>
+    /// <summary>All replicas can communicate only with one central replica.</summary>
     Hub,
 
     /// <summary>The links of one replica are clogged one by one, and freed one by one in another order (FoundationDB's
@@ -65,40 +64,40 @@ internal enum FaultKind
     /// <summary>One wall clock jumps by an amount of nanoseconds, and back when the fault ends.</summary>
     WallStep,
 
-    /// <summary>One monotonic clock goes wrong by an amount of parts in a million.</summary>
+    /// <summary>One monotonic clock drifts by the amount, in parts per million.</summary>
     Drift,
 
     /// <summary>Some reads of one disk fail.</summary>
     FailRead,
 
-    /// <summary>Bits flip in what one disk holds since long; the amount seeds which. Of a minority for good.</summary>
+    /// <summary>Bits chosen by the amount flip in old data on one disk. Persistent; minority only.</summary>
     BitRot,
 
-    /// <summary>A write is acknowledged and done nowhere, after an amount of others. Of a minority for good.</summary>
+    /// <summary>After the given number of writes, one is acknowledged but lost. Persistent; minority only.</summary>
     LostWrite,
 
-    /// <summary>A write is acknowledged and done elsewhere in its file. Of a minority for good.</summary>
+    /// <summary>A write is acknowledged but lands elsewhere in its file. Persistent; minority only.</summary>
     MisdirectedWrite,
 
-    /// <summary>One replica dies, its directory is wiped and formatted under the old number. Of a minority.</summary>
+    /// <summary>One replica crashes and is reformatted with the same ID. Minority only.</summary>
     WipeDisk,
 
-    /// <summary>One replica dies and finds another disk, never formatted. Of a minority for good.</summary>
+    /// <summary>One replica crashes and gets an unformatted disk. Persistent; minority only.</summary>
     ReplaceDisk,
 
-    /// <summary>A host asks for another leader: the other replica, or the fittest when none is named; the fault's time
-    /// is the deadline.</summary>
+    /// <summary>The application transfers leadership to the other replica, or to the best candidate if none is given.
+    /// The fault's duration is the deadline.</summary>
     Transfer,
 
-    /// <summary>One replica is stopped in good order, as in a rolling restart, and starts again after the
-    /// fault's time.</summary>
+    /// <summary>One replica is stopped gracefully, as in a rolling restart, and starts again after the fault's
+    /// time.</summary>
     Stop,
 
-    /// <summary>No fault, but a good moment for others: one replica takes a snapshot, and trims.</summary>
+    /// <summary>One replica takes a snapshot and trims its log. Not a fault, but a target for others.</summary>
     TakeSnapshot,
 
-    /// <summary>No fault either: an operator asks a replica for a change of the members; see
-    /// <see cref="MemberOperator"/>. Drawn by <see cref="MemberDrawing"/>.</summary>
+    /// <summary>Not a fault: an operator requests a membership change; see <see cref="MemberOperator"/>. Drawn by
+    /// <see cref="MemberDrawing"/>.</summary>
     ChangeMembers,
 
     /// <summary>The application at one replica makes the <see cref="ApplicationMistake"/> given by the amount.

@@ -2,7 +2,7 @@ using System;
 
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>When something is done to a world: virtual time, and which of the steps at that time.</summary>
+/// <summary>A point in a simulation: a virtual time and a step number within that time.</summary>
 /// <param name="Ns">Virtual nanoseconds since the start.</param>
 /// <param name="Pass">Steps already made at the same virtual time, so that a plan repeats a run exactly.</param>
 internal readonly record struct Instant(long Ns, int Pass) : IComparable<Instant>

@@ -6,9 +6,9 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>What is done to links short of cutting them, and cuts that come and go.</summary>
+/// <summary>Applies link degradations and intermittent partitions.</summary>
 /// <param name="world">The world.</param>
-/// <param name="later">Does something after a virtual time.</param>
+/// <param name="later">Schedules an action after a virtual delay.</param>
 internal sealed class LinkEffects(World world, Action<Action, long> later)
 {
     internal void Do(in Fault fault)
@@ -35,7 +35,7 @@ internal sealed class LinkEffects(World world, Action<Action, long> later)
         }
     }
 
-    /// <summary>Clogs in the first half of the time, frees in the second, each link at a time of its own.</summary>
+    /// <summary>Blocks each link at a random time in the fault's first half, and restores it in the second.</summary>
     private void Swizzle(in Fault fault)
     {
         var random = new Prng(unchecked((ulong)fault.Amount));

@@ -2,16 +2,15 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>Draws what operators ask of the members, by chance of its own: worlds without operators stay as they
-/// are.</summary>
+/// <summary>Generates membership changes from a separate RNG, so that runs without them are unaffected.</summary>
 internal sealed class MemberDrawing(World world, Swarm swarm, Prng random)
 {
-    /// <summary>When the next one is due; <see cref="long.MaxValue"/> in a world without operators.</summary>
+    /// <summary>When the next change is due; <see cref="long.MaxValue"/> if changes are disabled.</summary>
     internal long Next { get; private set; } = swarm.ChangePeriodNs == 0
         ? long.MaxValue
         : world.Now + swarm.ChangePeriodNs;
 
-    /// <summary>The one that is due now.</summary>
+    /// <summary>Generates the change that is due now.</summary>
     internal Fault Draw(Instant now)
     {
         Next = world.Now + random.Between(1, 2 * swarm.ChangePeriodNs);

@@ -8,25 +8,25 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>What an operator wants of the members.</summary>
+/// <summary>The kinds of membership change that an operator requests.</summary>
 internal enum MemberIntent
 {
-    /// <summary>Somebody who is none becomes a learner, and a voter by itself.</summary>
+    /// <summary>A non-member becomes a learner and is promoted automatically.</summary>
     Join,
 
-    /// <summary>Somebody who is none becomes a learner.</summary>
+    /// <summary>A non-member becomes a learner.</summary>
     Learn,
 
     /// <summary>A learner becomes a voter.</summary>
     Promote,
 
-    /// <summary>Somebody leaves.</summary>
+    /// <summary>A member is removed.</summary>
     Remove,
 
     /// <summary>The leader leaves.</summary>
     RemoveLeader,
 
-    /// <summary>A learner takes the place of a voter, in one change.</summary>
+    /// <summary>A learner replaces a voter, in one change.</summary>
     Replace,
 
     /// <summary>A voter becomes a witness.</summary>
@@ -35,14 +35,14 @@ internal enum MemberIntent
     /// <summary>A witness becomes a voter.</summary>
     Data,
 
-    /// <summary>Somebody gets another priority.</summary>
+    /// <summary>A member's priority changes.</summary>
     Rank,
 }
 
 /// <summary>
-/// Operators who change the members of a running group, each by what it has seen and by compare-and-set; they bring new
-/// and replaced replicas in with an empty disk, and keep to the contract: lost disks are a minority of whatever they
-/// ask for.
+/// Simulated operators that change a running group's membership by compare-and-set on the configuration they last saw.
+/// New and replaced replicas join with an empty disk. Lost disks remain a minority of every requested configuration, as
+/// the fault model requires.
 /// </summary>
 internal sealed class MemberOperator(World world)
 {
@@ -51,9 +51,9 @@ internal sealed class MemberOperator(World world)
 
     private readonly List<Task<MembershipOutcome>> _asked = [];
 
-    /// <summary>Asks one thing, at one replica. The amount of the fault says what, its other replica whom: the next one
-    /// that fits.</summary>
-    /// <returns>False when nothing fits, or the contract leaves no room: nothing was asked.</returns>
+    /// <summary>Requests one change at one replica. The fault's amount selects the kind, and the target is the first
+    /// eligible replica starting from the fault's other replica.</summary>
+    /// <returns>False, without a request, if no target is eligible or the fault model forbids the change.</returns>
     internal bool TryDo(in Fault fault)
     {
         NoteAnswers();
@@ -80,7 +80,7 @@ internal sealed class MemberOperator(World world)
         return true;
     }
 
-    /// <summary>Tasks tell nobody by themselves: their continuations would run on threads of their own.</summary>
+    /// <summary>Polls for completed requests, because continuations would run on other threads.</summary>
     private void NoteAnswers()
     {
         for (int i = _asked.Count - 1; i >= 0; i--)
@@ -154,7 +154,7 @@ internal sealed class MemberOperator(World world)
             : null;
     }
 
-    /// <summary>Null when there is nobody.</summary>
+    /// <summary>Builds a change for one member; null if there is no target.</summary>
     private static MembershipChange? Set(
         uint replica, MemberKind kind, bool isPromoted = false, byte priority = Configuration.PriorityDefault)
     {
@@ -162,7 +162,7 @@ internal sealed class MemberOperator(World world)
         return replica == 0 ? null : new MembershipChange { Set = [member] };
     }
 
-    /// <summary>The first replica from one on whose row fits; 0 when none does.</summary>
+    /// <summary>The first matching replica, starting from the given ID; 0 if none matches.</summary>
     private uint Find(Configuration seen, uint first, Predicate<ConfigurationMember?> fits)
     {
         uint replicas = (uint)world.Options.Replicas;
@@ -178,7 +178,7 @@ internal sealed class MemberOperator(World world)
         return 0;
     }
 
-    /// <summary>A group of one or two is asked for now and then only: it stands still at any fault.</summary>
+    /// <summary>Shrinks to one or two voters only occasionally, because any fault stalls such a group.</summary>
     private static bool MayShrink(Configuration seen, uint leaver, long bits)
     {
         ConfigurationMember[] rest = [.. seen.Members.ToArray().Where(row => row.Replica != leaver)];
@@ -189,7 +189,7 @@ internal sealed class MemberOperator(World world)
     private static int DataVotersOf(Configuration seen) =>
         seen.Members.ToArray().Count(static row => row.Kind == MemberKind.Voter);
 
-    /// <summary>With one fewer and one more voter, lost disks are a minority still.</summary>
+    /// <summary>Whether lost disks remain a minority after removing one voter and adding another.</summary>
     private bool IsSound(Configuration seen, uint leaver, uint joiner)
     {
         ConfigurationMember[] rest = [.. seen.Members.ToArray().Where(row => row.Replica != leaver)];
@@ -198,8 +198,8 @@ internal sealed class MemberOperator(World world)
         return voters <= VotersMax && lost <= (voters - 1) / 2;
     }
 
-    /// <summary>Who is to be added runs: on the disk that it has, or on an empty one when nobody counts on the old one
-    /// any more.</summary>
+    /// <summary>Starts the replica to be added, on its current disk or on an empty one if no configuration depends on
+    /// the old one.</summary>
     private bool TryBringIn(SimulatedReplica newcomer, bool isAnew)
     {
         if (!isAnew && !newcomer.Disk.Faults.IsHarmed)

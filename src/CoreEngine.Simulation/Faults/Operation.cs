@@ -6,16 +6,16 @@ internal enum OperationKind
     /// <summary>Proposes a value.</summary>
     Propose,
 
-    /// <summary>Asks for a count of the values taken in.</summary>
+    /// <summary>Reads the number of applied values.</summary>
     Read,
 
-    /// <summary>One of the clients with a session does what the value says.</summary>
+    /// <summary>A client with a session performs the action that the value selects.</summary>
     Session,
 }
 
 /// <summary>One operation of the load.</summary>
-/// <param name="At">When.</param>
-/// <param name="Kind">What.</param>
-/// <param name="Replica">Where.</param>
-/// <param name="Value">What is proposed, or may be; the level of a read, 0 for a linearizable one.</param>
+/// <param name="At">When it starts.</param>
+/// <param name="Kind">The kind of operation.</param>
+/// <param name="Replica">The target replica.</param>
+/// <param name="Value">The value to propose, or the read level (0 for linearizable).</param>
 internal readonly record struct Operation(Instant At, OperationKind Kind, uint Replica, ulong Value);

@@ -2,7 +2,7 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>Notes what is done to a world, as it is done.</summary>
+/// <summary>Records faults and operations as they occur.</summary>
 internal sealed class PlanRecorder
 {
     internal List<Fault> Faults { get; } = [];

@@ -5,19 +5,19 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>What an operator wants of the quorums: votes that count more, sizes other than more than half, failure
-/// domains. What makes no sense the engine is to refuse.</summary>
+/// <summary>Generates quorum changes: vote weights, flexible quorum sizes and failure domains. The engine must refuse
+/// the invalid ones.</summary>
 internal static class QuorumChanges
 {
     private const uint WeightMax = 3;
     private const uint Domains = 3;
 
-    /// <summary>One wish of eight is about quorums.</summary>
+    /// <summary>One request in eight is a quorum change.</summary>
     internal static bool IsMeant(long amount) => ((amount >> 29) & 7) == 7;
 
-    /// <param name="seen">What the operator has seen.</param>
+    /// <param name="seen">The configuration that the operator last saw.</param>
     /// <param name="voter">One of its voters; 0 for none.</param>
-    /// <param name="bits">Chance.</param>
+    /// <param name="bits">Random bits.</param>
     internal static MembershipChange? Plan(Configuration seen, uint voter, long bits)
     {
         if (seen.Find(voter) is not { } row)
@@ -42,14 +42,14 @@ internal static class QuorumChanges
         };
     }
 
-    /// <summary>Heads do not tell who decides in it.</summary>
+    /// <summary>Whether the configuration's quorums differ from simple majorities.</summary>
     internal static bool IsWeighed(Configuration configuration) =>
         (configuration.ElectionSize | configuration.CommitSize
             | configuration.OutgoingElectionSize | configuration.OutgoingCommitSize) != 0
         || configuration.Members.ToArray().Any(static row => row.Weight > 1 || row.OutgoingWeight > 1);
 
-    /// <summary>With whom is not lost the group could go on after the change, where that is not a matter of
-    /// heads.</summary>
+    /// <summary>Whether the surviving members would still form a quorum after the change, if its quorums are not simple
+    /// majorities.</summary>
     internal static bool IsReachable(World world, Configuration seen, MembershipChange change)
     {
         if (change.Leave)
@@ -61,8 +61,8 @@ internal static class QuorumChanges
         return (!IsWeighed(seen) && !IsWeighed(next)) || HealedQuorum.GoesOn(world, next, without: 0);
     }
 
-    /// <summary>Elections meet elections and commits: the smaller the one, the larger the other. Now and then back to
-    /// more than half.</summary>
+    /// <summary>Picks quorum sizes so that election quorums intersect each other and commit quorums. Occasionally
+    /// reverts to majorities.</summary>
     private static MembershipChange Resize(Configuration seen, long bits)
     {
         long total = seen.Members.ToArray().Where(static row => row.IsVoter).Sum(static row => (long)row.Weight);

@@ -4,23 +4,23 @@ using CoreEngine.Model;
 namespace CoreEngine.Simulation.Faults;
 
 /// <summary>
-/// What one seed's world is like: drawn once, so that seeds differ in kind and not only in order (swarm testing, Groce
-/// and others 2012). Periods are mean virtual nanoseconds; 0 means never.
+/// The simulation parameters of one seed, drawn once, so that seeds differ in kind and not only in order (swarm
+/// testing, Groce and others 2012). Periods are mean virtual nanoseconds; 0 means never.
 /// </summary>
 internal sealed record Swarm
 {
     private const long Millisecond = 1_000_000;
 
-    /// <summary>Who found the group.</summary>
+    /// <summary>The number of initial members.</summary>
     internal required int Founders { get; init; }
 
     /// <summary>Replicas that wait to be added.</summary>
     internal required int Spares { get; init; }
 
-    /// <summary>All of them.</summary>
+    /// <summary>The total number of replicas.</summary>
     internal int Replicas => Founders + Spares;
 
-    /// <summary>Between two changes of the members that operators ask for; 0: never.</summary>
+    /// <summary>Mean time between membership changes; 0 means never.</summary>
     internal required long ChangePeriodNs { get; init; }
 
     internal required NetworkFaults Network { get; init; }
@@ -29,7 +29,7 @@ internal sealed record Swarm
 
     internal required int ProposalTimeoutMs { get; init; }
 
-    /// <summary>Between two faults of any kind.</summary>
+    /// <summary>Mean time between faults of any kind.</summary>
     internal required long FaultPeriodNs { get; init; }
 
     /// <summary>How long a partition, pause, crash or slow disk lasts.</summary>
@@ -38,56 +38,56 @@ internal sealed record Swarm
     /// <summary>Weights of the kinds of faults, by <see cref="FaultKind"/>; some are 0.</summary>
     internal required int[] Weights { get; init; }
 
-    /// <summary>Between two bursts of operations.</summary>
+    /// <summary>Mean time between bursts of operations.</summary>
     internal required long BurstPeriodNs { get; init; }
 
     /// <summary>Operations that a client starts at once: 1 makes batches of one entry.</summary>
     internal required int BurstMax { get; init; }
 
-    /// <summary>Operations that are reads.</summary>
+    /// <summary>The percentage of operations that are reads.</summary>
     internal required int ReadPercent { get; init; }
 
-    /// <summary>Proposals that are made in sessions.</summary>
+    /// <summary>The percentage of proposals made in sessions.</summary>
     internal required int SessionPercent { get; init; }
 
-    /// <summary>Operations that go to the leader, when there is one; the others go anywhere.</summary>
+    /// <summary>The percentage of operations sent to the leader, if any. The rest go to any replica.</summary>
     internal required int LeaderPercent { get; init; }
 
     /// <summary>Operations that may wait at a replica: 1 makes appends of one entry.</summary>
     internal required int OutstandingMax { get; init; }
 
-    /// <summary>Harm that checksums show may reach a majority: the group may stop, and must not lie.</summary>
+    /// <summary>Whether corruption may affect a majority. The group may then stop but must stay safe.</summary>
     internal required bool IsBeyondContract { get; init; }
 
-    /// <summary>Wall clocks are off by up to this.</summary>
+    /// <summary>The maximum wall clock offset.</summary>
     internal required long WallSkewNs { get; init; }
 
-    /// <summary>Bytes that must wait for a second write beside the first; null for the usual.</summary>
+    /// <summary>Pending bytes needed to start a second concurrent write; null for the default.</summary>
     internal required int? SubmitBytesMin { get; init; }
 
-    /// <summary>Groups of every replica.</summary>
+    /// <summary>The number of groups per replica.</summary>
     internal required int Groups { get; init; }
 
-    /// <summary>A group in which nothing happens for so long rests; 0: never.</summary>
+    /// <summary>Idle time after which a group quiesces; 0 means never.</summary>
     internal required int QuiesceAfterMs { get; init; }
 
-    /// <summary>The calm begins in step, every delay the same, and its leader is left out: only drawn timeouts can
-    /// break the tie between the others.</summary>
+    /// <summary>Whether the fault-free phase starts with equal delays and without the leader, so that only randomized
+    /// timeouts can break election ties.</summary>
     internal required bool IsLockstep { get; init; }
 
-    /// <summary>When replicas take snapshots, and how much log they keep behind them.</summary>
+    /// <summary>When replicas take snapshots, and how much log they retain.</summary>
     internal required SnapshotOptions Snapshots { get; init; }
 
-    /// <summary>Bytes per second at which replicas look for rot; 0: only an opening or a read finds it.</summary>
+    /// <summary>Scrub rate in bytes per second. If 0, only recovery or a read finds corruption.</summary>
     internal required long ScrubBytesPerSecond { get; init; }
 
-    /// <summary>How often a look at everything begins at most.</summary>
+    /// <summary>The minimum interval between the starts of two scrub passes.</summary>
     internal required int ScrubEveryMs { get; init; }
 
-    /// <summary>After the faults a quorum is lost for good, and an operator begins again with one survivor.</summary>
+    /// <summary>Whether the run ends with permanent quorum loss and forced recovery from one survivor.</summary>
     internal required bool LosesQuorum { get; init; }
 
-    /// <summary>Microseconds for which small proposals gather before a write; mostly none.</summary>
+    /// <summary>Batch delay for small proposals, in microseconds; usually 0.</summary>
     internal required int GatherMicros { get; init; }
 
     /// <summary>The newest part of a log that stays uncompressed: all of it, or little.</summary>
@@ -101,7 +101,7 @@ internal sealed record Swarm
         int[] weights = DrawWeights(random);
         weights[(int)FaultKind.Kill]++;
 
-        // Harm for good would leave every seed with the same crippled minority: seldom, and one kind at a time.
+        // Persistent disk faults would disable a minority in every seed, so enable them rarely and one at a time.
         for (int kind = (int)FaultKind.BitRot; kind <= (int)FaultKind.ReplaceDisk; kind++)
         {
             weights[kind] = random.Chance(1, 5) ? 1 : 0;
@@ -158,7 +158,7 @@ internal sealed record Swarm
         int[] weights = new int[FaultDriver.Kinds];
         for (int i = 0; i < weights.Length; i++)
         {
-            // Operators have chance of their own.
+            // Membership changes use a separate RNG.
             bool isDrawn = (FaultKind)i is not (FaultKind.ChangeMembers or FaultKind.MisbehavingApplication)
                 && random.Chance(2, 3);
             weights[i] = isDrawn ? (int)random.Between(1, 10) : 0;
@@ -172,7 +172,7 @@ internal sealed record Swarm
 
     private static int FoundersOf(long size) => size < 5 ? 3 : size < 9 ? 5 : 7;
 
-    /// <summary>Every replica costs time: the larger the group, the fewer wait beside it.</summary>
+    /// <summary>Larger groups get fewer spares, because every replica costs run time.</summary>
     private static int SparesOf(int founders) => founders == 3 ? 2 : founders == 5 ? 1 : 0;
 
     private static long DrawChangePeriod(Prng random) =>
@@ -181,7 +181,7 @@ internal sealed record Swarm
     private static int DrawQuiesceAfter(Prng random) =>
         random.Chance(1, 4) ? 0 : (int)random.Between(1, random.Chance(1, 2) ? 20 : 1000);
 
-    /// <summary>Small logs, so that trimming and installing are daily work; some worlds keep their logs.</summary>
+    /// <summary>Mostly small logs, so that trims and snapshot installs are frequent. Some runs never trim.</summary>
     private static SnapshotOptions DrawSnapshots(Prng random) => new()
     {
         LogBytes = random.Chance(1, 4) ? 0 : random.Between(1, 64) * 1024,

@@ -94,7 +94,7 @@ public static class EdnExport
         }
     }
 
-    /// <summary>Only what reads back as the same text: "07" and "+7" are strings, or they would become 7.</summary>
+    /// <summary>Whether the value round-trips as a number. "07" and "+7" do not, and remain strings.</summary>
     private static bool IsPlainNumber(string value) =>
         long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number)
         && string.Equals(number.ToString(CultureInfo.InvariantCulture), value, StringComparison.Ordinal);

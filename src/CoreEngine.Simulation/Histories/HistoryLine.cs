@@ -4,7 +4,7 @@ using System.Text.Json;
 
 namespace CoreEngine.Simulation.Histories;
 
-/// <summary>One event as one line of JSON, in both directions.</summary>
+/// <summary>Reads and writes one event as a line of JSON.</summary>
 internal static class HistoryLine
 {
     /// <summary>Writes the event as one JSON object, without the line feed.</summary>
@@ -33,7 +33,7 @@ internal static class HistoryLine
     }
 
     /// <summary>
-    /// Reads one line. Fields that are not ours are passed over; a missing or senseless one is named.
+    /// Reads one line. Unknown fields are skipped, and a missing or invalid field is reported by name.
     /// </summary>
     internal static bool TryRead(ReadOnlySpan<byte> line, out HistoryEvent e, [NotNullWhen(false)] out string? reason)
     {
@@ -78,7 +78,7 @@ internal static class HistoryLine
     };
 
     /// <summary>
-    /// What has been read of a line so far. Field order is free, so the parts are judged together at the end.
+    /// The fields parsed so far. They may come in any order, so they are validated together at the end.
     /// </summary>
     private struct Fields
     {

@@ -5,7 +5,7 @@ using System.Linq;
 
 namespace CoreEngine.Simulation.Histories;
 
-/// <summary>Makes one history of several files that were written on one machine.</summary>
+/// <summary>Merges history files that were written on one machine.</summary>
 public static class HistoryMerge
 {
     /// <summary>

@@ -30,9 +30,8 @@ public sealed class HistoryWriter : IDisposable
     /// <summary>Last time written: lines never go back in time.</summary>
     private long _time = long.MinValue;
 
-    /// <summary>
-    /// A write failed, perhaps half done: a line after it could be glued to its rest, so there is none.
-    /// </summary>
+    /// <summary>Set after a failed, possibly partial write. No more lines are written, because they would be joined to
+    /// the fragment.</summary>
     private bool _isBroken;
 
     /// <summary>Creates the file, replacing an existing one.</summary>

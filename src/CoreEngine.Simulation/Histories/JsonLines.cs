@@ -6,18 +6,18 @@ using System.Text.Json;
 
 namespace CoreEngine.Simulation.Histories;
 
-/// <summary>Cuts a stream into lines, in bounded memory.</summary>
+/// <summary>Splits a stream into lines, in bounded memory.</summary>
 /// <remarks>Accepts UTF-8, UTF-16 with a byte order mark, LF, CRLF or CR line ends, and blank lines.</remarks>
 internal static class JsonLines
 {
-    /// <summary>Takes one line, without its line feed. False with the reason when it makes no sense.</summary>
+    /// <summary>Processes one line, without its line feed. False with the reason when it is invalid.</summary>
     internal delegate bool TakeLine(ReadOnlySpan<byte> line, [NotNullWhen(false)] out string? reason);
 
     /// <summary>
     /// Reads a stream to its end. False, with line number and reason, when a complete line is refused.
     /// </summary>
-    /// <param name="stream">Read from where it stands.</param>
-    /// <param name="take">Takes each line in turn.</param>
+    /// <param name="stream">Read from its current position.</param>
+    /// <param name="take">Called for each line.</param>
     /// <param name="isLastLineTorn">True when the last line is an unfinished JSON object.</param>
     /// <param name="reason">Which line is refused, and why.</param>
     internal static bool TryRead(

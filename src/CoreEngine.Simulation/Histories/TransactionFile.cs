@@ -6,7 +6,7 @@ using System.Text.Json;
 
 namespace CoreEngine.Simulation.Histories;
 
-/// <summary>Histories of transactions in JSON Lines, in both directions.</summary>
+/// <summary>Reads and writes transaction histories as JSON Lines.</summary>
 public static class TransactionFile
 {
     /// <summary>

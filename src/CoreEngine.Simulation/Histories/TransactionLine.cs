@@ -31,9 +31,7 @@ internal static class TransactionLine
         json.WriteEndObject();
     }
 
-    /// <summary>
-    /// Reads one line. Fields that are not ours are passed over; index and time may be missing.
-    /// </summary>
+    /// <summary>Reads one line. Unknown fields are skipped; index and time may be missing.</summary>
     internal static bool TryRead(
         ReadOnlySpan<byte> line, [NotNullWhen(true)] out TransactionEvent? e, [NotNullWhen(false)] out string? reason)
     {

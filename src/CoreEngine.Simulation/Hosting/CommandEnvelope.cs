@@ -6,7 +6,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Simulation.Hosting;
 
 /// <summary>
-/// A host's command behind the number by which the checkers follow it: <c>u64 value | command</c>, little endian.
+/// A user's command, prefixed with the value by which checkers track it: <c>u64 value | command</c>, little endian.
 /// </summary>
 internal static class CommandEnvelope
 {
@@ -23,9 +23,9 @@ internal static class CommandEnvelope
     internal static ulong ValueOf(ReadOnlySpan<byte> sealedCommand) =>
         BinaryPrimitives.ReadUInt64LittleEndian(sealedCommand);
 
-    /// <summary>Encodes the entries of a batch again as the host proposed them.</summary>
-    /// <param name="batch">Entries of sealed commands.</param>
-    /// <param name="target">Takes whole records; emptied first.</param>
+    /// <summary>Encodes the entries of a batch again as the application proposed them.</summary>
+    /// <param name="batch">Entries with enveloped commands.</param>
+    /// <param name="target">Receives whole records; emptied first.</param>
     /// <returns>Entries written.</returns>
     internal static int Unseal(in CommittedBatch batch, ArrayBufferWriter<byte> target)
     {

@@ -2,8 +2,8 @@ using System.Buffers;
 
 namespace CoreEngine.Simulation.Hosting;
 
-/// <summary>A host's machine inside a world: sees its own commands only, and its invariant is asked after each
-/// batch.</summary>
+/// <summary>Wraps a user's state machine in a simulation. It sees only its own commands, and its invariant is checked
+/// after each batch.</summary>
 internal abstract class HostedMachine
 {
     private readonly ArrayBufferWriter<byte> _records = new();
@@ -11,10 +11,10 @@ internal abstract class HostedMachine
 
     internal abstract IStateMachine Machine { get; }
 
-    /// <summary>What the host's invariant has complained of first; null while it holds.</summary>
+    /// <summary>The first violation of the user's invariant; null while it holds.</summary>
     internal string? Error { get; private set; }
 
-    /// <summary>Gives the machine a batch of sealed commands.</summary>
+    /// <summary>Unwraps a batch of commands and applies it to the state machine.</summary>
     internal void Apply(in CommittedBatch batch, ref ReplyWriter replies)
     {
         int count = CommandEnvelope.Unseal(batch, _records);

@@ -7,8 +7,8 @@ using CoreEngine.Protocol.Raft;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// When authority may change hands: a term rises for an election that a quorum would grant (pre-vote), nobody deposes a
-/// leader that it hears (stickiness), and a leader that no quorum answers leaves (check-quorum). Raft thesis, 6.2, 9.6.
+/// Checks leadership changes: a term rises only if a quorum would vote (pre-vote), no replica deposes a live leader
+/// (stickiness), and a leader without a quorum steps down (check-quorum). Raft thesis, 6.2, 9.6.
 /// </summary>
 internal sealed class AuthorityChecker(World world)
 {
@@ -23,7 +23,7 @@ internal sealed class AuthorityChecker(World world)
     private readonly (long TickNs, long LongestNs, long LatestNs)[] _timeouts =
         new (long, long, long)[world.Options.Replicas + 1];
 
-    /// <summary>A replica has turned.</summary>
+    /// <summary>Runs the checks after each turn of a replica.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
@@ -37,14 +37,14 @@ internal sealed class AuthorityChecker(World world)
             core.IsQuiescent || core.TrustsLeaderNode);
         if (core.Role == Role.Candidate && _campaigns[replica.Id].Term != core.Term)
         {
-            // Its requests leave when its vote is durable: by then it may count by other members.
+            // Vote requests are sent once the vote is durable. The configuration may have changed by then.
             _campaigns[replica.Id] = (core.Term, core.Configuration);
         }
 
         ref (Configuration? Counted, long SinceNs) adopted = ref _adopted[replica.Id];
         adopted = ReferenceEquals(adopted.Counted, core.Configuration) ? adopted : (core.Configuration, core.NowNs);
 
-        // One at rest is judged by its node's beats, one that has just changed its members from its next tick on.
+        // A quiescent leader is checked by node heartbeats, and a just reconfigured one from its next tick on.
         if (core.Role == Role.Leader && !core.IsQuiescent && core.NowNs > adopted.SinceNs)
         {
             world.Check(
@@ -54,15 +54,15 @@ internal sealed class AuthorityChecker(World world)
         }
     }
 
-    /// <summary>A granted pre-vote has left its replica.</summary>
-    /// <param name="term">The one that the candidate would enter.</param>
+    /// <summary>Called when a replica sends a granted pre-vote.</summary>
+    /// <param name="term">The term that the candidate would enter.</param>
     internal void PreVoted(SimulatedReplica voter, ulong term, uint candidate)
     {
         _ = _preVotes.GetOrAddNew((candidate, term)).Add((voter.Id, voter.Core.Incarnation));
         Standing before = _standing[voter.Id];
 
-        // A grant that waited for the disk was given earlier than now: only what is said at once is judged. A leader
-        // that asks for votes says itself that it leads no more: it has started again.
+        // Only immediate grants are checked, because one that waited for the disk was decided earlier. A leader that
+        // requests votes has restarted and no longer leads.
         bool isFresh = before.BootId == voter.BootId && before.IsDurable && before.Term == voter.Core.Term;
         long heard = voter.Clock.Local(world.Now) - before.HeardNs;
 
@@ -102,7 +102,7 @@ internal sealed class AuthorityChecker(World world)
 
     private static bool Leads(SimulatedReplica replica, ulong term) => replica.IsLeader && replica.Core.Term == term;
 
-    /// <summary>Who has answered within an election timeout, by the leader's own notes.</summary>
+    /// <summary>The members that replied within an election timeout, according to the leader's state.</summary>
     private static ulong HeardOf(RaftState core, long timeoutNs)
     {
         ulong heard = 0;
@@ -116,7 +116,7 @@ internal sealed class AuthorityChecker(World world)
         return heard;
     }
 
-    /// <summary>How a replica stood when its last turn had ended.</summary>
+    /// <summary>A replica's state at the end of its previous turn.</summary>
     private readonly record struct Standing(
         int BootId, ulong Term, uint Leader, long HeardNs, bool IsDurable, bool TrustsNode);
 }

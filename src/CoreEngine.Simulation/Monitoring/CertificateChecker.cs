@@ -9,8 +9,8 @@ namespace CoreEngine.Simulation.Monitoring;
 /// Checks every certificate that leaves a replica again, from the recorded <see cref="Evidence"/> alone.
 /// </summary>
 /// <remarks>
-/// A certificate is judged when the turn that made it has ended: what a leader flushed in the same turn is recorded
-/// then.
+/// A certificate is checked at the end of the turn that created it, when the leader's flushes from that turn have been
+/// recorded.
 /// </remarks>
 internal sealed class CertificateChecker(World world)
 {
@@ -19,22 +19,22 @@ internal sealed class CertificateChecker(World world)
     private readonly List<CommitCertificate> _commits = [];
     private readonly List<ReadCertificate> _reads = [];
 
-    /// <summary>What the replicas have said and flushed so far.</summary>
+    /// <summary>The messages and flushes recorded so far.</summary>
     internal Evidence Evidence { get; } = new((term, epoch) => world.Monitors.Configurations.Of(term, epoch));
 
-    /// <summary>Certificates up to this term belong to a history that is over: they were judged in it.</summary>
+    /// <summary>Certificates up to this term predate a forced recovery and were checked before it.</summary>
     internal ulong PastTerm { get; set; }
 
-    /// <summary>Certificates judged so far.</summary>
+    /// <summary>Certificates checked so far.</summary>
     internal long Judged { get; private set; }
 
-    /// <summary>A receipt has shown a certificate.</summary>
+    /// <summary>Queues a receipt's certificate for checking.</summary>
     internal void Shown(in CommitCertificate proof) => _commits.Add(proof);
 
-    /// <summary>A granted read has shown a certificate.</summary>
+    /// <summary>Queues a granted read's certificate for checking.</summary>
     internal void Shown(in ReadCertificate proof) => _reads.Add(proof);
 
-    /// <summary>A replica has turned: its own flushes and rounds are evidence, its proof of C is judged.</summary>
+    /// <summary>Records a replica's flushes and read rounds after a turn; checks its commit certificate.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
@@ -54,7 +54,7 @@ internal sealed class CertificateChecker(World world)
         Judge();
     }
 
-    /// <summary>A term has got its leader: the voters that its certificate names have voted, and they elect.</summary>
+    /// <summary>Checks that the voters in a new leader's certificate have voted and form a quorum.</summary>
     internal void Won(SimulatedReplica leader)
     {
         RaftState core = leader.Core;
@@ -66,10 +66,10 @@ internal sealed class CertificateChecker(World world)
             $"replica {leader.Id} leads term {core.Term}: {refuted}");
     }
 
-    /// <summary>A replica starts again: it leads nothing.</summary>
+    /// <summary>Clears the leadership record of a restarted replica.</summary>
     internal void Restarted(SimulatedReplica replica) => _led[replica.Id] = 0;
 
-    /// <summary>A leader says nothing to itself: its own flushes and rounds are its evidence.</summary>
+    /// <summary>Records a leader's own flushes and read rounds, since it sends itself no messages.</summary>
     private void NoteOwn(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
@@ -78,7 +78,7 @@ internal sealed class CertificateChecker(World world)
         _led[replica.Id] = leads ? term : 0;
         if (term != 0)
         {
-            // It may have stepped down in the turn of its last commit: what it committed it still holds.
+            // It may have stepped down in the turn of its last commit, but still holds the committed entries.
             ulong durable = replica.Runtime.Frontiers.Durable;
             ulong held = leads ? durable : ulong.Min(durable, core.CommitIndex);
             Evidence.HeldDurably(replica.Id, core.Incarnation, term, held);

@@ -42,7 +42,7 @@ internal sealed class CommittedPrefix(World world)
         _seen[replica.Id] = core.CommitIndex;
     }
 
-    /// <summary>Another history begins with a log: of what was committed before, it holds the beginning.</summary>
+    /// <summary>After a forced recovery, keeps the part of the old committed prefix that the log holds.</summary>
     internal void Inherit(CommittedPrefix before, LogSuffix log)
     {
         for (ulong index = 1; index <= before.Length && before.IsIn(log, index); index++)
@@ -51,14 +51,14 @@ internal sealed class CommittedPrefix(World world)
         }
     }
 
-    /// <summary>A log holds the entry that was committed at an index, or has given it up behind a snapshot.</summary>
+    /// <summary>Whether a log holds the committed entry at an index, or has trimmed it after a snapshot.</summary>
     internal bool IsIn(LogSuffix log, ulong index) =>
         index < log.BaseIndex || (index <= log.LastIndex && log.TermAt(index) == TermAt(index));
 
-    /// <summary>A replica starts again: everything it holds is looked at again.</summary>
+    /// <summary>Makes the next check cover the whole log of a restarted replica.</summary>
     internal void Restarted(SimulatedReplica replica) => _seen[replica.Id] = default;
 
-    /// <summary>A replica has won an election.</summary>
+    /// <summary>Checks leader completeness for a replica that has won an election.</summary>
     internal void CheckLeader(SimulatedReplica leader)
     {
         RaftState core = leader.Core;
@@ -66,7 +66,7 @@ internal sealed class CommittedPrefix(World world)
         {
             ulong index = (ulong)i + 1;
 
-            // Votes may arrive late: a term above may have committed by now, and a leader of this one owes nothing.
+            // Votes may arrive late. The leader need not hold entries that a higher term has committed meanwhile.
             if (_committed[i].CommittedIn < core.Term)
             {
                 world.Check(

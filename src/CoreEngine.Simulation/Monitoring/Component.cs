@@ -1,8 +1,8 @@
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// What is broken when a monitor fires. The first nine are the diagnoses of the failure table (bug class, what broke,
-/// diagnosis); the others are parts of the engine outside that table.
+/// The component at fault when a monitor fires. The first nine correspond to classes of replication bugs; the rest are
+/// other parts of the engine.
 /// </summary>
 internal static class Component
 {
@@ -12,7 +12,7 @@ internal static class Component
     /// <summary>Split brain: overlapping or unenforced authority certificates.</summary>
     internal const string Authority = "leadership";
 
-    /// <summary>Resurrected history: an old branch is treated as the trunk.</summary>
+    /// <summary>Resurrected history: an old branch is treated as the committed prefix.</summary>
     internal const string Trunk = "committed prefix";
 
     /// <summary>Zombie side effects: something left the engine without the evidence for it, or twice.</summary>
@@ -21,10 +21,10 @@ internal static class Component
     /// <summary>Read anomaly: a read certificate weaker than claimed.</summary>
     internal const string Observation = "read guarantees";
 
-    /// <summary>Data loss after a durable answer: D was not actually advanced.</summary>
+    /// <summary>Data loss after an acknowledgement: the entry was not actually durable.</summary>
     internal const string DurableFrontier = "durability";
 
-    /// <summary>Trim cliff: a requester behind T without a way to a snapshot.</summary>
+    /// <summary>A replica needs trimmed entries and cannot get a snapshot.</summary>
     internal const string Resources = "resource limits";
 
     /// <summary>Two configurations that do not intersect.</summary>
@@ -33,25 +33,25 @@ internal static class Component
     /// <summary>No progress, or storms of elections.</summary>
     internal const string Liveness = "liveness";
 
-    /// <summary>The order T &lt;= C, D &lt;= E, A &lt;= C &lt;= E, and that boundaries do not fall.</summary>
+    /// <summary>The order and monotonicity of the log's frontiers.</summary>
     internal const string Lattice = "frontier order";
 
-    /// <summary>Recovery from a medium: what may be cut off, and what must be there.</summary>
+    /// <summary>Recovery from disk: which records may be truncated and which must survive.</summary>
     internal const string Recovery = "storage recovery";
 
-    /// <summary>The host's machine and the way in which it is fed.</summary>
+    /// <summary>The application's state machine and the delivery of commands to it.</summary>
     internal const string Machine = "state machine";
 
-    /// <summary>Queues, slots and pending entries: each has a bound and is empty in the calm.</summary>
+    /// <summary>Queues, slots and pending entries, which must be bounded, and empty when idle.</summary>
     internal const string Memory = "bounded memory";
 
-    /// <summary>Documents: what joins must keep equal, whole and in causal order.</summary>
+    /// <summary>Convergence, atomicity and causal order of documents.</summary>
     internal const string Documents = "documents";
 
-    /// <summary>The cores that decide.</summary>
+    /// <summary>The consensus cores.</summary>
     internal const string Protocol = "protocol core";
 
-    /// <summary>Bytes on the medium, rings and transports.</summary>
+    /// <summary>Bytes on disk, rings and transports.</summary>
     internal const string Storage = "log and ring";
 
     /// <summary>The shard's loop and the public engine.</summary>

@@ -10,8 +10,8 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// Which configurations the group has had: one for each entry, one committed at each epoch, each safe beside the one
-/// before, and none inside a joint one. The other monitors judge a certificate by the configuration that it names.
+/// Checks the group's configurations: one per entry, one committed per epoch, quorums that intersect the previous
+/// one's, and no change during a joint one. Other monitors look up a certificate's configuration here.
 /// </summary>
 /// <remarks>
 /// A certificate names an epoch, an index that uncommitted configurations of different terms may share. It means the
@@ -19,7 +19,7 @@ namespace CoreEngine.Simulation.Monitoring;
 /// </remarks>
 internal sealed class ConfigurationHistory(World world)
 {
-    /// <summary>By the entry that brought it: index and term. The first one stands in no entry: term 0.</summary>
+    /// <summary>Keyed by the index and term of its entry. The initial one has no entry and uses term 0.</summary>
     private readonly Dictionary<(ulong Epoch, ulong Term), Configuration> _known = [];
 
     /// <summary>By a leader's term and the epoch in its log.</summary>
@@ -28,16 +28,15 @@ internal sealed class ConfigurationHistory(World world)
     private readonly SortedList<ulong, Configuration> _committed = [];
     private readonly Seen[] _seen = new Seen[world.Options.Replicas + 1];
 
-    /// <summary>The newest one that is committed; <see cref="Configuration.None"/> before the group has
-    /// begun.</summary>
+    /// <summary>The newest committed configuration; <see cref="Configuration.None"/> before bootstrap.</summary>
     internal Configuration Newest => _committed.Count == 0 ? Configuration.None : _committed.Values[^1];
 
-    /// <summary>The group has agreed on this one. Nobody may have shown it as agreed: the next one can take its place
-    /// in the same turn; then the entry that is committed there tells.</summary>
+    /// <summary>Whether an epoch is committed. Its successor can replace it within one turn, before any replica reports
+    /// it, so the committed entry at that index is checked too.</summary>
     internal bool IsCommitted(ulong epoch) =>
         _committed.ContainsKey(epoch) || _known.ContainsKey((epoch, world.Monitors.Prefix.TermAt(epoch)));
 
-    /// <summary>What a certificate of a leader means by an epoch; null when no such leader had one.</summary>
+    /// <summary>The configuration of an epoch in the log of a term's leader; null if there is none.</summary>
     internal Configuration? Of(ulong term, ulong epoch)
     {
         // The certificate may be shown again after a restart has erased the last trace of its configuration.
@@ -54,8 +53,8 @@ internal sealed class ConfigurationHistory(World world)
     {
         Configuration? known = null;
 
-        // Appended in the turn at hand, which was not looked at yet; its leader may have stepped down in the same turn,
-        // and may even have taken in what the next one holds in that place.
+        // The entry was appended in the current turn, which has not been observed yet. Its leader may have stepped down
+        // in that turn, and even replaced the entry with its successor's.
         foreach (SimulatedReplica replica in world.Replicas)
         {
             bool leads = replica.IsRunning && replica.Core.Role == Role.Leader && replica.Core.Term == term;
@@ -73,7 +72,7 @@ internal sealed class ConfigurationHistory(World world)
         return known;
     }
 
-    /// <summary>A replica has turned.</summary>
+    /// <summary>Runs the checks after each turn of a replica.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
@@ -98,14 +97,14 @@ internal sealed class ConfigurationHistory(World world)
 
         if (isNew)
         {
-            // Who was refused before may be admitted now: the transports try again.
+            // Previously rejected peers may be admitted now, so the transports reconnect.
             world.Network.Redial(replica.Id);
             world.Monitors.Members.Adopted(replica, log.Latest);
         }
     }
 
-    /// <summary>Every configuration by which somebody may count from now on: the newest committed one, and later ones
-    /// in the logs of replicas, running or not.</summary>
+    /// <summary>Every configuration that a replica may still use: the newest committed one, and later ones in the logs
+    /// of replicas, running or not.</summary>
     internal List<Configuration> InPlay()
     {
         Configuration newest = Newest;
@@ -132,7 +131,7 @@ internal sealed class ConfigurationHistory(World world)
         return all;
     }
 
-    /// <summary>The members of a configuration whose named lives satisfy a condition, as places.</summary>
+    /// <summary>A bit mask, by member index, of the members whose incarnations satisfy a condition.</summary>
     internal ulong PlacesOf(Configuration configuration, Func<SimulatedReplica, ConfigurationMember, bool> holds)
     {
         ulong places = 0;
@@ -145,7 +144,7 @@ internal sealed class ConfigurationHistory(World world)
         return places;
     }
 
-    /// <summary>The founders, before they have met.</summary>
+    /// <summary>The initial configuration, before bootstrap.</summary>
     private Configuration Plan()
     {
         IEnumerable<ConfigurationMember> rows = world.Replicas.Take(world.Options.Founders ?? world.Options.Replicas)
@@ -207,12 +206,12 @@ internal sealed class ConfigurationHistory(World world)
             $"replica {replica.Id} holds another configuration at epoch {one.Epoch} than was seen there");
     }
 
-    /// <summary>Two that follow each other are safe side by side; a joint one is followed by its own end.</summary>
+    /// <summary>Checks that consecutive configurations intersect, and that a joint one leads to its target.</summary>
     private void CheckStep(Configuration before, Configuration after)
     {
         if (after.ForcedEpoch != before.ForcedEpoch)
         {
-            // By an operator's word, who has taken the loss on himself.
+            // Forced recovery: the operator has accepted data loss.
             return;
         }
 

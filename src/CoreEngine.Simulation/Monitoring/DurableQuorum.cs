@@ -8,20 +8,20 @@ using CoreEngine.Recovery;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// Nothing is acknowledged before a quorum of media holds it. At each receipt by the replicas' own D; at an audit by
-/// reading the media themselves, as recovery would.
+/// Checks that nothing is acknowledged before it is on a quorum of disks. Each receipt is checked against the replicas'
+/// durable indexes. An audit reads the disks as recovery would.
 /// </summary>
 internal sealed class DurableQuorum(World world)
 {
-    /// <summary>How many rises of D after a truncation are compared with the medium.</summary>
+    /// <summary>How many advances of the durable index after a truncation are compared with the disk.</summary>
     private const int LooksAfterTruncation = 3;
 
     private readonly List<(ulong Index, ulong Term)> _acknowledged = [];
     private readonly Standing[] _standing = new Standing[world.Options.Replicas + 1];
 
     /// <summary>
-    /// A replica has turned. After its disk has failed D stands still; after a truncation D is compared with the
-    /// medium, where a late completion would vouch for entries that are no longer there (Raft S16).
+    /// Checks the durable index after a turn. It must not advance after a disk failure. After a truncation it is
+    /// compared with the disk, because a late write completion could cover removed entries (Raft S16).
     /// </summary>
     internal void Observe(SimulatedReplica replica, bool isTruncated)
     {
@@ -46,7 +46,7 @@ internal sealed class DurableQuorum(World world)
         before = new Standing(replica.BootId, durable, replica.Ring.HasFailed, looks);
     }
 
-    /// <summary>A proposer was told Committed.</summary>
+    /// <summary>Called when a proposer receives Committed.</summary>
     internal void Acknowledged(in Receipt receipt)
     {
         (ulong index, ulong term) = (receipt.Coordinate.Index, receipt.Coordinate.LeaderEpoch);
@@ -63,7 +63,7 @@ internal sealed class DurableQuorum(World world)
             2 * BitOperations.PopCount(proof.Voters) <= Majorities.VotersOf(counted));
         ulong holders = world.Monitors.Configurations.PlacesOf(counted, (replica, member) =>
         {
-            // A disk that was harmed or replaced since then has kept its word: the contract excludes what became of it.
+            // A disk corrupted or replaced since then still counts, because such faults are outside the fault model.
             bool isPast = replica.Disk.Faults.IsHarmed || replica.Incarnation != member.Incarnation;
             bool hasHeld = isPast && ((proof.Voters >> counted.IndexOf(member.Replica)) & 1) != 0;
             return !replica.IsRunning || hasHeld || Holds(replica, index, term);
@@ -74,7 +74,7 @@ internal sealed class DurableQuorum(World world)
             $"index {index} was acknowledged and is durable at {BitOperations.PopCount(holders)} replicas only");
     }
 
-    /// <summary>A claim of durability leaves its replica in an AppendReply.</summary>
+    /// <summary>Checks the durable index that a replica sends in an AppendReply.</summary>
     internal void Claimed(SimulatedReplica replica, ulong term, ulong durable)
     {
         if (replica.Core.Term == term)
@@ -87,7 +87,7 @@ internal sealed class DurableQuorum(World world)
         }
     }
 
-    /// <summary>Reads every medium as a power cut at this instant would leave it.</summary>
+    /// <summary>Reads every disk as a power cut at this instant would leave it.</summary>
     internal void Audit(ElectionSafety elections)
     {
         Configuration newest = world.Monitors.Configurations.Newest;
@@ -96,7 +96,7 @@ internal sealed class DurableQuorum(World world)
         {
             if (replica.Disk.Faults.IsHarmed)
             {
-                // The contract excludes it, and the atlas leaves a majority of sound ones.
+                // Such disks are outside the fault model, and fault injection leaves a majority intact.
                 continue;
             }
 
@@ -117,7 +117,7 @@ internal sealed class DurableQuorum(World world)
 
         for (int i = 0; i < lacking.Length; i++)
         {
-            // Whom those who lack it could elect would take it back.
+            // If the replicas that lack the entry could elect a leader, that leader would overwrite it.
             (ulong index, ulong term) = _acknowledged[i];
             world.Check(
                 Monitor.AnswerOnMedia,
@@ -149,6 +149,6 @@ internal sealed class DurableQuorum(World world)
         return replica.Runtime.Frontiers.Durable >= index && core.Log.IsAt(index, term);
     }
 
-    /// <summary>How a replica's medium stood when its last turn had ended.</summary>
+    /// <summary>A replica's disk state at the end of its previous turn.</summary>
     private readonly record struct Standing(int BootId, ulong Durable, bool HasFailed, int Looks);
 }

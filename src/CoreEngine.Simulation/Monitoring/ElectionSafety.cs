@@ -11,7 +11,7 @@ internal sealed class ElectionSafety(World world)
     private readonly Dictionary<(uint Replica, ulong Incarnation, ulong Term), uint> _votes = [];
     private readonly (ulong Term, uint Candidate)[] _newest = new (ulong, uint)[world.Options.Replicas + 1];
 
-    /// <returns>True when a term has just got its leader.</returns>
+    /// <returns>True if a new leader was just elected.</returns>
     internal bool Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
@@ -34,8 +34,8 @@ internal sealed class ElectionSafety(World world)
         return true;
     }
 
-    /// <summary>A vote has left its replica.</summary>
-    /// <param name="incarnation">That of its directory: another one has promised nothing.</param>
+    /// <summary>Called when a replica sends a vote.</summary>
+    /// <param name="incarnation">The voter's incarnation. Its votes do not bind other incarnations.</param>
     internal void Granted(uint voter, ulong incarnation, ulong term, uint candidate)
     {
         if (!_votes.TryAdd((voter, incarnation, term), candidate))
@@ -53,10 +53,10 @@ internal sealed class ElectionSafety(World world)
         }
     }
 
-    /// <summary>A directory was formatted anew: it knows of no vote.</summary>
+    /// <summary>Forgets the vote of a reformatted replica.</summary>
     internal void Wiped(uint replica) => _newest[replica] = default;
 
-    /// <summary>The newest vote that left a replica stands on its medium, or a higher term does.</summary>
+    /// <summary>Checks that a replica's disk holds the last vote that it sent, or a higher term.</summary>
     internal void CheckDisk(uint voter, ulong term, uint vote)
     {
         (ulong promised, uint candidate) = _newest[voter];

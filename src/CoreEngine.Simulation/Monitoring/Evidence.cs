@@ -7,12 +7,11 @@ using CoreEngine.Protocol.Membership;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// The recorded history of what replicas have said and flushed, and nothing else: certificates are checked again from
-/// it alone, without asking any replica.
+/// Records the replicas' messages and flushes, so that certificates can be verified without consulting any replica.
 /// </summary>
-/// <remarks>A word counts for the life of the directory that gave it. The voters of a certificate are judged by the
+/// <remarks>A message counts only for the incarnation that sent it. The voters of a certificate are checked against the
 /// configuration that it names; see <see cref="ConfigurationHistory"/>.</remarks>
-/// <param name="configurationOf">What a leader's term means by an epoch; null when nothing.</param>
+/// <param name="configurationOf">Maps a leader's term and an epoch to a configuration, or null.</param>
 internal sealed class Evidence(Func<ulong, ulong, Configuration?> configurationOf)
 {
     private readonly Dictionary<(ulong Term, uint Replica, ulong Incarnation), ulong> _durable = [];
@@ -21,7 +20,7 @@ internal sealed class Evidence(Func<ulong, ulong, Configuration?> configurationO
     private readonly HashSet<ulong> _terms = [];
     private readonly Dictionary<ulong, ulong> _highest = [];
 
-    /// <summary>A replica holds a term's log up to an index on its medium, by its own word or its own flush.</summary>
+    /// <summary>Records, from a reply or a flush, that a replica has a term's log durable up to an index.</summary>
     internal void HeldDurably(uint replica, ulong incarnation, ulong term, ulong index)
     {
         Raise(_durable, (term, replica, incarnation), index);
@@ -39,10 +38,10 @@ internal sealed class Evidence(Func<ulong, ulong, Configuration?> configurationO
     internal void Voted(uint replica, ulong incarnation, ulong term, uint candidate) =>
         _votes.Add((term, candidate, replica, incarnation));
 
-    /// <summary>Some replica holds the index of a term's log on its medium.</summary>
+    /// <summary>Some replica holds the index of a term's log on its disk.</summary>
     internal bool IsHeldDurably(ulong term, ulong index) => _highest.GetValueOrDefault(term) >= index;
 
-    /// <returns>What the history does not bear out; null when it bears out all of it: then its term has a
+    /// <returns>The claim that the evidence does not support, or null if the certificate is valid. Its term then has a
     /// leader.</returns>
     internal string? Refute(in AuthorityCertificate proof)
     {
@@ -67,11 +66,11 @@ internal sealed class Evidence(Func<ulong, ulong, Configuration?> configurationO
         return null;
     }
 
-    /// <returns>What the history does not bear out; null when it bears out all of it.</returns>
+    /// <returns>The claim that the evidence does not support; null if the certificate is valid.</returns>
     internal string? Refute(in CommitCertificate proof) => Refute(
         proof.Term, proof.ConfigEpoch, proof.Voters, _durable, proof.Index, "held its index durably");
 
-    /// <returns>What the history does not bear out; null when it bears out all of it.</returns>
+    /// <returns>The claim that the evidence does not support; null if the certificate is valid.</returns>
     internal string? Refute(in ReadCertificate proof) =>
         proof.Proof is ReadProof.QuorumBarrier or ReadProof.ClosedTimestamp
             ? Refute(proof.Term, proof.ConfigEpoch, proof.Voters, _rounds, proof.Round, "confirmed its round")

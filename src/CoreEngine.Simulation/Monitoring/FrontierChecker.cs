@@ -3,16 +3,15 @@ using CoreEngine.Protocol.Raft;
 
 namespace CoreEngine.Simulation.Monitoring;
 
-/// <summary>
-/// The boundary lattice at every step: T &lt;= C, D &lt;= E, A &lt;= C &lt;= E. Within a life C, A, T and term never
-/// fall, and E and D fall by truncation only, never below C. D of one life is E at the next start.
-/// </summary>
+/// <summary>Checks at every step that trimmed &lt;= committed, durable &lt;= log end, and applied &lt;= committed &lt;=
+/// log end. Until a restart, only the log end and durable index may fall: by truncation, never below the commit index.
+/// The term never falls. A restart must recover the log up to the durable index.</summary>
 internal sealed class FrontierChecker(World world)
 {
     private readonly (int BootId, ulong Term, FrontierValues Values)[] _seen =
         new (int, ulong, FrontierValues)[world.Options.Replicas + 1];
 
-    /// <returns>True when a tail was truncated since the last look.</returns>
+    /// <returns>True when a tail was truncated since the last check.</returns>
     internal bool Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
@@ -46,14 +45,14 @@ internal sealed class FrontierChecker(World world)
         return now.Appended < before.Appended;
     }
 
-    /// <summary>A disk was wiped on purpose: what it held is lost with leave.</summary>
+    /// <summary>Resets the expectations for a replica whose disk was deliberately wiped.</summary>
     internal void Wiped(SimulatedReplica replica) => _seen[replica.Id] = default;
 
-    /// <summary>A replica starts again.</summary>
-    /// <param name="isInDoubt">Damage has hidden where the log ended, and the replica knows that it has: it gives no
-    /// vote.</param>
-    /// <param name="isReplaced">A snapshot that had arrived replaces a tail of another branch, which was not committed
-    /// (Raft S38); the log was to say so next.</param>
+    /// <summary>Called when a replica has recovered after a restart.</summary>
+    /// <param name="isInDoubt">Whether corruption may have destroyed the log's tail. The replica has detected this and
+    /// does not vote.</param>
+    /// <param name="isReplaced">Whether a received snapshot replaces a conflicting uncommitted tail (Raft S38), which
+    /// the log had not recorded yet.</param>
     internal void Restarted(SimulatedReplica replica, ulong recovered, bool isInDoubt, bool isReplaced)
     {
         FrontierValues before = _seen[replica.Id].Values;

@@ -3,8 +3,8 @@ using System.Collections.Generic;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// Watches the trunk: what one replica has applied at an index, every replica applies there, through all crashes, with
-/// the same state afterwards; what was acknowledged stays; nothing is applied twice.
+/// Checks that all replicas apply the same command at each index and reach the same state, across crashes. Acknowledged
+/// commands must persist, and none may be applied twice.
 /// </summary>
 internal sealed class HistoryChecker(World world)
 {
@@ -13,10 +13,10 @@ internal sealed class HistoryChecker(World world)
     private readonly Dictionary<ulong, ulong> _digests = [];
     private readonly (int BootId, int Count)[] _seen = new (int, int)[world.Options.Replicas + 1];
 
-    /// <summary>Values whose proposers were told Committed, with their index.</summary>
+    /// <summary>Values whose proposers received Committed, with their index.</summary>
     internal Dictionary<ulong, ulong> Acknowledged { get; } = [];
 
-    /// <summary>Compares a replica with what is known.</summary>
+    /// <summary>Compares a replica with the history recorded so far.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         IReadOnlyList<(ulong Index, ulong Value)> entries = replica.Machine.Entries;
@@ -45,7 +45,7 @@ internal sealed class HistoryChecker(World world)
         }
     }
 
-    /// <summary>A proposer was told Committed.</summary>
+    /// <summary>Called when a proposer receives Committed.</summary>
     internal void Acknowledge(ulong value, in Receipt receipt)
     {
         world.Check(
@@ -66,7 +66,7 @@ internal sealed class HistoryChecker(World world)
             $"value {value} was acknowledged twice");
     }
 
-    /// <summary>Everything acknowledged stands where its receipt says, at this replica.</summary>
+    /// <summary>Checks that the replica has every acknowledged command at the index in its receipt.</summary>
     internal void CheckHolds(SimulatedReplica replica)
     {
         var held = new Dictionary<ulong, ulong>();

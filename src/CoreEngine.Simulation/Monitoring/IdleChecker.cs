@@ -4,10 +4,10 @@ using CoreEngine.Protocol.Raft;
 
 namespace CoreEngine.Simulation.Monitoring;
 
-/// <summary>Bounded memory: when all is calm, nothing waits anywhere and every place is free again.</summary>
+/// <summary>Checks that an idle replica has empty queues and all slots free.</summary>
 /// <remarks>
-/// Pending entries may be left: those of a tail that was truncated after their proposals had ended wait for their index
-/// to be applied, at most as many as there are places.
+/// Pending entries may remain if a tail was truncated after their proposals completed. They wait for their index to be
+/// applied, and never outnumber the slots.
 /// </remarks>
 internal static class IdleChecker
 {

@@ -7,25 +7,24 @@ using CoreEngine.Model.Guarantees;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// What reads of all levels promise, judged by what the world knows: a state is never older than its label, a token's
-/// place is reflected, no guarantee is weaker than what was asked for unless it is flagged, and no lease is held beside
-/// a later leader that has committed.
+/// Checks the guarantees of all read levels: a state is never staler than reported, it includes a token's index, a
+/// weaker guarantee than requested is flagged, and no lease is held after a later leader has committed.
 /// </summary>
 internal sealed class LevelChecker(World world)
 {
-    /// <summary>Of each command in order: its index, and when some replica had applied it first.</summary>
+    /// <summary>For each command in order, its index and when any replica first applied it.</summary>
     private readonly List<(ulong Index, long AppliedNs)> _history = [];
 
-    /// <summary>How far the world's clients have come, as the last receipt says.</summary>
+    /// <summary>The session token that covers all receipts so far.</summary>
     internal SessionToken Token { get; private set; }
 
     /// <summary>Granted reads, by level.</summary>
     internal long[] Granted { get; } = new long[Enum.GetValues<ReadLevel>().Length];
 
-    /// <summary>A proposer was told Committed.</summary>
+    /// <summary>Called when a proposer receives Committed.</summary>
     internal void Acknowledged(in Receipt receipt) => Token = Token.Join(receipt.Token);
 
-    /// <summary>A replica has turned.</summary>
+    /// <summary>Runs the checks after each turn of a replica.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         IReadOnlyList<(ulong Index, ulong Value)> entries = replica.Machine.Entries;
@@ -96,7 +95,7 @@ internal sealed class LevelChecker(World world)
             && point.Guarantee.IsAtLeast(Guarantee.StaleRead(Recency.AnyVersions, read.FallbackAgeNs))
             && point.Guarantee.Order == Guarantee.LocalRead.Order && point.Guarantee.Recency.Kind != RecencyKind.Fresh;
 
-    /// <summary>The state holds exactly the commands up to its index.</summary>
+    /// <summary>Checks that the state holds exactly the commands up to its index.</summary>
     private void CheckPlace(SimulatedReplica replica, in ReadResult point, int count)
     {
         IReadOnlyList<(ulong Index, ulong Value)> entries = replica.Machine.Entries;
@@ -108,7 +107,7 @@ internal sealed class LevelChecker(World world)
             $"replica {replica.Id} counted {count} at index {point.Index}, which is another number");
     }
 
-    /// <summary>What was applied anywhere before the moment that the label names is in the state.</summary>
+    /// <summary>Checks that the state includes everything applied anywhere before its reported time.</summary>
     private void CheckAge(SimulatedReplica replica, long atNs, long ageNs, int count)
     {
         world.Check(
@@ -117,7 +116,7 @@ internal sealed class LevelChecker(World world)
             $"replica {replica.Id} says {ageNs} ns, but lacks what was applied before that");
     }
 
-    /// <summary>The holder has stopped before the successor starts.</summary>
+    /// <summary>Checks that a lease ends before the next leader's begins.</summary>
     private void CheckLeases(SimulatedReplica leader)
     {
         foreach (SimulatedReplica other in world.Replicas)

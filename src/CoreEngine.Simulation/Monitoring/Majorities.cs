@@ -3,28 +3,26 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Simulation.Monitoring;
 
-/// <summary>Which members decide in a configuration: counted here once more, by other code than the engine's.</summary>
+/// <summary>Quorum arithmetic, implemented independently of the engine's.</summary>
 internal static class Majorities
 {
-    /// <summary>The members at these places elect a leader: in both halves while the configuration is joint.</summary>
+    /// <summary>Whether the members in the mask are an election quorum, in both halves if joint.</summary>
     internal static bool Elect(Configuration configuration, ulong places) =>
         Reach(configuration, places, configuration.ElectionSize, isOutgoing: false)
         && (!configuration.IsJoint
             || Reach(configuration, places, configuration.OutgoingElectionSize, isOutgoing: true));
 
-    /// <summary>The members at these places commit and confirm: in both halves while the configuration is
-    /// joint.</summary>
+    /// <summary>Whether the members in the mask are a commit and read quorum, in both halves if joint.</summary>
     internal static bool Commit(Configuration configuration, ulong places) =>
         Reach(configuration, places, configuration.CommitSize, isOutgoing: false)
         && (!configuration.IsJoint
             || Reach(configuration, places, configuration.OutgoingCommitSize, isOutgoing: true));
 
-    /// <summary>Both of <see cref="Elect"/> and <see cref="Commit"/>: with them a group goes on.</summary>
+    /// <summary>Both <see cref="Elect"/> and <see cref="Commit"/>, which a group needs to make progress.</summary>
     internal static bool GoOn(Configuration configuration, ulong places) =>
         Elect(configuration, places) && Commit(configuration, places);
 
-    /// <summary>Some replicas count by the one configuration and some by the next: could two sets without a common
-    /// member decide?</summary>
+    /// <summary>Whether two consecutive configurations allow disjoint quorums.</summary>
     internal static bool MayPart(Configuration before, Configuration after)
     {
         uint[] voters = VotersOf(before, after);
@@ -43,7 +41,7 @@ internal static class Majorities
         return false;
     }
 
-    /// <summary>How many vote in the half that goes on.</summary>
+    /// <summary>The number of voters in the incoming configuration.</summary>
     internal static int VotersOf(Configuration configuration)
     {
         int voters = 0;
@@ -74,8 +72,8 @@ internal static class Majorities
         return places;
     }
 
-    /// <summary>The weight of a half's voters at these places is the size, or more than half of all when none is
-    /// given.</summary>
+    /// <summary>Whether the weight of one half's voters in the mask reaches the quorum size, or a majority if no size
+    /// is given.</summary>
     private static bool Reach(Configuration configuration, ulong places, uint size, bool isOutgoing)
     {
         ulong total = 0;

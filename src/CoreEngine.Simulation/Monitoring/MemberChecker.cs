@@ -7,15 +7,15 @@ using CoreEngine.Simulation.Faults;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// What members may do, whatever they were: nobody leads who holds no data as a voter of the life that is named, and
-/// who was removed leads no later term (Raft S29, S32, S33).
+/// Checks that only a data voter with the configured incarnation leads, and that a removed member leads no later term
+/// (Raft S29, S32, S33).
 /// </summary>
 internal sealed class MemberChecker(World world)
 {
     private readonly ulong[] _incarnations = new ulong[world.Options.Replicas + 1];
     private Configuration _before = Configuration.None;
 
-    /// <summary>A term has got its leader.</summary>
+    /// <summary>Called when a leader is elected.</summary>
     internal void Won(SimulatedReplica leader)
     {
         RaftState core = leader.Core;
@@ -23,7 +23,7 @@ internal sealed class MemberChecker(World world)
         ConfigurationMember? row = counted?.Find(leader.Id);
         if (counted is not null && row is null && counted.Epoch > core.CommitIndex)
         {
-            // It may be the only one with data that has the change by which it goes (Raft thesis, 4.2.2).
+            // It may be the only data replica that has the entry removing it (Raft thesis, 4.2.2).
             row = core.Log.Configurations.At(counted.Epoch - 1).Find(leader.Id);
         }
 
@@ -42,7 +42,7 @@ internal sealed class MemberChecker(World world)
         world.Monitors.Rare.Sometimes(RareState.ElectedInJoint, counted is { IsJoint: true });
     }
 
-    /// <summary>A replica counts by another configuration from now on.</summary>
+    /// <summary>Called when a replica adopts a new configuration.</summary>
     internal void Adopted(SimulatedReplica replica, Configuration configuration)
     {
         RareStates rare = world.Monitors.Rare;
@@ -56,7 +56,7 @@ internal sealed class MemberChecker(World world)
         rare.Sometimes(RareState.LeaderRemoved, leads && configuration.Find(replica.Id) is null);
     }
 
-    /// <summary>The group has agreed on another configuration.</summary>
+    /// <summary>Called when a new configuration is committed.</summary>
     internal void Committed(Configuration configuration)
     {
         Configuration before = _before;
@@ -79,7 +79,7 @@ internal sealed class MemberChecker(World world)
             last = member.Incarnation;
             if (member.Incarnation == replica.Incarnation && replica.Disk.Faults.Harm == DiskHarm.Wiped)
             {
-                // The group counts on this life now, and on nothing of the one before.
+                // The group now depends only on this incarnation, so earlier disk faults no longer matter.
                 replica.Disk.Faults.Harm = DiskHarm.None;
             }
         }
@@ -93,7 +93,7 @@ internal sealed class MemberChecker(World world)
         }
     }
 
-    /// <summary>The loss of a declared failure domain leaves a quorum: none lies inside it.</summary>
+    /// <summary>Checks that no quorum lies within a single declared failure domain.</summary>
     private void CheckDomains(Configuration configuration)
     {
         foreach (ConfigurationMember member in configuration.Members)

@@ -4,13 +4,12 @@ using CoreEngine.Protocol.Raft;
 
 namespace CoreEngine.Simulation.Monitoring;
 
-/// <summary>Bounded memory at every step: whatever waits inside a replica or on its way to it has a stated
-/// bound.</summary>
+/// <summary>Checks at every step that a replica's queues and inbound frames stay within their limits.</summary>
 internal static class MemoryChecker
 {
     /// <summary>
-    /// Frames on their way to one replica: the windows of its peers, their proposals and votes, all of them repeated by
-    /// the network, while it is paused for seconds.
+    /// The limit on frames in flight to one replica. It covers its peers' windows, proposals and votes, duplicated by
+    /// the network, during a pause of several seconds.
     /// </summary>
     internal const int FramesMax = 16 * 1024;
 

@@ -3,8 +3,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation.Monitoring;
 
-/// <summary>One thing that is watched: its name, and the component that is broken when it fires.</summary>
-/// <param name="Name">Stands first in every violation; unique.</param>
+/// <summary>A monitored property: its name, and the component at fault if it is violated.</summary>
+/// <param name="Name">A unique name that prefixes every violation.</param>
 /// <param name="Component">One of <see cref="Monitoring.Component"/>.</param>
 internal sealed record Monitor(string Name, string Component)
 {
@@ -148,25 +148,25 @@ internal sealed record Monitor(string Name, string Component)
 
     internal static Monitor DocumentSession { get; } = new("document session", Monitoring.Component.Observation);
 
-    /// <summary>An assertion of the engine's own, named after the component whose code holds it.</summary>
+    /// <summary>The monitor for a failed engine assertion, named after the component that contains it.</summary>
     internal static Monitor OfInvariant(InvariantException broken)
     {
         string component = ComponentOf(broken);
         return new Monitor($"invariant: {component}", component);
     }
 
-    /// <summary>A shard or a recovery stopped on an exception that nobody planned.</summary>
+    /// <summary>The monitor for an unexpected exception in a shard or during recovery.</summary>
     internal static Monitor OfFault(Exception cause)
     {
         string component = ComponentOf(cause);
         return new Monitor($"unplanned fault: {component}", component);
     }
 
-    /// <summary>By the namespace of the first frame of ours: the text of a trace is the same with and without
-    /// symbols up to the place.</summary>
+    /// <summary>Uses the namespace of the first engine stack frame, which is the same with and without debug
+    /// symbols.</summary>
     private static string ComponentOf(Exception cause)
     {
-        // The build with mutants notes the file of a broken assertion.
+        // The build with mutants records the file of a failed assertion.
         string source = (cause.Source ?? "").Replace('\\', '/').Replace('/', '.');
         int woven = source.LastIndexOf(".src.CoreEngine", StringComparison.Ordinal);
         if (woven >= 0)

@@ -11,7 +11,7 @@ using CoreEngine.Simulation.Faults;
 
 namespace CoreEngine.Simulation.Monitoring;
 
-/// <summary>Everything that watches a world, after every turn of every replica and at every frame.</summary>
+/// <summary>Runs all monitors after every turn of every replica and on every frame.</summary>
 internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
 {
     private readonly (ulong Commit, int Files)[] _passed = new (ulong, int)[world.Options.Replicas + 1];
@@ -54,7 +54,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
 
     internal SnapshotChecker Snapshots { get; } = new(world);
 
-    /// <summary>Watches the document, where a world has one.</summary>
+    /// <summary>The document's monitors, if the simulation has a document.</summary>
     internal DocumentMonitors Documents { get; init; } = new(world);
 
     internal RareStates Rare => rare;
@@ -62,10 +62,10 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
     /// <summary>Whether turns and restarts are checked.</summary>
     internal bool IsEnabled { get; set; } = true;
 
-    /// <summary>Strikes at rare places; null in scripted worlds.</summary>
+    /// <summary>Injects faults at rare sites; null in scripted simulations.</summary>
     internal Buggify? Buggify { get; set; }
 
-    /// <summary>A replica has turned.</summary>
+    /// <summary>Runs the checks after each turn of a replica.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         if (!IsEnabled)
@@ -120,7 +120,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         }
     }
 
-    /// <summary>Passes the rare places of a turn.</summary>
+    /// <summary>Visits the fault injection sites that a turn has reached.</summary>
     private void Visit(SimulatedReplica replica, bool truncated)
     {
         ref (ulong Commit, int Files) seen = ref _passed[replica.Id];
@@ -143,7 +143,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         seen = (commit, files);
     }
 
-    /// <summary>A directory was formatted anew: what it held and promised is lost with leave.</summary>
+    /// <summary>Resets the expectations for a replica whose disk was deliberately wiped.</summary>
     internal void Wiped(SimulatedReplica replica)
     {
         Frontiers.Wiped(replica);
@@ -151,7 +151,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Documents.Wiped(replica);
     }
 
-    /// <summary>A replica has recovered.</summary>
+    /// <summary>Called when a replica has recovered after a restart.</summary>
     internal void Restarted(SimulatedReplica replica, RecoveredGroup found)
     {
         if (!IsEnabled)
@@ -171,7 +171,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Rare.Sometimes(RareState.TornTailCut, replica.Report!.IsTailTorn);
     }
 
-    /// <summary>A proposer was answered.</summary>
+    /// <summary>Checks the receipt of a completed proposal.</summary>
     internal void Answered(SimulatedReplica replica, ulong value, in Receipt receipt)
     {
         world.Check(
@@ -199,7 +199,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Rare.Sometimes(RareState.DiskFull, receipt.Refusal.Code == RefusalCode.LogFull);
     }
 
-    /// <summary>A read was answered.</summary>
+    /// <summary>Checks the result of a completed read.</summary>
     internal void ReadEnded(
         SimulatedReplica replica, in Read read, int floor, long askedNs, in QueryResult<int> result)
     {
@@ -236,7 +236,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Rare.Sometimes(RareState.ReadRefusedNoQuorum, result.Point.Refusal.Code == RefusalCode.NoQuorum);
     }
 
-    /// <summary>Of the watched group, or from node to node; group 0 is the documents' own.</summary>
+    /// <summary>Whether a frame is node-level or for the monitored group. Group 0 is for documents.</summary>
     private static bool IsWatched(in FrameHeader header) => header.Group == 1
         || (MessageType)header.Type is MessageType.NodeBeat or MessageType.LifeRequest or MessageType.LifeReply;
 
@@ -308,7 +308,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Authority.VoteAsked(header.From, header.Term);
     }
 
-    /// <summary>Less than a quorum was asked for: the level says who held it, and nothing claims a commit.</summary>
+    /// <summary>Checks a receipt below quorum durability: it must meet its level and not claim a commit.</summary>
     private void CheckAcknowledged(ulong value, in Receipt receipt)
     {
         world.Check(
@@ -326,13 +326,13 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Rare.Sometimes(RareState.AcknowledgedLocally, receipt.Durability == Model.Durability.LocalDurable);
     }
 
-    /// <summary>In the turn at hand: the history of flushes is written after it.</summary>
+    /// <summary>Whether the entry was flushed in the current turn, whose flushes are not recorded yet.</summary>
     private bool IsFlushed(ulong term, ulong index) =>
         world.Replicas.Any(replica =>
             replica.IsRunning && replica.Core.Frontiers.Durable >= index && replica.Core.Log.TermAt(index) == term)
         || world.Replicas.Any(replica => replica.HasFlushed(index, term));
 
-    /// <summary>Nothing is told before the replica that tells it knows it committed.</summary>
+    /// <summary>Checks that a replica reports a commit only once it knows that the entry is committed.</summary>
     private void CheckCommitted(SimulatedReplica replica, in Receipt receipt)
     {
         ulong index = receipt.Coordinate.Index;
@@ -343,7 +343,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
             $"replica {replica.Id} answered index {index}, it knows {committed} committed");
     }
 
-    /// <summary>Entries went out: a follower may soon hear old ones again.</summary>
+    /// <summary>Visits the site for sent entries, which may redeliver an old frame to the follower.</summary>
     private void PassEntries(in FrameHeader header)
     {
         if (header.Type == (byte)MessageType.AppendEntries)
@@ -371,7 +371,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Rare.Sometimes(RareState.LateVoteHeard, isLate && header.Type == (byte)MessageType.VoteReply);
     }
 
-    /// <summary>Somebody speaks or hears who belongs to a history that was given up.</summary>
+    /// <summary>Whether the sender or receiver was dropped by a forced recovery.</summary>
     private bool IsOfThePast(in FrameHeader header) => world[header.From].IsGivenUp || world[header.To].IsGivenUp;
 
     private int LeadersAlive() => world.Replicas.Count(static replica => replica.IsLeader);

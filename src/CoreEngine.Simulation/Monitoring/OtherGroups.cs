@@ -7,12 +7,12 @@ using CoreEngine.Recovery;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// The groups beside the one that all monitors watch: every replica takes in the same commands at the same places,
-/// each once, and what was acknowledged stands where the receipt says.
+/// Checks the groups other than the fully monitored one: all replicas apply each command once and at the same index,
+/// and acknowledged commands are at the index in their receipts.
 /// </summary>
 internal sealed class OtherGroups(World world)
 {
-    /// <summary>Number of the group that every replica has for itself, where a world has such.</summary>
+    /// <summary>The ID of each replica's local, unreplicated group, if enabled.</summary>
     internal const uint Local = 1_000;
 
     /// <summary>See <see cref="WorldOptions.NeglectsGroup"/>.</summary>
@@ -20,7 +20,7 @@ internal sealed class OtherGroups(World world)
 
     private readonly Dictionary<(uint Group, uint Replica), CommittedHistory> _histories = [];
 
-    /// <summary>Opens them at a replica that starts.</summary>
+    /// <summary>Opens the groups at a starting replica.</summary>
     internal static IEnumerable<(GroupRuntime Group, JournalMachine Machine)> Open(
         World world, EngineLoop loop, GroupRecovery recovery, GroupOptions options, GroupMembership membership)
     {
@@ -51,7 +51,7 @@ internal sealed class OtherGroups(World world)
         return (other, machine);
     }
 
-    /// <summary>A replica has turned.</summary>
+    /// <summary>Runs the checks after each turn of a replica.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         foreach ((GroupRuntime group, JournalMachine machine) in replica.Others)
@@ -63,7 +63,7 @@ internal sealed class OtherGroups(World world)
         }
     }
 
-    /// <summary>A proposal to another group waits for its answer.</summary>
+    /// <summary>Awaits a proposal to one of these groups and checks its receipt.</summary>
     internal async Task<Receipt> Watch(
         SimulatedReplica proposer, GroupRuntime group, ulong value, ValueTask<Receipt> pending)
     {
@@ -76,7 +76,7 @@ internal sealed class OtherGroups(World world)
     {
         if (receipt.Outcome == Outcome.Committed)
         {
-            // It may have been taken in within this very turn.
+            // It may have been applied during the current turn.
             foreach (SimulatedReplica replica in world.Replicas)
             {
                 Observe(replica);
@@ -116,7 +116,7 @@ internal sealed class OtherGroups(World world)
         machine.Compared = machine.Count;
     }
 
-    /// <summary>What a replica has for itself, nobody else has.</summary>
+    /// <summary>A group's history. A local group has a separate one for each replica.</summary>
     private CommittedHistory HistoryOf(SimulatedReplica replica, GroupRuntime group)
     {
         (uint Group, uint Replica) key = (group.Id, group.Options.IsLocal ? replica.Id : 0);

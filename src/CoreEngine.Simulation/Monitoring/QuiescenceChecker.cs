@@ -6,9 +6,9 @@ using CoreEngine.Protocol.Raft;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// A group at rest (see <see cref="Quiescence"/>): nobody trusts a node that is silent for longer than the bound, no
-/// leader rests without a quorum of living nodes, none while a follower whose node it hears lags, and none sends what
-/// only a leader at work sends.
+/// Checks quiescent groups (see <see cref="Quiescence"/>). No replica trusts a node that is silent for too long. No
+/// leader stays quiescent without a quorum of live nodes or while a reachable follower lags, and none sends an active
+/// leader's messages.
 /// </summary>
 internal sealed class QuiescenceChecker(World world)
 {
@@ -18,11 +18,11 @@ internal sealed class QuiescenceChecker(World world)
     private readonly uint[] _trusts = new uint[world.Options.Replicas + 1];
     private readonly long[] _beats = new long[(world.Options.Replicas + 1) * (world.Options.Replicas + 1)];
 
-    /// <summary>How long after a node's last beat somebody may still trust it: its patience, the beat at which it
-    /// looks, the steps in which groups are told; twice, for clocks that drift.</summary>
+    /// <summary>How long a node may be trusted after its last heartbeat: the timeout, the check interval and the time
+    /// to notify groups, doubled for clock drift.</summary>
     private long BoundNs => 2_000_000L * (world.Options.ElectionMinMs + (2 * world.Options.HeartbeatMs) + 10);
 
-    /// <summary>A replica has turned.</summary>
+    /// <summary>Runs the checks after each turn of a replica.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
@@ -56,7 +56,7 @@ internal sealed class QuiescenceChecker(World world)
         }
     }
 
-    /// <summary>A replica has recovered.</summary>
+    /// <summary>Called when a replica has recovered after a restart.</summary>
     internal void Restarted(SimulatedReplica replica)
     {
         _leads[replica.Id] = false;
@@ -64,7 +64,7 @@ internal sealed class QuiescenceChecker(World world)
         _count[replica.Id] = 0;
     }
 
-    /// <summary>A frame has left its replica.</summary>
+    /// <summary>Called when a replica sends a frame.</summary>
     internal void Sent(in FrameHeader header)
     {
         // A Wake has no index.
@@ -75,12 +75,12 @@ internal sealed class QuiescenceChecker(World world)
         }
     }
 
-    /// <summary>A frame is about to be heard.</summary>
+    /// <summary>Called just before a frame is delivered.</summary>
     internal void Delivered(in FrameHeader header)
     {
         if ((MessageType)header.Type == MessageType.NodeBeat)
         {
-            // A beat of an earlier life says nothing of this one.
+            // A heartbeat from before a restart says nothing about the current process.
             ref long last = ref BeatOf(header.To, header.From);
             bool isSameBoot = world[header.From].IsRunning && BootIdOf(header.From) == header.Correlation;
             last = isSameBoot ? world.Now : last;

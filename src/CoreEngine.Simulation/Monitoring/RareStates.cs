@@ -4,9 +4,7 @@ using System.Linq;
 
 namespace CoreEngine.Simulation.Monitoring;
 
-/// <summary>
-/// States that are rare and must be reached: a suite that never reaches one does not test what it says.
-/// </summary>
+/// <summary>Rare states that a test suite must reach to have adequate coverage.</summary>
 internal enum RareState
 {
     TwoLeadersAlive,
@@ -122,6 +120,6 @@ internal sealed class RareStates
         }
     }
 
-    /// <summary>What was never reached.</summary>
+    /// <summary>The states that were never reached.</summary>
     internal IReadOnlyList<RareState> Missing() => [.. Enum.GetValues<RareState>().Where(state => this[state] == 0)];
 }

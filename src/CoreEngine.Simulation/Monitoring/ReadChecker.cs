@@ -1,8 +1,8 @@
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// Linearizable reads of the number of commands: at least what was acknowledged before the call, at least what any read
-/// that ended before the call has seen, at most what was ever proposed.
+/// Checks linearizable reads of the command count. A result is at least the count acknowledged or read before the call,
+/// and at most the count ever proposed.
 /// </summary>
 internal sealed class ReadChecker(World world)
 {
@@ -17,7 +17,7 @@ internal sealed class ReadChecker(World world)
     /// <summary>The least that a read which starts now may return.</summary>
     internal int Floor => int.Max(_highest, world.Committed.Acknowledged.Count);
 
-    /// <summary>A granted read has ended.</summary>
+    /// <summary>Checks the result of a completed read.</summary>
     internal void Ended(uint replica, int floor, in QueryResult<int> result)
     {
         Granted++;

@@ -6,14 +6,14 @@ using CoreEngine.Protocol.Raft;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// A read is confirmed by a round that began after it was asked, never by an older one (Raft S48).
+/// A read is confirmed by a round that began after it was requested, never by an older one (Raft S48).
 /// </summary>
 internal sealed class ReadRounds(World world)
 {
-    /// <summary>When each round of a term began, the first at place 0.</summary>
+    /// <summary>When each round of a term began, the first at index 0.</summary>
     private readonly Dictionary<ulong, List<long>> _began = [];
 
-    /// <summary>A replica has turned.</summary>
+    /// <summary>Runs the checks after each turn of a replica.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
@@ -29,7 +29,7 @@ internal sealed class ReadRounds(World world)
         }
     }
 
-    /// <summary>A read that was asked at an instant has been granted.</summary>
+    /// <summary>Checks a granted read against the time of its request.</summary>
     internal void Granted(uint replica, long askedNs, in ReadCertificate proof)
     {
         if (_began.TryGetValue(proof.Term, out List<long>? rounds) && proof.Round - 1 < (ulong)rounds.Count)

@@ -6,15 +6,15 @@ using CoreEngine.Recovery;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// What a replica with a damaged medium may do (Raft S18, S19): it leads only when it is whole, its machine is given
-/// nothing beyond what it can read, and it forgets no claim while it is in no doubt.
+/// Checks a replica with a corrupt disk (Raft S18, S19): it leads only after repair, applies only entries that it can
+/// read, and loses no acknowledged state without detecting the possible loss.
 /// </summary>
 internal sealed class RepairChecker(World world)
 {
     private readonly bool[] _corrupt = new bool[world.Options.Replicas + 1];
     private readonly int[] _bootIds = new int[world.Options.Replicas + 1];
 
-    /// <summary>Entries that were fetched from peers, by all replicas in all lives.</summary>
+    /// <summary>Entries that were fetched from peers, by all replicas across restarts.</summary>
     internal long Repaired { get; private set; }
 
     private readonly ulong[] _applied = new ulong[world.Options.Replicas + 1];
@@ -67,7 +67,7 @@ internal sealed class RepairChecker(World world)
         }
     }
 
-    /// <summary>Who looks for rot finds it where there is some, and nowhere else.</summary>
+    /// <summary>Checks that scrubbing reports corruption only where it exists.</summary>
     private void CheckFound(SimulatedReplica replica)
     {
         long found = replica.Loop!.Shard.Counters.CorruptionsFound;
@@ -82,7 +82,7 @@ internal sealed class RepairChecker(World world)
         }
     }
 
-    /// <summary>A replica has recovered.</summary>
+    /// <summary>Called when a replica has recovered after a restart.</summary>
     internal void Restarted(SimulatedReplica replica, RecoveredGroup found)
     {
         RareStates rare = world.Monitors.Rare;
@@ -91,7 +91,7 @@ internal sealed class RepairChecker(World world)
         rare.Sometimes(RareState.OpenedWithoutItsSnapshot, found.LostBase > 0);
     }
 
-    /// <summary>A medium whose every loss was made good is as good as any: it may be hurt again.</summary>
+    /// <summary>Treats a fully repaired disk as intact, so that it may be corrupted again.</summary>
     private static void ForgiveRot(SimulatedReplica replica)
     {
         if (replica.Disk.Faults.Harm == DiskHarm.Rotten && replica.IsDiskIntact)

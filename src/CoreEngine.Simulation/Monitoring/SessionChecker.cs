@@ -7,8 +7,8 @@ using CoreEngine.Protocol.Sessions;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// Watches sessions: one sequence takes effect at one place, whoever asks and however often; a repeat is answered as
-/// the first time was; what was settled as without effect stays so; all replicas hold the same table at the same index.
+/// Checks sessions: a sequence takes effect at one index however it is retried, a retry gets the original reply, a
+/// sequence resolved as not applied stays so, and all replicas have the same table at the same index.
 /// </summary>
 internal sealed class SessionChecker(World world)
 {
@@ -17,7 +17,7 @@ internal sealed class SessionChecker(World world)
     private readonly Dictionary<ulong, (ulong Digest, uint Replica)> _tables = [];
     private readonly (int BootId, ulong Applied)[] _seen = new (int, ulong)[world.Options.Replicas + 1];
 
-    /// <summary>A replica has turned: its table is compared with what others held at its index.</summary>
+    /// <summary>Compares a replica's session table with the others' at the same index, after each turn.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         ulong applied = replica.Runtime.Frontiers.Applied;
@@ -38,7 +38,7 @@ internal sealed class SessionChecker(World world)
             $"replicas {first.Replica} and {replica.Id} hold different sessions at index {applied}");
     }
 
-    /// <summary>All is calm: the table as bytes is the table.</summary>
+    /// <summary>Checks, once idle, that the session table survives serialization.</summary>
     internal void CheckBytes(SimulatedReplica replica)
     {
         SessionTable table = replica.Runtime.Sessions.Table;
@@ -51,7 +51,7 @@ internal sealed class SessionChecker(World world)
             $"replica {replica.Id} cannot read its own sessions again: {reason}");
     }
 
-    /// <summary>A client was answered.</summary>
+    /// <summary>Checks the receipt of a completed proposal.</summary>
     internal void Answered(
         SimulatedReplica replica, ulong session, ulong sequence, ulong value, in Receipt receipt, ulong reply)
     {

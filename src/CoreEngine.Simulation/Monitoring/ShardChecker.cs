@@ -4,7 +4,7 @@ using CoreEngine.Simulation.Documents;
 
 namespace CoreEngine.Simulation.Monitoring;
 
-/// <summary>A shard may stop only for a failed disk: an invariant of its own is a bug.</summary>
+/// <summary>Checks that a shard stops only for a disk failure. A failed invariant is a bug.</summary>
 internal static class ShardChecker
 {
     internal static void Check(World world)
@@ -32,8 +32,8 @@ internal static class ShardChecker
         }
     }
 
-    /// <summary>A group that stops alone, without an exception, was sent what contradicts its proofs; unless it needed
-    /// an entry that had left its memory, and its disk could not give it back.</summary>
+    /// <summary>A group that stops without an exception received a message that contradicts its certificates, unless it
+    /// failed to read an evicted entry from disk.</summary>
     private static void CheckReason(World world, SimulatedReplica replica)
     {
         string? contradiction = replica.Loop!.Fault is null ? replica.Runtime.Fault?.Reason : null;

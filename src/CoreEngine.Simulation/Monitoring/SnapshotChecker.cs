@@ -6,22 +6,22 @@ using CoreEngine.Loop;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// Snapshots and trim: T never passes a snapshot that is whole on the medium, a snapshot holds nothing beyond D and C,
-/// its term is the committed one, and a log never begins behind its snapshot.
+/// Checks that trimming never passes a complete snapshot on disk, that a snapshot covers only durable, committed
+/// entries and has the committed term, and that there is no gap between a snapshot and its log.
 /// </summary>
 internal sealed class SnapshotChecker(World world)
 {
     private readonly (int BootId, ulong Trimmed, long Taken, long Restored, long Installed, ulong Dropped)[] _seen =
         new (int, ulong, long, long, long, ulong)[world.Options.Replicas + 1];
 
-    /// <summary>Segments that each replica has compressed in this life.</summary>
+    /// <summary>Segments that each replica has compressed since its last start.</summary>
     private readonly ulong[] _compressed = new ulong[world.Options.Replicas + 1];
 
     /// <summary>Whether each replica's latest capture before this instant was faulty. Writing a snapshot takes
     /// time, but the next capture can follow at the instant at which it is published.</summary>
     private readonly bool[] _wasCaptureFaulty = new bool[world.Options.Replicas + 1];
 
-    /// <summary>A replica has turned.</summary>
+    /// <summary>Runs the checks after each turn of a replica.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         GroupRuntime group = replica.Runtime;

@@ -6,8 +6,8 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// When leadership may be handed over (Raft thesis, 3.10): to nobody who holds less than the leader, for no longer than
-/// was asked, and with no lease left behind.
+/// Checks leadership transfers (Raft thesis, 3.10): the target has the leader's whole log, the transfer ends by its
+/// deadline, and the old leader keeps no lease.
 /// </summary>
 internal sealed class TransferChecker(World world)
 {
@@ -32,11 +32,11 @@ internal sealed class TransferChecker(World world)
             !LeaderTransfer.AllowsLease(from),
             $"replica {header.From} tells {header.To} to campaign in term {header.Term}, and its lease counts");
 
-        // What is durable stays through crashes of the target, but not through harm of its disk.
+        // Durable entries survive a crash of the target, but not a disk fault.
         bool isKnown = target.IsRunning && !target.Disk.Faults.IsHarmed
             && target.Core.Incarnation == body.Incarnation && target.Core.Term <= header.Term;
 
-        // A leader that gives the transfer up appends an entry, perhaps in the turn that sends this message.
+        // A leader that aborts the transfer appends an entry, perhaps in the turn that sends this message.
         ulong last = from.Transfer.IsOpen ? from.LastIndex : body.LastIndex;
         world.Check(
             Monitor.TransferTarget,
@@ -45,7 +45,7 @@ internal sealed class TransferChecker(World world)
             + $"its own at {last}");
     }
 
-    /// <summary>A candidate asks for votes in the leader's name.</summary>
+    /// <summary>Called when a candidate requests votes as part of a transfer.</summary>
     internal void Campaigns(uint candidate, ulong term)
     {
         _campaigns.Add((candidate, term));
@@ -55,10 +55,10 @@ internal sealed class TransferChecker(World world)
             $"replica {candidate} campaigns in term {term} as if its leader had told it");
     }
 
-    /// <summary>It was told to campaign in this term: no pre-vote is needed.</summary>
+    /// <summary>Whether the candidate campaigns in this term because of a transfer, and needs no pre-vote.</summary>
     internal bool IsTold(uint candidate, ulong term) => _campaigns.Contains((candidate, term));
 
-    /// <summary>A word to campaign has arrived.</summary>
+    /// <summary>Called when a TimeoutNow message arrives.</summary>
     internal void Arrived(in FrameHeader header)
     {
         SimulatedReplica target = world[header.To];
@@ -66,11 +66,11 @@ internal sealed class TransferChecker(World world)
             RareState.LateTransferWord, target.IsRunning && header.Term < target.Core.Term);
     }
 
-    /// <summary>A term has got its leader.</summary>
+    /// <summary>Called when a leader is elected.</summary>
     internal void Won(SimulatedReplica leader) => world.Monitors.Rare.Sometimes(
         RareState.LeadershipTransferred, IsTold(leader.Id, leader.Core.Term));
 
-    /// <summary>A replica has turned.</summary>
+    /// <summary>Runs the checks after each turn of a replica.</summary>
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;

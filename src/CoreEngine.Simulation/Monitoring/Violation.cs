@@ -1,14 +1,14 @@
 namespace CoreEngine.Simulation.Monitoring;
 
-/// <summary>What a monitor has found.</summary>
-/// <param name="Monitor">Who found it.</param>
+/// <summary>A violation found by a monitor.</summary>
+/// <param name="Monitor">The monitor that found it.</param>
 /// <param name="Text">What is wrong, without the monitor's name.</param>
 internal sealed record Violation(Monitor Monitor, string Text)
 {
-    /// <summary>Seed, event and time, and how the replicas stood; empty until the world has stopped.</summary>
+    /// <summary>The seed, event, time and replica states; empty until the simulation has stopped.</summary>
     internal string Scene { get; init; } = "";
 
-    /// <summary>Where an assertion of the engine failed, a call per line; empty when a monitor has spoken.</summary>
+    /// <summary>The stack trace of a failed engine assertion; empty if a monitor found the violation.</summary>
     internal string Calls { get; init; } = "";
 
     /// <summary>Name, text and scene, without the component.</summary>

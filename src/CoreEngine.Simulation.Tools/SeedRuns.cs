@@ -17,24 +17,24 @@ internal sealed record SeedRunsOptions
     /// <summary>No more virtual time than this, over all seeds; the last ones are run to their ends.</summary>
     public long VirtualNsMax { get; init; } = long.MaxValue;
 
-    /// <summary>No new seed after so much real time, but for the first <see cref="SeedsMin"/>.</summary>
+    /// <summary>No seed starts after this wall time, except for the first <see cref="SeedsMin"/>.</summary>
     public TimeSpan WallMax { get; init; } = TimeSpan.MaxValue;
 
-    /// <summary>So many are run, however long they take.</summary>
+    /// <summary>The minimum number of seeds to run, however long they take.</summary>
     public int SeedsMin { get; init; }
 
     /// <summary>Seeds at a time, each in a thread of its own.</summary>
     public int Jobs { get; init; } = 1;
 
-    /// <summary>How a seed is run; any thread may ask.</summary>
+    /// <summary>Returns the options for a seed. Called from any thread.</summary>
     public required Func<ulong, SimulatorOptions> OptionsOf { get; init; }
 
-    /// <summary>Is given a line every few seconds, by one thread at a time; null for nobody.</summary>
+    /// <summary>Receives a line every few seconds, by one thread at a time; null for none.</summary>
     public Action<string>? Progress { get; init; }
 }
 
-/// <summary>Seeds one after another, several at a time, until the first that fails. To be used once.</summary>
-/// <remarks>A world is one thread, and seeds share nothing: how threads take turns decides nothing.</remarks>
+/// <summary>Runs consecutive seeds in parallel until one fails. Single use.</summary>
+/// <remarks>Each seed runs on one thread and shares nothing, so scheduling does not affect results.</remarks>
 internal sealed class SeedRuns(SeedRunsOptions options)
 {
     private static readonly TimeSpan ProgressPeriod = TimeSpan.FromSeconds(5);
@@ -53,7 +53,7 @@ internal sealed class SeedRuns(SeedRunsOptions options)
     internal TimeSpan Cpu => Environment.CpuUsage.TotalTime - _cpuAtStart;
 
     /// <summary>Runs all; seeds that have begun are run to their ends.</summary>
-    /// <exception cref="AggregateException">A run threw: a bug of the simulator, or of a host's machine.</exception>
+    /// <exception cref="AggregateException">A run threw, because of a simulator or state machine bug.</exception>
     internal SimulationTotals Run()
     {
         var workers = new Task[options.Jobs];
@@ -67,7 +67,7 @@ internal sealed class SeedRuns(SeedRunsOptions options)
         return _totals;
     }
 
-    /// <summary>One line: how far and how fast, by the clock and by the processor's time.</summary>
+    /// <summary>One line with progress and speed, in wall time and CPU time.</summary>
     internal string Describe() => _totals.Progress(Wall, Cpu);
 
     private void Work()

@@ -7,7 +7,7 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>What a range of seeds has done together. Not thread-safe.</summary>
+/// <summary>Totals over a range of seeds. Not thread-safe.</summary>
 internal sealed class SimulationTotals
 {
     private readonly long[] _faults = new long[FaultDriver.Kinds];
@@ -33,7 +33,7 @@ internal sealed class SimulationTotals
 
     internal void Add(SeedResult result) => Add(result, 1);
 
-    /// <summary>Adds what another range has done.</summary>
+    /// <summary>Adds the totals of another range.</summary>
     internal void Add(SimulationTotals other)
     {
         var sum = new SeedResult(
@@ -64,14 +64,13 @@ internal sealed class SimulationTotals
         }
     }
 
-    /// <summary>From so many seeds on a range is a suite, which must reach every declared rare state.</summary>
+    /// <summary>A range with at least this many seeds must reach every declared rare state.</summary>
     internal const int SuiteSeeds = 500;
 
-    /// <summary>Rare states that a suite has not reached: it does not test what it says. Empty below a suite's
-    /// size.</summary>
+    /// <summary>The rare states that were not reached. Empty for fewer than <see cref="SuiteSeeds"/> seeds.</summary>
     internal IReadOnlyList<RareState> MissingOfSuite() => Seeds >= SuiteSeeds ? Rare.Missing() : [];
 
-    /// <summary>One line: which part of what can be reached was reached.</summary>
+    /// <summary>One line that summarizes coverage.</summary>
     internal string Coverage()
     {
         int states = Enum.GetValues<RareState>().Length;
@@ -83,9 +82,8 @@ internal sealed class SimulationTotals
             + $"{states - Rare.Missing().Count} of {states} rare states reached");
     }
 
-    /// <summary>One line: how far and how fast.</summary>
-    /// <param name="cpu">Processor time of all cores, which tells more than the clock on a machine that others
-    /// use.</param>
+    /// <summary>One line with progress and speed.</summary>
+    /// <param name="cpu">CPU time of all cores, which is more meaningful than wall time on a shared machine.</param>
     internal string Progress(TimeSpan wall, TimeSpan cpu) => string.Create(
         CultureInfo.InvariantCulture,
         $"{Seeds} seeds, {VirtualNs / 3.6e12:F2} simulated hours, {Events} events, {Operations} operations "

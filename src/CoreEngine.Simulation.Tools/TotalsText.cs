@@ -10,7 +10,7 @@ namespace CoreEngine.Simulation;
 /// <summary>Totals as lines <c>name number</c>, for a run that is to be resumed by a later process.</summary>
 internal static class TotalsText
 {
-    /// <summary>Everything that <see cref="TryRead"/> brings back, one line each.</summary>
+    /// <summary>Everything that <see cref="TryRead"/> restores, one line each.</summary>
     internal static IEnumerable<string> Write(SimulationTotals totals)
     {
         yield return Line("seeds", totals.Seeds);
@@ -31,7 +31,7 @@ internal static class TotalsText
     }
 
     /// <summary>Reads what <see cref="Write"/> wrote.</summary>
-    /// <param name="lines">From outside.</param>
+    /// <param name="lines">Untrusted input.</param>
     /// <param name="totals">Meaningful only when the call returns true.</param>
     /// <param name="reason">What is wrong with the lines otherwise.</param>
     internal static bool TryRead(IReadOnlyList<string> lines, out SimulationTotals totals, out string reason)

@@ -8,8 +8,8 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Byzantine;
 
-/// <summary>Runs a random HotStuff cluster under faults, heals it, and requires progress while the lies continue.
-/// </summary>
+/// <summary>Runs a random HotStuff cluster under faults, heals it, and requires progress while the Byzantine faults
+/// continue.</summary>
 internal static class ByzantineSimulator
 {
     /// <summary>Enough for several faulty leaders in a row at the longest timeout.</summary>

@@ -9,7 +9,7 @@ internal sealed class EnvironmentFaults(ByzantineWorld world, Prng random)
 {
     private const long Millisecond = ByzantineWorld.Millisecond;
 
-    /// <summary>Corruption can cost a replica its vote for good, so it strikes only one.</summary>
+    /// <summary>Corruption can cost a replica its vote permanently, so it strikes only one.</summary>
     private readonly ByzantineReplica _corruptible = random.Pick(world.Honest);
     private bool _isHealed;
 

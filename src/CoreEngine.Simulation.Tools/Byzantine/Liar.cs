@@ -44,7 +44,7 @@ internal enum Lie
     HostileBatch,
 }
 
-/// <summary>Drives one faulty process through random lies.</summary>
+/// <summary>Drives one faulty process through random Byzantine behaviors.</summary>
 internal sealed class Liar(ByzantineWorld world, ByzantineReplica replica, Prng random)
 {
     private const int SamplesPerType = 8;

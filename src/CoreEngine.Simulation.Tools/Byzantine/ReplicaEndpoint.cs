@@ -38,7 +38,7 @@ internal sealed class ReplicaEndpoint(ByzantineWorld world, ByzantineReplica rep
         world.Signatures.Sent(replica, frame);
         if (world.Network.Real is not null)
         {
-            // Real links have no twins and carry no lies.
+            // Real links have no twins and carry no forged frames.
             return _inner.TrySend(peer, lane, header, body, records);
         }
 

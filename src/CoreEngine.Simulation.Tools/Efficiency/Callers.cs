@@ -47,7 +47,7 @@ internal sealed class Callers(RealCluster cluster)
     private Load _load = new();
     private long _backgroundNs = long.MaxValue;
 
-    /// <summary>In the order of their start.</summary>
+    /// <summary>All calls, in start order.</summary>
     internal List<Call> All { get; } = [];
 
     /// <summary>The calls of the latest load that have succeeded, in the order of their end.</summary>

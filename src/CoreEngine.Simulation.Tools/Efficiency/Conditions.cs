@@ -13,7 +13,7 @@ internal enum Replicated
 }
 
 /// <summary>The links, disks and groups of a <see cref="RealCluster"/>. The engine keeps its default options.</summary>
-/// <remarks>A list repeats if it is too short, so one value stands for all.</remarks>
+/// <remarks>A list repeats if it is too short, so one value applies to all.</remarks>
 internal sealed record Conditions
 {
     public ulong Seed { get; init; } = 1;
@@ -33,13 +33,13 @@ internal sealed record Conditions
     /// <summary>The queue in front of a busy uplink.</summary>
     public int QueueMs { get; init; }
 
-    /// <summary>By replica, in Mbit/s.</summary>
+    /// <summary>Throughput by replica, in Mbit/s.</summary>
     public IReadOnlyList<double> UplinksMbit { get; init; } = [10_000];
 
-    /// <summary>By replica.</summary>
+    /// <summary>The fsync time of each replica.</summary>
     public IReadOnlyList<double> FsyncsMs { get; init; } = [0.5];
 
-    /// <summary>By replica, in MB/s.</summary>
+    /// <summary>Throughput by replica, in MB/s.</summary>
     public IReadOnlyList<double> DisksMBps { get; init; } = [1000];
 
     /// <summary>The number of Raft groups. Not for HotStuff.</summary>
@@ -48,7 +48,7 @@ internal sealed record Conditions
     /// <summary>Opens a document beside the Raft groups.</summary>
     public bool HasDocument { get => field || Kind == Replicated.Document; init; }
 
-    /// <summary>If not 0, the first group's snapshots are this large, and no log is kept behind them.</summary>
+    /// <summary>If not 0, the first group's snapshots are this large, and the log they cover is trimmed.</summary>
     public int SnapshotBytes { get; init; }
 
     internal double RoundTripMs(uint a, uint b)

@@ -41,7 +41,7 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
     }
 
     /// <summary>A member is sent little more than it lacked.</summary>
-    /// <param name="lostBytes">What broken connections may have cost.</param>
+    /// <param name="lostBytes">The bytes that broken connections may have lost.</param>
     internal void NoWaste(uint member, long sentBytes, double lackedBytes, double lostBytes = 0) => Check(
         "no waste",
         sentBytes,
@@ -64,8 +64,8 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
             $"ms for {done.Count - warmUp} calls, where {physics.CallsPerSecond:F1} a second are possible");
     }
 
-    /// <summary>A member catches up at 70% of what the bottleneck allows, after some steps to find its place.
-    /// </summary>
+    /// <summary>A member catches up at 70% of what the bottleneck allows, after some steps to find its log
+    /// position.</summary>
     internal void UseOfLink(uint member, double lackedBytes, Physics physics, long tookNs, int breaks) => Check(
         "use of the link",
         tookNs / 1e6,
@@ -112,7 +112,7 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
             $"nothing has committed for {(cluster.Now - sinceNs) / Millisecond} ms, and no {silent} says why");
     }
 
-    /// <summary>A leader that gave up because of its disk has logged that.</summary>
+    /// <summary>A leader that stepped down because of its disk has logged that.</summary>
     internal void HonestStepDown(uint leader, long sinceNs) => Require(
         "honest status",
         cluster.Leader == leader || cluster.Log.Exists(line => line.TimeNs >= sinceNs && line.Replica == leader

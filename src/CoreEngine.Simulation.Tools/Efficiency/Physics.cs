@@ -4,8 +4,8 @@ using System.Linq;
 
 namespace CoreEngine.Simulation.Efficiency;
 
-/// <summary>What the links and disks allow a load, in seconds and bytes per second, at its worst-placed caller.
-/// </summary>
+/// <summary>The latency (seconds) and throughput (bytes per second) that links and disks allow a load's worst-placed
+/// caller.</summary>
 internal sealed class Physics(Conditions conditions, Load load, uint leader)
 {
     private const double PageBytes = 4096;
@@ -18,7 +18,7 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
     /// <summary>The longest round trip, and two of the longest fsyncs: one step of an election.</summary>
     internal double StepSeconds => Ids.Max(a => Ids.Max(b => RoundTrip(a, b))) + (2 * Ids.Max(id => Disk(id, 0)));
 
-    /// <summary>A lone call, on connections whose windows have closed.</summary>
+    /// <summary>The latency of a single call on connections in slow start.</summary>
     internal double LoneSeconds => Callers.Max(caller => Latency(caller, SlowStartRounds(CallBytes), CallBytes));
 
     /// <summary>A call that also waits for all other callers' bytes.</summary>
@@ -64,7 +64,7 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
 
     private IEnumerable<uint> Callers => load.At == 0 ? Ids : [load.At];
 
-    /// <summary>The time to bring a member so many bytes on a new connection, with the bottleneck 70% busy.</summary>
+    /// <summary>The time to bring a member this many bytes on a new connection, with the bottleneck 70% busy.</summary>
     internal double CatchUpSeconds(uint member, double bytes) => SourcesOf(member).Max(source =>
     {
         double rate = Math.Min(Math.Min(Uplink(source), WindowRate(source, member)), DiskRate(member));
@@ -79,7 +79,7 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
     /// <summary>What a replica's log can write, given its disk's throughput and fsync time.</summary>
     internal double DiskRate(uint id) => BytesPerFsync / Disk(id, BytesPerFsync);
 
-    /// <summary>The round trips that pass before a new connection has sent the last of so many bytes.</summary>
+    /// <summary>The round trips that pass before a new connection has sent the last of this many bytes.</summary>
     private static int SlowStartRounds(double bytes) =>
         (int)Math.Log2((Math.Min(bytes, 2 * TcpStream.WindowBytesMax) / TcpStream.InitialWindowBytes) + 1);
 

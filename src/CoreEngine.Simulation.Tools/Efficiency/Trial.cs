@@ -54,7 +54,7 @@ internal sealed record Trial(Conditions Conditions, Load Load, TrialFault Fault 
     /// <summary>Bounds the bytes that all callers have pending, and with them the cost of a run.</summary>
     private const int PendingBytesMax = 1024 * 1024;
 
-    /// <summary>A drawn load needs no more for a call, which is well within the callers' timeout.</summary>
+    /// <summary>The most time that a call of a generated load needs, well within the callers' timeout.</summary>
     private const double CallSecondsMax = 3;
 
     /// <summary>Half of the trials have no fault.</summary>

@@ -3,13 +3,13 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>Gathers what distinguishes two states, with replicas renamed.</summary>
-/// <param name="permutations">The renamings.</param>
+/// <summary>Encodes a state for comparison, with replica IDs permuted.</summary>
+/// <param name="permutations">The permutations of replica IDs.</param>
 internal sealed class CanonicalWriter(Permutations permutations)
 {
     private readonly List<ulong> _words = [];
 
-    /// <summary>The renaming in force.</summary>
+    /// <summary>The current permutation.</summary>
     internal int Permutation { get; private set; }
 
     internal void Start(int permutation)
@@ -22,16 +22,16 @@ internal sealed class CanonicalWriter(Permutations permutations)
 
     internal void Add(bool value) => _words.Add(value ? 1u : 0u);
 
-    /// <summary>The renamings.</summary>
+    /// <summary>The permutations of replica IDs.</summary>
     internal Permutations Permutations => permutations;
 
-    /// <summary>A replica's number; 0 for nobody.</summary>
+    /// <summary>Adds a replica ID; 0 for none.</summary>
     internal void AddReplica(uint replica) => _words.Add(permutations.NameOf(Permutation, replica));
 
     /// <summary>A set of replicas: bit r-1 stands for replica r.</summary>
     internal void AddReplicas(ulong bitmap) => _words.Add(permutations.Bitmap(Permutation, bitmap));
 
-    /// <summary>Entries. Every renaming leaves the configurations among them as they are.</summary>
+    /// <summary>Adds entries. Their configurations are invariant under every permutation.</summary>
     internal void AddItems(ReadOnlySpan<LogItem> items)
     {
         _words.Add((ulong)items.Length);
@@ -41,7 +41,7 @@ internal sealed class CanonicalWriter(Permutations permutations)
         }
     }
 
-    /// <summary>The words themselves: equal words, equal states.</summary>
+    /// <summary>The full encoding. Equal keys mean equal states.</summary>
     internal string ToKey() => string.Create(_words.Count * 4, _words, static (target, words) =>
     {
         for (int i = 0; i < words.Count; i++)
@@ -53,7 +53,7 @@ internal sealed class CanonicalWriter(Permutations permutations)
         }
     });
 
-    /// <summary>64 bits of them.</summary>
+    /// <summary>A 64-bit hash of the encoding.</summary>
     internal ulong ToHash()
     {
         ulong hash = 0x9AE16A3B2F90404F;
@@ -65,7 +65,7 @@ internal sealed class CanonicalWriter(Permutations permutations)
         return hash;
     }
 
-    /// <summary>Two words into one, by SplitMix64's finalizer.</summary>
+    /// <summary>Mixes two words with SplitMix64's finalizer.</summary>
     internal static ulong Mix(ulong seed, ulong word)
     {
         unchecked

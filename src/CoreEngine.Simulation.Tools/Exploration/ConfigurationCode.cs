@@ -4,12 +4,12 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>A configuration of equal voters as a number: who votes in it and, while it is joint, in the one before.
-/// Counts majorities for itself, so that it can judge the core's counting.</summary>
+/// <summary>Encodes a configuration of equal voters, and the outgoing voters if joint, as an integer. Counts majorities
+/// independently, to check the core.</summary>
 /// <remarks>Bit r-1 stands for replica r. 0 is no configuration.</remarks>
 internal static class ConfigurationCode
 {
-    /// <summary>Above every number of a command.</summary>
+    /// <summary>Greater than every command ID.</summary>
     internal const int Mark = 1 << 24;
 
     private const int HalfBits = 8;
@@ -33,13 +33,13 @@ internal static class ConfigurationCode
         return code;
     }
 
-    /// <summary>True for the number of a configuration.</summary>
+    /// <summary>Whether the code represents a configuration.</summary>
     internal static bool IsOne(int code) => (code & Mark) != 0;
 
-    /// <summary>True while two halves decide.</summary>
+    /// <summary>Whether the configuration is joint.</summary>
     internal static bool IsJoint(int code) => ((code >> HalfBits) & HalfMask) != 0;
 
-    /// <summary>True when more than half of the voters are among those, in both halves of a joint one.</summary>
+    /// <summary>Whether the replicas are a majority of the voters, in both halves if joint.</summary>
     /// <param name="replicas">Bit r-1 stands for replica r.</param>
     internal static bool Decides(int code, ulong replicas)
     {

@@ -8,8 +8,7 @@ using CoreEngine.Recovery;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>A replica's medium: what is durable, and the writes on their way to it, which complete in order or are
-/// lost.</summary>
+/// <summary>A replica's disk: its durable state and its pending writes, which complete in order or are lost.</summary>
 internal sealed class DiskState
 {
     private const int LogBytes = 64 * 1024;
@@ -23,7 +22,7 @@ internal sealed class DiskState
 
     internal ulong Commit { get; private set; }
 
-    /// <summary>What comes up to here was given up; its term.</summary>
+    /// <summary>The index and term of the last trimmed entry.</summary>
     internal ulong BaseIndex { get; private set; }
 
     internal ulong BaseTerm { get; private set; }
@@ -40,7 +39,7 @@ internal sealed class DiskState
     /// <summary>Not durable yet, oldest first.</summary>
     internal IReadOnlyList<PendingWrite> Pending => _pending;
 
-    /// <summary>Takes a write in; its entries are copied, for the log may change before it completes.</summary>
+    /// <summary>Queues a write. Its entries are copied, because the log may change before it completes.</summary>
     internal void Stage(in PersistItem item, LogSuffix log)
     {
         var records = new List<byte[]>();
@@ -92,8 +91,8 @@ internal sealed class DiskState
         return item.Ticket;
     }
 
-    /// <summary>What is left after a crash.</summary>
-    /// <param name="forgetsVote">Plants a fault: see <see cref="ExplorerBounds.ForgetsVotes"/>.</param>
+    /// <summary>The state that survives a crash.</summary>
+    /// <param name="forgetsVote">Injects a fault: see <see cref="ExplorerBounds.ForgetsVotes"/>.</param>
     internal DiskState AfterCrash(bool forgetsVote = false)
     {
         var disk = new DiskState
@@ -109,17 +108,17 @@ internal sealed class DiskState
         return disk;
     }
 
-    /// <summary>A snapshot has its name.</summary>
+    /// <summary>Makes a snapshot durable and visible to recovery.</summary>
     internal void Publish(SnapshotImage image) => Snapshot = image;
 
-    /// <summary>The entries up to an index that was given up.</summary>
+    /// <summary>The entries up to a trimmed index.</summary>
     internal ReadOnlySpan<LogItem> Trimmed(ulong index)
     {
         Invariant.Holds(index <= (Snapshot?.Index ?? 0));
         return Snapshot is null ? default : Snapshot.Items.AsSpan(0, (int)index);
     }
 
-    /// <summary>What a core starts from: the engine's own recovery joins log and snapshot.</summary>
+    /// <summary>A core's initial state, built from the log and snapshot by the engine's own recovery.</summary>
     internal RaftRecovery Recover(uint group)
     {
         var found = new RecoveredGroup(group, LogBytes, LogBytes) { Snapshot = Snapshot?.ToFile() };
@@ -140,7 +139,7 @@ internal sealed class DiskState
         Invariant.Holds(found.Error is null);
         if (found.NeedsSnapshotMarker)
         {
-            // The group's opening marks the place before anything else is written.
+            // Opening the group records the new log base before anything else is written.
             _records.Clear();
             (BaseIndex, BaseTerm) = (found.Suffix.BaseIndex, found.Suffix.TermAt(found.Suffix.BaseIndex));
         }
@@ -161,7 +160,7 @@ internal sealed class DiskState
     }
 }
 
-/// <summary>A write on its way to the medium.</summary>
-/// <param name="Item">What was asked.</param>
+/// <summary>A pending disk write.</summary>
+/// <param name="Item">The write request.</param>
 /// <param name="Records">The entries, when it writes some.</param>
 internal sealed record PendingWrite(PersistItem Item, List<byte[]> Records);

@@ -7,7 +7,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>Between records and the commands of an exploration.</summary>
+/// <summary>Converts between log records and the explorer's commands.</summary>
 internal static class EntryReader
 {
     /// <summary>Term and command of the record at the start.</summary>

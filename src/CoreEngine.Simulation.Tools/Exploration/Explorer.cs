@@ -8,10 +8,10 @@ using CoreEngine.Protocol;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>Breadth first through every reachable state of a few real cores within bounds.</summary>
+/// <summary>Searches all reachable states of a few real Raft cores breadth first, within bounds.</summary>
 /// <remarks>
-/// The frontier holds states as they were reached; only their hashes forget the replicas' names. That is sound because
-/// no rule of the core prefers a replica for its number; the seed moves timeouts only, and those are inputs here.
+/// The search frontier holds states as reached; only their hashes ignore replica IDs. This is valid because no rule of
+/// the core favors a replica by ID. The seed affects only timeouts, which are inputs here.
 /// </remarks>
 internal sealed class Explorer
 {
@@ -24,7 +24,7 @@ internal sealed class Explorer
     private readonly SafetyRules _rules;
     private readonly VisitedSet _visited = new();
 
-    /// <summary>Without symmetry: the states up to renaming, only to be counted.</summary>
+    /// <summary>Counts the symmetry classes when symmetry reduction is off.</summary>
     private readonly VisitedSet _classes = new();
     private readonly List<Origin> _origins = [];
     private readonly GlobalState _from;
@@ -57,16 +57,16 @@ internal sealed class Explorer
         _rules = new SafetyRules(_locals, _logs, bounds.Members.Start);
     }
 
-    /// <summary>The states of one replica that the last run met.</summary>
+    /// <summary>The states of one replica that the last run visited.</summary>
     internal LocalTable Locals => _locals;
 
-    /// <summary>Explores to the end, to a bound, or to the first thing that is wrong.</summary>
-    /// <param name="bounds">What to be complete to.</param>
-    /// <param name="progress">Is told how far it is, once per depth; null for none.</param>
+    /// <summary>Explores to the end, to a bound, or to the first violation.</summary>
+    /// <param name="bounds">The bounds of the search.</param>
+    /// <param name="progress">Receives a progress line for each depth; may be null.</param>
     internal static ExplorerReport Run(ExplorerBounds bounds, Action<string>? progress = null) =>
         Run(bounds, out _, progress);
 
-    /// <summary>The same, and hands out the tables.</summary>
+    /// <summary>Runs the search and also returns its tables.</summary>
     internal static ExplorerReport Run(
         ExplorerBounds bounds, out Explorer explorer, Action<string>? progress = null)
     {
@@ -195,7 +195,7 @@ internal sealed class Explorer
         }
     }
 
-    /// <summary>What only a leader does: it changes members and sends snapshots.</summary>
+    /// <summary>Tries the leader-only steps: membership changes and snapshot transfers.</summary>
     private void Lead(int place)
     {
         for (int i = 0; i < _bounds.Members.Changes.Length; i++)
@@ -221,7 +221,7 @@ internal sealed class Explorer
         var input = new Input(InputKind.Deliver, false, message);
         if (_locals.Step(_from.Locals[place], input).IsIdle)
         {
-            // Only the message would be gone: whatever follows from that follows from here as well.
+            // The step only consumes the message, so its successors are also reachable from this state.
             return;
         }
 
@@ -343,8 +343,8 @@ internal sealed class Explorer
         _restoring += isRestoring ? 1 : 0;
     }
 
-    /// <summary>A reply that can change nothing any more, whatever happens: its term is over on the medium of its
-    /// receiver, or its receiver has the part in this term that never asks for such a reply again.</summary>
+    /// <summary>Whether a reply can no longer have any effect: its receiver has a higher durable term, or a role in
+    /// this term that never needs such a reply again.</summary>
     private bool IsSpent(Letter letter)
     {
         MessageType type = letter.Header.Type;
@@ -403,7 +403,7 @@ internal sealed class Explorer
 
 /// <summary>How a state was first reached.</summary>
 /// <param name="From">The state before.</param>
-/// <param name="Place">The replica's place.</param>
+/// <param name="Place">The replica's index.</param>
 /// <param name="IsDrop">The message of the input was lost instead.</param>
-/// <param name="Input">What happened.</param>
+/// <param name="Input">The input that led to it.</param>
 internal readonly record struct Origin(int From, byte Place, bool IsDrop, Input Input);

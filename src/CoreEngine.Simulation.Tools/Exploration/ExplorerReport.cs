@@ -9,10 +9,10 @@ internal sealed record ExplorerReport
 {
     internal required ExplorerBounds Bounds { get; init; }
 
-    /// <summary>Distinct states; up to the replicas' names with <see cref="ExplorerBounds.Symmetry"/>.</summary>
+    /// <summary>Distinct states; up to replica IDs with <see cref="ExplorerBounds.Symmetry"/>.</summary>
     internal required int States { get; init; }
 
-    /// <summary>Distinct states up to the replicas' names.</summary>
+    /// <summary>Distinct states up to replica IDs.</summary>
     internal required int Classes { get; init; }
 
     /// <summary>Steps taken, those to known states included.</summary>
@@ -24,7 +24,7 @@ internal sealed record ExplorerReport
     /// <summary>States whose steps were not tried; none when the exploration is complete.</summary>
     internal required int Frontier { get; init; }
 
-    /// <summary>Steps not taken because too many messages would be on their way.</summary>
+    /// <summary>Steps not taken because too many messages would be in flight.</summary>
     internal required long Crowded { get; init; }
 
     /// <summary>Distinct states of one replica, and steps that the real core was run for.</summary>
@@ -37,30 +37,30 @@ internal sealed record ExplorerReport
     /// <summary>States in which a commit certificate exists.</summary>
     internal required int StatesCommitted { get; init; }
 
-    /// <summary>States in which other members are committed.</summary>
+    /// <summary>States in which a membership change is committed.</summary>
     internal required int StatesChanged { get; init; }
 
-    /// <summary>States in which some leader goes by a joint configuration.</summary>
+    /// <summary>States in which some leader uses a joint configuration.</summary>
     internal required int StatesJoint { get; init; }
 
-    /// <summary>States in which some machine takes in a snapshot.</summary>
+    /// <summary>States in which some state machine is restoring a snapshot.</summary>
     internal required int StatesRestoring { get; init; }
 
     internal required TimeSpan Elapsed { get; init; }
 
-    /// <summary>What is wrong; null when nothing.</summary>
+    /// <summary>The violation, or null if there is none.</summary>
     internal required string? Violation { get; init; }
 
     /// <summary>The steps that lead to it.</summary>
     internal required IReadOnlyList<string> Schedule { get; init; }
 
-    /// <summary>Every reachable state within the bounds was judged.</summary>
+    /// <summary>Every reachable state within the bounds was checked.</summary>
     internal bool IsComplete => Violation is null && Frontier == 0;
 
     /// <summary>The odds that two different states had one hash, and one of them was left out.</summary>
     internal double CollisionOdds => (double)States * States / Math.Pow(2, 65);
 
-    /// <summary>As a person reads it.</summary>
+    /// <summary>The report as lines of text.</summary>
     internal IEnumerable<string> Lines()
     {
         double seconds = double.Max(Elapsed.TotalSeconds, 0.001);

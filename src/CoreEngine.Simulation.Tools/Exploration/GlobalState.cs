@@ -4,7 +4,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>What is used up of the bounds.</summary>
+/// <summary>The bounded event counts that a path consumes.</summary>
 internal enum Budget
 {
     Timeouts = 0,
@@ -19,16 +19,16 @@ internal enum Budget
     Transfers,
 }
 
-/// <summary>A state of the whole cluster: the replicas, the messages on their way, what is used up, and what was
-/// ever proven: who led each term, and what is committed.</summary>
-/// <remarks>Reused: one is read from the frontier, the other takes the step.</remarks>
-/// <param name="replicas">How many.</param>
+/// <summary>A state of the whole cluster: replicas, messages in flight, consumed budgets, the leader of each term, and
+/// the committed log.</summary>
+/// <remarks>Two instances are reused: one for the source state and one for its successor.</remarks>
+/// <param name="replicas">The number of replicas.</param>
 internal sealed class GlobalState(int replicas = 3)
 {
-    /// <summary>Entries of a log at most: a number of four bits.</summary>
+    /// <summary>The maximum log length. It fits in four bits.</summary>
     internal const int IndexMax = 8;
 
-    /// <summary>Terms at most.</summary>
+    /// <summary>The highest term.</summary>
     internal const int TermMax = 7;
 
     private const int BitsPerItem = 4;
@@ -39,10 +39,10 @@ internal sealed class GlobalState(int replicas = 3)
 
     private int[] _messages = new int[64];
 
-    /// <summary>Used up, four bits each.</summary>
+    /// <summary>The consumed budgets, four bits each.</summary>
     internal ulong Used;
 
-    /// <summary>Who was seen to lead each term, four bits each.</summary>
+    /// <summary>The leader of each term, four bits each.</summary>
     internal uint Leaders;
 
     /// <summary>The longest log that was ever proven committed.</summary>
@@ -51,12 +51,12 @@ internal sealed class GlobalState(int replicas = 3)
     /// <summary>The term of the certificate that first proved each of its entries, four bits each.</summary>
     internal uint CommitTerms;
 
-    /// <summary>The configuration that the certificate of the last of them was counted by.</summary>
+    /// <summary>The configuration that certified the last committed entry.</summary>
     internal int CommitConfiguration;
 
     internal int MessageCount { get; private set; }
 
-    /// <summary>Messages on their way, sorted by number.</summary>
+    /// <summary>Messages in flight, sorted by ID.</summary>
     internal ReadOnlySpan<int> Messages => _messages.AsSpan(0, MessageCount);
 
     internal int UsedOf(Budget budget) => (int)((Used >> ((int)budget * BitsPerItem)) & 15);
@@ -67,7 +67,7 @@ internal sealed class GlobalState(int replicas = 3)
 
     internal void NoteLeader(ulong term, uint replica) => Leaders |= replica << ((int)term * BitsPerItem);
 
-    /// <summary>Of the entry at an index from 1.</summary>
+    /// <summary>The term in which the entry at a 1-based index was committed.</summary>
     internal ulong CommitTermOf(int index) => (CommitTerms >> ((index - 1) * BitsPerItem)) & 15;
 
     internal void NoteCommitTerm(int index, ulong term) => CommitTerms |= (uint)term << ((index - 1) * BitsPerItem);
@@ -147,8 +147,8 @@ internal sealed class GlobalState(int replicas = 3)
         return Locals.Length + FixedWords + MessageCount;
     }
 
-    /// <summary>64 bits that are equal for states which differ only by the replicas' names.</summary>
-    /// <param name="isRenamed">False: with the names as they are.</param>
+    /// <summary>A 64-bit hash that is equal for states that differ only in replica IDs.</summary>
+    /// <param name="isRenamed">False hashes the IDs without permuting them.</param>
     internal ulong Hash(LocalTable locals, MessageTable messages, bool isRenamed = true)
     {
         Permutations names = messages.Permutations;
@@ -163,7 +163,7 @@ internal sealed class GlobalState(int replicas = 3)
                 hash = CanonicalWriter.Mix(hash, locals[local].Hashes[permutation]);
             }
 
-            // A sum: the order of the messages means nothing.
+            // A sum makes the hash independent of message order.
             ulong sum = 0;
             foreach (int message in Messages)
             {

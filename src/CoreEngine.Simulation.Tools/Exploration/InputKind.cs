@@ -8,16 +8,16 @@ internal enum InputKind
     /// <summary>The election timeout ends.</summary>
     TimeOut = 0,
 
-    /// <summary>A leader has not heard of a quorum for an election timeout.</summary>
+    /// <summary>A leader has not heard from a quorum for an election timeout.</summary>
     StepDown,
 
     /// <summary>A leader's heartbeat is due.</summary>
     Heartbeat,
 
-    /// <summary>A heartbeat is due, and what was sent has stood unanswered for an election timeout.</summary>
+    /// <summary>A heartbeat is due, and sent entries have been unacknowledged for an election timeout.</summary>
     Resend,
 
-    /// <summary>The host proposes a command.</summary>
+    /// <summary>The application proposes a command.</summary>
     Propose,
 
     /// <summary>The oldest write completes.</summary>
@@ -32,28 +32,28 @@ internal enum InputKind
     /// <summary>A turn of the loop in which nothing else happens.</summary>
     Settle,
 
-    /// <summary>An operator asks for other members.</summary>
+    /// <summary>An operator requests a membership change.</summary>
     Change,
 
-    /// <summary>A snapshot of what is applied becomes durable, and the log before it is given up.</summary>
+    /// <summary>Makes a durable snapshot of the applied state and trims the log that it covers.</summary>
     TakeSnapshot,
 
     /// <summary>A leader sends its snapshot to a replica that needs it.</summary>
     SendSnapshot,
 
-    /// <summary>The machine has taken in the snapshot that arrived.</summary>
+    /// <summary>The state machine has restored the received snapshot.</summary>
     Restored,
 }
 
-/// <summary>One thing that happens to one replica.</summary>
-/// <param name="Kind">What.</param>
-/// <param name="LosesWrites">The replica crashes in the same step: what the step sent at once has left, what it wrote
-/// is lost.</param>
+/// <summary>One input to one replica.</summary>
+/// <param name="Kind">The kind of input.</param>
+/// <param name="LosesWrites">Whether the replica crashes in the same step. Messages sent immediately survive, and the
+/// step's writes are lost.</param>
 /// <param name="Operand">Deliver: the message. Propose: the command. Change: its number in the plan.
 /// SendSnapshot: to whom.</param>
 internal readonly record struct Input(InputKind Kind, bool LosesWrites = false, int Operand = 0)
 {
-    /// <summary>As one number.</summary>
+    /// <summary>The input packed into an integer.</summary>
     internal uint Code => ((uint)Operand << 5) | (LosesWrites ? 16u : 0) | (uint)Kind;
 
     internal static Input Of(uint code) => new((InputKind)(code & 15), (code & 16) != 0, (int)(code >> 5));

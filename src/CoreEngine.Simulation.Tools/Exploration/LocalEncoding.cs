@@ -7,10 +7,10 @@ using CoreEngine.Protocol.Raft;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>What distinguishes two states of one replica: everything on which a later output may depend.</summary>
+/// <summary>Encodes everything in a replica's state that can affect a later output.</summary>
 /// <remarks>
 /// Left out, because no decision of an exploration depends on them: clocks and deadlines (an input brings the time that
-/// it needs), the seed, stamps, voters of a kept certificate, the numbers of tickets (their order counts), what a
+/// it needs), the seed, timestamps, voters of a kept certificate, the numbers of tickets (their order counts), what a
 /// leader knows of followers while it does not lead, read rounds and notices (there are no reads here, and notices wait
 /// for the heartbeat), the campaign when pre-votes are not explored.
 /// </remarks>
@@ -23,7 +23,7 @@ internal static class LocalEncoding
         WriteCore(writer, replica, preVotes);
         if (replica.State.Role == Role.Leader)
         {
-            // By new name, not by place: a renamed replica keeps its peers in another order.
+            // Order by permuted ID, not member index, because a permutation reorders the peers.
             for (uint name = 1; name <= writer.Permutations.Replicas; name++)
             {
                 uint peer = writer.Permutations.OriginOf(writer.Permutation, name);
@@ -37,7 +37,7 @@ internal static class LocalEncoding
         }
     }
 
-    /// <summary>The entries in memory, and those before them that the snapshot stands for.</summary>
+    /// <summary>The entries in memory, and those before them that the snapshot covers.</summary>
     internal static LogItem[] Memory(LocalReplica replica)
     {
         LogSuffix log = replica.Core.Log;
@@ -51,7 +51,7 @@ internal static class LocalEncoding
         return items;
     }
 
-    /// <summary>The entries on the medium, and those before them that the snapshot stands for.</summary>
+    /// <summary>The entries on disk, and those before them that the snapshot covers.</summary>
     internal static LogItem[] Durable(DiskState disk) => [.. disk.Trimmed(disk.BaseIndex), .. Items(disk.Records)];
 
     /// <summary>The entries of records.</summary>

@@ -5,14 +5,14 @@ using CoreEngine.Protocol;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>What the loop does with snapshots, in the order of the engine's: a file is durable before the log is
-/// touched, nothing is applied while the machine is replaced, and the log follows last.</summary>
+/// <summary>Handles snapshots in the engine's order: the file becomes durable, the state machine is restored while
+/// nothing is applied, and the log is updated last.</summary>
 internal sealed partial class LocalReplica
 {
-    /// <summary>The snapshot that the machine is taking in; null when none. Nothing is applied meanwhile.</summary>
+    /// <summary>The snapshot being restored, or null. Nothing is applied meanwhile.</summary>
     internal SnapshotImage? Restoring { get; private set; }
 
-    /// <summary>What is applied becomes a durable snapshot, and the log before its end is given up.</summary>
+    /// <summary>Makes a durable snapshot of the applied state and trims the log that it covers.</summary>
     private void TakeSnapshot()
     {
         ulong index = Core.Frontiers.Applied;
@@ -32,7 +32,7 @@ internal sealed partial class LocalReplica
         Drain();
     }
 
-    /// <summary>A leader sends its newest snapshot to a member that needs what its log has given up.</summary>
+    /// <summary>A leader sends its newest snapshot to a member that needs trimmed entries.</summary>
     private void SendSnapshot(uint replica)
     {
         int place = Core.IndexOf(replica);
@@ -44,8 +44,8 @@ internal sealed partial class LocalReplica
         Post(State.HeaderTo(MessageType.InstallSnapshot, replica), image.ToBody());
     }
 
-    /// <summary>A whole snapshot is durable here. The log holds what it stands for, or the machine must take it
-    /// in.</summary>
+    /// <summary>Handles a received, durable snapshot. It must be restored unless the log already has its
+    /// entries.</summary>
     private void TakeIn(SnapshotImage image, Outputs outputs)
     {
         if (Restoring is not null || image.Index <= Core.Frontiers.Applied)
@@ -64,7 +64,7 @@ internal sealed partial class LocalReplica
         }
     }
 
-    /// <summary>The machine stands at the snapshot: the log goes on behind it.</summary>
+    /// <summary>Completes a restore. The log continues after the snapshot.</summary>
     private void EndRestoring() => Turn(_now + 1, (core, outputs) =>
     {
         SnapshotImage image = Restoring!;

@@ -9,11 +9,10 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>One replica alone: the real core, its medium and its own clock. Inputs go in, messages come out.</summary>
+/// <summary>One replica alone: the real core, its disk and its own clock. Inputs go in, messages come out.</summary>
 /// <remarks>
-/// The clock goes where the input needs it, and by one nanosecond otherwise; a message arrives when the last leader
-/// has not been heard for long enough, so that no vote is refused for a live leader: such a refusal changes nothing,
-/// like a message that is lost.
+/// The clock advances as far as the input needs, or else by one nanosecond. Messages arrive after leader stickiness has
+/// expired, because a vote refused for a live leader is equivalent to a lost message.
 /// </remarks>
 internal sealed partial class LocalReplica
 {
@@ -32,9 +31,9 @@ internal sealed partial class LocalReplica
     private long _now = ElectionMaxNs;
 
     /// <param name="bounds">How writes and pre-votes are treated.</param>
-    /// <param name="messages">Numbers the messages.</param>
-    /// <param name="replica">Its number, from 1.</param>
-    /// <param name="disk">What it starts from; owned by the replica from now on.</param>
+    /// <param name="messages">Assigns message IDs.</param>
+    /// <param name="replica">The replica ID, from 1.</param>
+    /// <param name="disk">The initial disk state; owned by the replica from now on.</param>
     internal LocalReplica(ExplorerBounds bounds, MessageTable messages, uint replica, DiskState disk)
     {
         _bounds = bounds;
@@ -54,10 +53,10 @@ internal sealed partial class LocalReplica
             ElectionMinNs = ElectionMinNs,
             ElectionMaxNs = ElectionMaxNs,
 
-            // A risen C travels with the next heartbeat or entries: one message instead of two that say the same.
+            // The commit index is sent with the next heartbeat or entries, to avoid a redundant message.
             NoticeDelayNs = HeartbeatNs,
 
-            // Clocks leap here: what a slow disk costs in time is not explored.
+            // Clocks jump here, so slow-disk detection is not explored.
             StallNs = long.MaxValue / 2,
             CommitStallNs = long.MaxValue / 64,
             SlowFlushFactor = 0,
@@ -78,19 +77,19 @@ internal sealed partial class LocalReplica
     /// <summary>Messages that wait for a write.</summary>
     internal IReadOnlyList<HeldLetter> Held => _held;
 
-    /// <summary>What the last input sent.</summary>
+    /// <summary>The messages that the last input sent.</summary>
     internal List<int> Sent { get; } = [];
 
     /// <summary>The certificate that the last input produced; default when none.</summary>
     internal CommitCertificate Proof { get; private set; }
 
-    /// <summary>What was wrong with the last input; null when nothing.</summary>
+    /// <summary>The violation caused by the last input, or null.</summary>
     internal string? Violation { get; private set; }
 
-    /// <summary>The life of a replica's directory.</summary>
+    /// <summary>The incarnation ID of a replica.</summary>
     internal static ulong IncarnationOf(uint replica) => 1000 + replica;
 
-    /// <summary>The members at the places of a bitmap: bit r-1 stands for replica r.</summary>
+    /// <summary>Converts a mask of member indexes to a mask in which bit r-1 is replica r.</summary>
     internal static ulong Named(Configuration configuration, ulong places)
     {
         ulong named = 0;
@@ -102,7 +101,7 @@ internal sealed partial class LocalReplica
         return named;
     }
 
-    /// <summary>One thing happens.</summary>
+    /// <summary>Processes one input.</summary>
     internal void Run(Input input)
     {
         Sent.Clear();
@@ -185,13 +184,13 @@ internal sealed partial class LocalReplica
         }
     }
 
-    /// <summary>Later than before, and later than a follower would protect its leader.</summary>
+    /// <summary>A later time at which leader stickiness has expired.</summary>
     private long Soon =>
         State.Role != Role.Leader && State.Leader != 0
             ? long.Max(_now + 1, State.LeaderContactNs + ElectionMinNs)
             : _now + 1;
 
-    /// <summary>The first turn. A machine whose log begins behind a snapshot has it restored by then.</summary>
+    /// <summary>Runs the first turn. If the log starts after a snapshot, that is already restored.</summary>
     private void Begin()
     {
         Core.Tick(_now, 0, _outputs);

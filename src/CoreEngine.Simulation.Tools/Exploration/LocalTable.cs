@@ -17,13 +17,13 @@ internal sealed class LocalState
 
     internal required Input Input { get; init; }
 
-    /// <summary>The medium of a replica that has just started; null for all other states.</summary>
+    /// <summary>The disk of a replica that has just started; null for all other states.</summary>
     internal required DiskState? Root { get; init; }
 
     /// <summary>The log in memory.</summary>
     internal required int Memory { get; init; }
 
-    /// <summary>The log on the medium.</summary>
+    /// <summary>The log on disk.</summary>
     internal required int Durable { get; init; }
 
     internal required ulong Term { get; init; }
@@ -37,29 +37,29 @@ internal sealed class LocalState
     /// <summary>The configuration in effect.</summary>
     internal required int Configuration { get; init; }
 
-    /// <summary>Its machine is taking in a snapshot.</summary>
+    /// <summary>Whether the state machine is restoring a snapshot.</summary>
     internal required bool IsRestoring { get; init; }
 
-    /// <summary>Of the canonical form, by renaming.</summary>
+    /// <summary>The hash of the canonical form under each permutation.</summary>
     internal required ulong[] Hashes { get; init; }
 }
 
-/// <summary>Who decided something, and by which configuration they were counted; default for nobody.</summary>
+/// <summary>The quorum behind a decision and its configuration; default if there is none.</summary>
 /// <param name="Replicas">Bit r-1 stands for replica r.</param>
-/// <param name="Configuration">Its number.</param>
+/// <param name="Configuration">The encoded configuration.</param>
 /// <param name="Epoch">The index of its entry.</param>
 internal readonly record struct Decision(ulong Replicas, int Configuration, ulong Epoch);
 
 /// <summary>What an input does to a replica in a state.</summary>
 /// <param name="Next">The state after it.</param>
-/// <param name="Sent">Messages that left.</param>
-/// <param name="Proof">The certificate that came up; default when none.</param>
+/// <param name="Sent">The messages sent.</param>
+/// <param name="Proof">The certificate that was produced; default when none.</param>
 /// <param name="Committed">The log up to the certificate's index.</param>
-/// <param name="Deciders">Leader: who is named by the certificate.</param>
-/// <param name="Electors">Who has elected the replica in this step.</param>
-/// <param name="Violation">What was wrong; null when nothing.</param>
-/// <param name="IsIdle">Nothing changed, and nothing left.</param>
-/// <param name="Wrote">Something was written in it.</param>
+/// <param name="Deciders">For a leader, the voters in the certificate.</param>
+/// <param name="Electors">The voters that elected the replica in this step.</param>
+/// <param name="Violation">The violation, or null if there is none.</param>
+/// <param name="IsIdle">Whether nothing changed and nothing was sent.</param>
+/// <param name="Wrote">Whether the step wrote to disk.</param>
 internal sealed record LocalStep(
     int Next,
     int[] Sent,
@@ -71,10 +71,10 @@ internal sealed record LocalStep(
     bool IsIdle,
     bool Wrote);
 
-/// <summary>Every distinct state of a replica that was met, and every step between them that was asked for.</summary>
+/// <summary>Caches every distinct replica state visited, and the transitions computed between them.</summary>
 /// <remarks>
-/// The core is deterministic: what it does in a state with an input is computed once, by the real code, and looked up
-/// ever after. It cannot be copied; a state is rebuilt by repeating what led to it since its last start.
+/// The core is deterministic, so each transition is computed once by the real code and then cached. A core cannot be
+/// copied, so a state is rebuilt by replaying its inputs since the last start.
 /// </remarks>
 internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, LogTable logs)
 {
@@ -92,7 +92,7 @@ internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, L
 
     internal LocalState this[int state] => _states[state];
 
-    /// <summary>A replica with an empty medium.</summary>
+    /// <summary>A replica with an empty disk.</summary>
     internal int Start(uint replica) =>
         Find(new LocalReplica(bounds, messages, replica, new DiskState()), -1, default, isStarted: true);
 
@@ -113,10 +113,10 @@ internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, L
     }
 
     /// <summary>
-    /// Refutes the comparison of states, if it can be: a state that was reached in two ways must do the same whichever
-    /// way is repeated. Repeats, for a part of the reunions, every step known from the state.
+    /// Tests the state equivalence: a state reached by two paths must behave the same after either. Replays every known
+    /// transition for a sample of such states.
     /// </summary>
-    /// <param name="every">One reunion in so many.</param>
+    /// <param name="every">The sampling interval.</param>
     /// <returns>Steps compared, and the first difference found; null when there is none.</returns>
     internal (int Compared, string? Difference) VerifyQuotient(int every)
     {
@@ -202,8 +202,8 @@ internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, L
             !isStarted && replica.State.NextTicket != ticket);
     }
 
-    /// <summary>In effect is the newest configuration in the log, in a snapshot or before it (Raft S27, S40).
-    /// </summary>
+    /// <summary>Checks that the active configuration is the newest one in the log or snapshot, or else the initial one
+    /// (Raft S27, S40).</summary>
     private string? WrongConfiguration(LocalReplica replica)
     {
         int log = logs.Find(LocalEncoding.Memory(replica));

@@ -5,13 +5,12 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>An entry as far as safety speaks of it: two with the same term and command are one.</summary>
+/// <summary>An entry for safety checks. Entries with the same term and command are equal.</summary>
 /// <param name="Term">Leader epoch.</param>
-/// <param name="Command">Number of the command; 0 for an anchor; a configuration's: <see
-/// cref="ConfigurationCode"/>.</param>
+/// <param name="Command">The command ID, 0 for a no-op entry, or a <see cref="ConfigurationCode"/>.</param>
 internal readonly record struct LogItem(ulong Term, int Command)
 {
-    /// <summary>It changes the members.</summary>
+    /// <summary>Whether the entry changes the membership.</summary>
     internal bool IsConfiguration => ConfigurationCode.IsOne(Command);
 
     public override string ToString() => Command == 0
@@ -21,7 +20,7 @@ internal readonly record struct LogItem(ulong Term, int Command)
         : string.Create(CultureInfo.InvariantCulture, $"t{Term}:{Command}");
 }
 
-/// <summary>Every distinct log that was met, by number; 0 is the empty one.</summary>
+/// <summary>Interns every distinct log as an ID; 0 is the empty log.</summary>
 internal sealed class LogTable
 {
     private readonly List<LogItem[]> _logs = [[]];
@@ -29,7 +28,7 @@ internal sealed class LogTable
 
     internal ReadOnlySpan<LogItem> this[int log] => _logs[log];
 
-    /// <summary>The number of a log.</summary>
+    /// <summary>The ID of a log.</summary>
     internal int Find(ReadOnlySpan<LogItem> items)
     {
         int log = 0;
@@ -41,14 +40,14 @@ internal sealed class LogTable
         return log;
     }
 
-    /// <summary>True when every entry of one log stands at the same place of the other.</summary>
+    /// <summary>Whether one log is a prefix of the other.</summary>
     internal bool IsPrefix(int prefix, int log)
     {
         ReadOnlySpan<LogItem> items = _logs[prefix];
         return items.Length <= _logs[log].Length && items.SequenceEqual(_logs[log].AsSpan(0, items.Length));
     }
 
-    /// <summary>Where two logs agree on a term at an index they agree on all before (Raft paper, 5.3).</summary>
+    /// <summary>If two logs agree on a term at an index they agree on all before (Raft paper, 5.3).</summary>
     internal bool Match(int one, int other)
     {
         ReadOnlySpan<LogItem> first = _logs[one];

@@ -5,43 +5,43 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>Who is there, who votes at first, and what an operator may ask of whoever leads, at any time and in any
+/// <summary>The replicas, the initial voters, and the membership changes that may be requested at any time and in any
 /// order.</summary>
-/// <param name="Name">For people.</param>
-/// <param name="Replicas">How many replicas there are, numbered from 1; who is no voter knows nothing at
-/// first.</param>
+/// <param name="Name">The display name.</param>
+/// <param name="Replicas">How many replicas there are, numbered from 1; non-voters start without a
+/// configuration.</param>
 /// <param name="Voters">The first configuration.</param>
-/// <param name="Changes">What may be asked for.</param>
+/// <param name="Changes">The changes that may be requested.</param>
 internal sealed record MemberPlan(string Name, int Replicas, uint[] Voters, params MemberChange[] Changes)
 {
-    /// <summary>Three voters, and nothing is asked.</summary>
+    /// <summary>Three voters and no changes.</summary>
     internal static MemberPlan Fixed { get; } = new("fixed", 3, [1, 2, 3]);
 
-    /// <summary>One of three is replaced: through a joint configuration, for the majorities need not meet.</summary>
+    /// <summary>Replaces one of three voters by joint consensus, since the majorities need not intersect.</summary>
     internal static MemberPlan Replace { get; } = new("replace", 4, [1, 2, 3], Change([3], 4));
 
-    /// <summary>Two become three, in one step.</summary>
+    /// <summary>Grows from two voters to three, in one step.</summary>
     internal static MemberPlan Grow { get; } = new("grow", 3, [1, 2], Change([], 3));
 
-    /// <summary>Two become three, through a joint configuration that an operator ends.</summary>
+    /// <summary>Grows from two voters to three, through a joint configuration that an operator ends.</summary>
     internal static MemberPlan GrowApart { get; } = new(
         "grow-apart", 3, [1, 2], Change([], 3) with { IsExplicit = true }, new MemberChange { IsLeave = true });
 
-    /// <summary>Three become two; the one who leaves may lead (Raft S28).</summary>
+    /// <summary>Shrinks from three voters to two. The removed one may be the leader (Raft S28).</summary>
     internal static MemberPlan Shrink { get; } = new("shrink", 3, [1, 2, 3], Change([3]));
 
-    /// <summary>Two become one; the one who leaves may lead.</summary>
+    /// <summary>Shrinks from two voters to one. The removed one may be the leader.</summary>
     internal static MemberPlan ShrinkToOne { get; } = new("shrink-to-one", 2, [1, 2], Change([2]));
 
-    /// <summary>Two removals by two leaders, whose majorities need not meet (Raft S25).</summary>
+    /// <summary>Two removals by two leaders, whose majorities need not intersect (Raft S25).</summary>
     internal static MemberPlan TwoRemovals { get; } =
         new("two-removals", 4, [1, 2, 3, 4], Change([4]), Change([3]));
 
-    /// <summary>All of them.</summary>
+    /// <summary>All plans.</summary>
     internal static IReadOnlyList<MemberPlan> All { get; } =
         [Fixed, Replace, Grow, GrowApart, Shrink, ShrinkToOne, TwoRemovals];
 
-    /// <summary>The renamings that leave the plan as it is.</summary>
+    /// <summary>The permutations of replica IDs that leave the plan unchanged.</summary>
     internal Permutations Permutations => field ??= new Permutations(Replicas, IsAlike);
 
     /// <summary>The first configuration as a number.</summary>
@@ -50,7 +50,7 @@ internal sealed record MemberPlan(string Name, int Replicas, uint[] Voters, para
     /// <summary>True for a voter of the first configuration, who knows it from the start.</summary>
     internal bool IsInitialMember(uint replica) => Array.IndexOf(Voters, replica) >= 0;
 
-    /// <summary>Two replicas of whom the plan says the same.</summary>
+    /// <summary>Whether two replicas are interchangeable in the plan.</summary>
     private bool IsAlike(uint one, uint other) =>
         IsInitialMember(one) == IsInitialMember(other) && Changes.All(change =>
             change.Remove.Contains(one) == change.Remove.Contains(other) && Sets(change, one) == Sets(change, other));

@@ -9,18 +9,18 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Simulation.Exploration;
 
 /// <summary>A message as it travels, with its entries.</summary>
-/// <param name="Hashes">Of the canonical form, by renaming.</param>
+/// <param name="Hashes">The hash of the canonical form under each permutation.</param>
 /// <param name="IsGranted">A vote, or a pre-vote, is granted.</param>
-/// <param name="Text">For people.</param>
+/// <param name="Text">A description for display.</param>
 internal sealed record Letter(MessageHeader Header, byte[] Body, ulong[] Hashes, bool IsGranted, string Text)
 {
     public override string ToString() => Text;
 }
 
-/// <summary>Every distinct message that was met, by number.</summary>
-/// <remarks>Two messages that no core can tell apart are one: stamps, voters of a certificate and the campaign of a
-/// vote are left out of the comparison, because no decision depends on them.</remarks>
-/// <param name="permutations">The renamings of the replicas.</param>
+/// <summary>Interns every distinct message as an ID.</summary>
+/// <remarks>Two messages that no core can distinguish are equal: timestamps, voters of a certificate and the campaign
+/// of a vote are left out of the comparison, because no decision depends on them.</remarks>
+/// <param name="permutations">The permutations of replica IDs.</param>
 internal sealed class MessageTable(Permutations permutations)
 {
     private readonly List<Letter> _letters = [];
@@ -29,12 +29,12 @@ internal sealed class MessageTable(Permutations permutations)
 
     internal int Count => _letters.Count;
 
-    /// <summary>The renamings of the replicas.</summary>
+    /// <summary>The permutations of replica IDs.</summary>
     internal Permutations Permutations => permutations;
 
     internal Letter this[int message] => _letters[message];
 
-    /// <summary>The number of a message.</summary>
+    /// <summary>The ID of a message.</summary>
     internal int Find(in MessageHeader header, byte[] body)
     {
         _writer.Start(0);
@@ -50,7 +50,7 @@ internal sealed class MessageTable(Permutations permutations)
         return number;
     }
 
-    /// <summary>Adds what tells this message from others.</summary>
+    /// <summary>Encodes the fields that distinguish this message from others.</summary>
     internal static void Write(CanonicalWriter writer, in MessageHeader header, ReadOnlySpan<byte> body)
     {
         writer.Add((ulong)header.Type);

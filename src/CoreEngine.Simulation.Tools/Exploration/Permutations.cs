@@ -3,14 +3,14 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>The renamings of replicas that leave alone what tells them apart. The first one renames nobody.</summary>
+/// <summary>The permutations that exchange only interchangeable replicas. The first is the identity.</summary>
 internal sealed class Permutations
 {
-    /// <summary>New name by replica under each renaming; nobody (0) stays nobody.</summary>
+    /// <summary>Each replica's new ID under each permutation. 0 maps to 0.</summary>
     private readonly List<byte[]> _names = [];
     private readonly List<byte[]> _origins = [];
 
-    /// <param name="replicas">How many.</param>
+    /// <param name="replicas">The number of replicas.</param>
     /// <param name="isAlike">Whether two may be exchanged.</param>
     internal Permutations(int replicas, Func<uint, uint, bool> isAlike)
     {
@@ -24,7 +24,7 @@ internal sealed class Permutations
 
     internal uint NameOf(int permutation, uint replica) => _names[permutation][replica];
 
-    /// <summary>Who bears a name under a renaming.</summary>
+    /// <summary>The replica that a permutation maps to the given ID.</summary>
     internal uint OriginOf(int permutation, uint name) => _origins[permutation][name];
 
     /// <summary>Renames a set: bit r-1 stands for replica r.</summary>

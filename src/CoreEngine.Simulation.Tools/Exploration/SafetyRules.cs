@@ -5,15 +5,15 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>What no reachable state may break. Stated over logs, media and certificates; nothing of the core's own
-/// reasoning is used.</summary>
+/// <summary>The invariants of every reachable state. They are defined on logs, disks and certificates, independently of
+/// the core's logic.</summary>
 /// <param name="locals">The replicas' states.</param>
 /// <param name="logs">Their logs.</param>
 /// <param name="first">The first configuration.</param>
 internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
 {
-    /// <summary>Notes what a step has proven, and judges it against what was proven before.</summary>
-    /// <returns>What is wrong; null when nothing.</returns>
+    /// <summary>Records a step's elections and commits, and checks them against earlier ones.</summary>
+    /// <returns>The violation, or null if there is none.</returns>
     internal string? Advance(GlobalState state, int place, LocalStep step)
     {
         LocalState local = locals[step.Next];
@@ -45,8 +45,8 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
         return step.Proof.IsValid ? Commit(state, place, step) : null;
     }
 
-    /// <summary>Judges a state as it stands.</summary>
-    /// <returns>What is wrong; null when nothing.</returns>
+    /// <summary>Checks the invariants of one state.</summary>
+    /// <returns>The violation, or null if there is none.</returns>
     internal string? Check(GlobalState state)
     {
         for (int i = 0; i < state.Locals.Length; i++)
@@ -96,8 +96,8 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
         return null;
     }
 
-    /// <summary>Whoever leads was granted by a majority of the newest configuration in its log, of both halves while
-    /// that is joint.</summary>
+    /// <summary>Checks that a leader was elected by a majority of the newest configuration in its log, in both halves
+    /// if joint.</summary>
     private string? CheckElectors(LocalState leader, LocalStep step)
     {
         Decision electors = step.Electors;
@@ -106,7 +106,7 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
             return null;
         }
 
-        // The leader's own anchor is the last entry.
+        // The leader's own no-op entry is the last entry.
         (int newest, _) = logs.ConfigurationIn(leader.Memory, logs[leader.Memory].Length - 1);
         newest = newest == 0 ? first : newest;
         return electors.Configuration == newest && ConfigurationCode.Decides(newest, electors.Replicas)
@@ -116,7 +116,7 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
                 + logs.Describe(leader.Memory);
     }
 
-    /// <summary>A leader that brings a configuration has seen the one before it committed (Raft thesis, 4.1).</summary>
+    /// <summary>A leader appends a configuration only after the previous one commits (Raft thesis, 4.1).</summary>
     private string? CheckChanges(GlobalState state, LocalState leader)
     {
         int committed = logs[state.Committed].Length;
@@ -136,7 +136,7 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
         return null;
     }
 
-    /// <summary>A certificate's voters must hold what it proves, on their media, at this very moment.</summary>
+    /// <summary>Checks that a certificate's voters have the certified entries on disk now.</summary>
     private string? CheckProof(GlobalState state, int place, LocalStep step)
     {
         Decision deciders = step.Deciders;

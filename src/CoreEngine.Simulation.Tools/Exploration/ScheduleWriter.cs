@@ -7,7 +7,7 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>Writes a path as a person reads it: what happened, and what each replica was afterwards.</summary>
+/// <summary>Formats a path for display: each step and the resulting replica state.</summary>
 internal static class ScheduleWriter
 {
     internal static IReadOnlyList<string> Write(

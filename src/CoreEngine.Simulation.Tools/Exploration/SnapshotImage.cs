@@ -8,8 +8,8 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Simulation.Exploration;
 
-/// <summary>A whole snapshot: the entries that its state stands for, the certificate and the configuration section. It
-/// travels in one piece: what is lost in the middle was never published.</summary>
+/// <summary>A complete snapshot: the entries it covers, its certificate and its configuration. It is sent as one
+/// message, because a partial transfer is never published.</summary>
 /// <param name="Certificate">Proves that the entries are committed.</param>
 /// <param name="Items">All entries up to its index.</param>
 /// <param name="Section">The configuration, as the core wrote it.</param>
@@ -21,7 +21,7 @@ internal sealed record SnapshotImage(TrimCertificate Certificate, LogItem[] Item
 
     internal ulong Index => Certificate.SnapshotIndex;
 
-    /// <summary>As recovery finds it.</summary>
+    /// <summary>The snapshot as recovery would find it.</summary>
     internal SnapshotFile ToFile()
     {
         var manifest = new SnapshotManifest
@@ -89,7 +89,7 @@ internal sealed record SnapshotImage(TrimCertificate Certificate, LogItem[] Item
         return new SnapshotImage(proof, [.. items], rest.ToArray());
     }
 
-    /// <summary>Adds what tells it from others; the voters of its proof and stamps decide nothing.</summary>
+    /// <summary>Encodes the distinguishing fields. Certificate voters and timestamps affect no decision.</summary>
     internal void Write(CanonicalWriter writer)
     {
         writer.Add(Index);

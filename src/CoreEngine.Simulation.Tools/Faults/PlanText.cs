@@ -5,9 +5,9 @@ using System.Text;
 namespace CoreEngine.Simulation.Faults;
 
 /// <summary>
-/// A plan as text, one line per fault and operation, for people and for <c>coreengine simulate --plan</c>: a word that
-/// says what the line is, then names and values. Times are virtual seconds since the start; +N behind one is the step
-/// at that time. Lines that start with # are remarks.
+/// A plan as text, one line per fault and operation, for display and for <c>coreengine simulate --plan</c>: a word that
+/// says what the line is, then names and values. Times are virtual seconds since the start; +N after one is the step at
+/// that time. Lines that start with # are comments.
 /// </summary>
 internal static class PlanText
 {
@@ -16,7 +16,7 @@ internal static class PlanText
 
     /// <summary>The plan in lines; <see cref="PlanTextReader"/> reads it back to an equal plan.</summary>
     /// <param name="plan">The plan.</param>
-    /// <param name="remarks">Lines that say what it is; may hold anything but line ends.</param>
+    /// <param name="remarks">Comment lines, which must not contain line breaks.</param>
     internal static string Write(FaultPlan plan, params ReadOnlySpan<string> remarks)
     {
         var text = new StringBuilder(Title).Append('\n');

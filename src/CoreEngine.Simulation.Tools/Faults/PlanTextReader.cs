@@ -86,7 +86,7 @@ internal sealed class PlanTextReader
             Disk = _disk,
             Core = _core,
 
-            // The sort is stable: what stands at one instant keeps its order.
+            // The sort is stable, so items at the same instant keep their order.
             Faults = [.. _faults.OrderBy(static fault => fault.At)],
             Operations = [.. _operations.OrderBy(static operation => operation.At)],
         };

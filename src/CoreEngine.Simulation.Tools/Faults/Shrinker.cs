@@ -5,16 +5,16 @@ using System.Linq;
 
 namespace CoreEngine.Simulation.Faults;
 
-/// <summary>How long a failing run may be shrunk. Ends with what was reached when either is used up.</summary>
-/// <param name="RunsMax">Runs of a candidate.</param>
+/// <summary>Limits on shrinking. When either is reached, the best result so far is returned.</summary>
+/// <param name="RunsMax">The maximum number of candidate runs.</param>
 /// <param name="WallMax">Wall time.</param>
 internal readonly record struct ShrinkBudget(int RunsMax, TimeSpan WallMax)
 {
     internal static ShrinkBudget Usual { get; } = new(2000, TimeSpan.FromSeconds(90));
 }
 
-/// <summary>A failing run made small.</summary>
-/// <param name="Result">Of the smallest run that still fails.</param>
+/// <summary>A minimized failing run.</summary>
+/// <param name="Result">The result of the smallest run that still fails.</param>
 /// <param name="Original">The plan as it was recorded.</param>
 /// <param name="Runs">Candidates tried.</param>
 /// <param name="IsExhausted">The budget ended first: a smaller one may exist.</param>
@@ -24,8 +24,8 @@ internal sealed record ShrinkResult(SeedResult Result, FaultPlan Original, int R
 }
 
 /// <summary>
-/// Makes a failing run small: shorter, fewer replicas, fewer faults and operations, quieter disks and network, as long
-/// as the same monitor fires (delta debugging, Zeller and Hildebrandt 2002).
+/// Minimizes a failing run: shorter, fewer replicas, fewer faults and operations, quieter disks and network, as long as
+/// the same monitor fires (delta debugging, Zeller and Hildebrandt 2002).
 /// </summary>
 internal sealed class Shrinker(SimulatorOptions options, SeedResult failed, ShrinkBudget budget)
 {
@@ -41,7 +41,7 @@ internal sealed class Shrinker(SimulatorOptions options, SeedResult failed, Shri
 
     private bool IsExhausted => _runs >= budget.RunsMax || Stopwatch.GetElapsedTime(_start) >= budget.WallMax;
 
-    /// <summary>Shrinks what these options run into.</summary>
+    /// <summary>Shrinks the failure that these options produce.</summary>
     /// <returns>Null when the seed does not fail.</returns>
     internal static ShrinkResult? Run(SimulatorOptions options, ShrinkBudget budget)
     {
@@ -77,8 +77,7 @@ internal sealed class Shrinker(SimulatorOptions options, SeedResult failed, Shri
 
     private int Size() => Plan.Faults.Count + Plan.Operations.Count + Plan.Replicas;
 
-    /// <summary>Nothing after the failure can have caused it; nothing has to happen between the last thing done and
-    /// the end.</summary>
+    /// <summary>Removes everything after the failure, and the idle time after the last fault or operation.</summary>
     private void CutTime()
     {
         if (_best.VirtualNs < Plan.FaultsNs)
@@ -121,7 +120,7 @@ internal sealed class Shrinker(SimulatorOptions options, SeedResult failed, Shri
         }
     }
 
-    /// <summary>Leaves pieces out, large ones first, for as long as any can go.</summary>
+    /// <summary>Removes chunks, largest first, until none can be removed.</summary>
     private void Reduce<T>(
         Func<FaultPlan, IReadOnlyList<T>> of, Func<FaultPlan, IReadOnlyList<T>, FaultPlan> with)
     {
@@ -141,7 +140,7 @@ internal sealed class Shrinker(SimulatorOptions options, SeedResult failed, Shri
         }
     }
 
-    /// <summary>Whole milliseconds read better, where they do as well.</summary>
+    /// <summary>Rounds times to milliseconds for readability, if the run still fails.</summary>
     private void RoundTimes()
     {
         List<Fault> faults =
@@ -176,8 +175,8 @@ internal sealed class Shrinker(SimulatorOptions options, SeedResult failed, Shri
             return false;
         }
 
-        // What was recorded is what happened: a fault that found nothing to hurt is left out. Parts that are not
-        // reached in a shorter run stay away for good.
+        // Keep the recorded plan, which omits faults that had no effect and anything that the shorter run did not
+        // reach.
         _best = result;
         return true;
     }

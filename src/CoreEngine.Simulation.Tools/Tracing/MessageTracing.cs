@@ -6,9 +6,9 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Simulation.Tracing;
 
-/// <summary>Says a message of ours in the words of the trace.</summary>
+/// <summary>Converts an engine message to the trace format.</summary>
 /// <remarks>Pre-votes and read requests are left out, as in etcd's trace: they change nothing that the specification
-/// speaks of.</remarks>
+/// models.</remarks>
 internal static class MessageTracing
 {
     /// <summary>False when the message is not traced, or does not parse.</summary>

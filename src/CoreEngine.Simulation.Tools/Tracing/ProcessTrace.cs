@@ -7,15 +7,14 @@ using CoreEngine.Diagnostics;
 namespace CoreEngine.Simulation.Tracing;
 
 /// <summary>
-/// The protocol trace of one replica in a process of its own, a life after the other in one file; each event with the
-/// machine's monotonic clock, by which the traces of the replicas of one machine are merged.
+/// The protocol trace of one replica process, appended to one file across restarts. Events carry the system's monotonic
+/// clock, so that traces from one machine can be merged.
 /// </summary>
-/// <remarks>An event is with the operating system before what it tells of goes on: SIGKILL cuts off no whole
+/// <remarks>An event reaches the operating system before its effects proceed, so SIGKILL loses no complete
 /// line.</remarks>
 internal sealed class ProcessTrace : IDisposable
 {
-    /// <summary>The group whose steps are told: the first one of a host. The others, documents' among them, are not.
-    /// </summary>
+    /// <summary>The traced group: the application's first. Other groups and documents are not traced.</summary>
     private const uint Group = 1;
 
     private readonly Lock _lock = new();
@@ -34,11 +33,11 @@ internal sealed class ProcessTrace : IDisposable
     /// <summary>For the engine's options.</summary>
     internal EngineTaps Taps { get; }
 
-    /// <summary>Goes on behind what earlier lives wrote. A line that a kill cut off goes: nothing that it tells of had
-    /// gone on.</summary>
+    /// <summary>Appends to the trace of earlier runs. A partial last line is removed, because its event never took
+    /// effect.</summary>
     /// <exception cref="IOException">The file cannot be written, or ends with something else than a trace: then it
     /// stays as it is.</exception>
-    /// <exception cref="UnauthorizedAccessException">It must not be written.</exception>
+    /// <exception cref="UnauthorizedAccessException">Write access is denied.</exception>
     internal static ProcessTrace Append(string path)
     {
         var file = new FileStream(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.Read);
@@ -55,7 +54,7 @@ internal sealed class ProcessTrace : IDisposable
         }
     }
 
-    /// <summary>Behind the last whole line.</summary>
+    /// <summary>The offset after the last complete line.</summary>
     private static long EndOfLines(FileStream file)
     {
         long end = file.Length;

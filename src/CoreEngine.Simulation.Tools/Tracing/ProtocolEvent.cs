@@ -29,12 +29,12 @@ internal sealed record TracedMessage(
     ulong RejectHint,
     ulong Durable);
 
-/// <summary>One line of a protocol trace: what happened at a replica, and what it was afterwards.</summary>
+/// <summary>One line of a protocol trace: what happened at a replica, and its resulting state.</summary>
 internal sealed record ProtocolEvent
 {
     internal required string Name { get; init; }
 
-    /// <summary>The machine's monotonic clock; null in a simulated world, whose order is one already.</summary>
+    /// <summary>The system's monotonic clock; null in a simulation, whose events are totally ordered.</summary>
     internal long? TimeNs { get; init; }
 
     internal required uint Replica { get; init; }
@@ -54,7 +54,7 @@ internal sealed record ProtocolEvent
     /// <summary>The voters.</summary>
     internal required IReadOnlyList<uint> Conf { get; init; }
 
-    /// <summary>What the medium is known to hold.</summary>
+    /// <summary>The state known to be durable.</summary>
     internal required ulong DurableTerm { get; init; }
 
     internal required uint DurableVote { get; init; }

@@ -8,12 +8,11 @@ using System.Text.Json;
 namespace CoreEngine.Simulation.Tracing;
 
 /// <summary>Writes events as NDJSON, with the field names of etcd-io/raft's trace validation.</summary>
-/// <remarks>Ours on top: <c>time</c>,
-/// <c>persisted</c>, <c>durable</c> in a message, and in <c>prop</c> the terms of entries and the
-/// incarnation. Numbers of replicas are strings, as there.</remarks>
+/// <remarks>Additional fields: <c>time</c>, <c>persisted</c>, <c>durable</c> in a message, and in <c>prop</c> the terms
+/// of entries and the incarnation. Replica IDs are strings, as in etcd.</remarks>
 internal static class ProtocolTraceWriter
 {
-    /// <summary>What every event begins with.</summary>
+    /// <summary>The prefix of every event.</summary>
     internal static ReadOnlySpan<byte> Start => "{\"name\":\""u8;
 
     internal static string Write(ProtocolEvent traced)

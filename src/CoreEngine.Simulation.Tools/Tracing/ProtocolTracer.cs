@@ -6,8 +6,8 @@ using CoreEngine.Protocol.Raft;
 
 namespace CoreEngine.Simulation.Tracing;
 
-/// <summary>Gathers the events of a world's replicas into one trace, in the order in which they happen.</summary>
-/// <param name="emit">Is given every event.</param>
+/// <summary>Collects the events of a world's replicas into one trace, in the order in which they happen.</summary>
+/// <param name="emit">Receives every event.</param>
 internal sealed class ProtocolTracer(Action<ProtocolEvent> emit) : IProtocolTracer
 {
     private readonly Dictionary<uint, TracedCore> _cores = [];

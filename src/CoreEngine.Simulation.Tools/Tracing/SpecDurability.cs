@@ -3,10 +3,10 @@ using System.Globalization;
 
 namespace CoreEngine.Simulation.Tracing;
 
-/// <summary>What must be on the medium before what is said, and what comes back (Raft paper, figure 2).</summary>
+/// <summary>Checks what must be durable before a send, and what a restart recovers (Raft paper, figure 2).</summary>
 internal static class SpecDurability
 {
-    /// <summary>What an event says of the medium.</summary>
+    /// <summary>Checks the durable state that an event reports.</summary>
     internal static (string, string)? Judge(SpecReplica replica, ProtocolEvent e)
     {
         if (e.Name == EventNames.Persisted)
@@ -19,7 +19,7 @@ internal static class SpecDurability
             return ("persisted", "term or vote became durable without a write");
         }
 
-        // A leader's message may take back the end of the log, on the medium too.
+        // A leader's message may truncate the end of the log, on disk too.
         bool isTakenBack = e.DurableIndex < replica.DurableIndex
             && replica.Receiving?.Name == EventNames.ReceiveAppend;
         return isTakenBack || e.DurableIndex == replica.DurableIndex
@@ -27,13 +27,13 @@ internal static class SpecDurability
             : ("persisted", Text($"durable to {e.DurableIndex} after {replica.DurableIndex} without a write"));
     }
 
-    /// <summary>Nothing is said in a term that a crash could take back.</summary>
+    /// <summary>Checks that no message is sent in a term that is not yet durable.</summary>
     internal static (string, string)? Send(SpecReplica replica, TracedMessage message) =>
         message.Term > replica.DurableTerm
             ? ("persisted-first", Text($"{message.Type} in term {message.Term}, durable is {replica.DurableTerm}"))
             : null;
 
-    /// <summary>A restart brings back what was durable.</summary>
+    /// <summary>Checks that a restart recovers the durable state.</summary>
     internal static (string, string)? Recover(SpecReplica replica, ProtocolEvent e)
     {
         if (e.Term < replica.DurableTerm)

@@ -63,7 +63,7 @@ internal static class SpecElection
         return null;
     }
 
-    /// <summary>In one term the vote goes from nobody to somebody, once.</summary>
+    /// <summary>Checks that a replica votes at most once per term.</summary>
     internal static (string, string)? Vote(SpecReplica replica, ProtocolEvent e)
     {
         if (e.Vote == replica.Vote)

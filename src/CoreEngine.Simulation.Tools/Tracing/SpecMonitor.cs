@@ -6,12 +6,12 @@ using System.Linq;
 namespace CoreEngine.Simulation.Tracing;
 
 /// <summary>
-/// Raft's allowed steps, told again from the paper and the thesis, over traces alone: reads a protocol trace and
-/// refuses the first step that is not allowed. Uses nothing of the core.
+/// A specification of Raft, written from the paper and thesis independently of the core. It reads a protocol trace and
+/// rejects the first illegal step.
 /// </summary>
 /// <remarks>
-/// Not judged, because the trace does not hold it: timeouts, pre-votes, reads, the bytes of commands. A term that is
-/// adopted needs no message as its cause, for an answer to a pre-vote may bring it.
+/// Timeouts, pre-votes, reads and command bytes are not traced, and so not checked. A term may rise without a traced
+/// message, because a pre-vote reply can raise it.
 /// </remarks>
 internal sealed class SpecMonitor
 {
@@ -30,7 +30,7 @@ internal sealed class SpecMonitor
     internal int Committed => _group.Committed.Count;
 
     /// <summary>Reads a line.</summary>
-    /// <returns>False once something was not allowed.</returns>
+    /// <returns>False once a violation was found.</returns>
     internal bool Read(string line)
     {
         if (Violation is not null)
@@ -48,8 +48,8 @@ internal sealed class SpecMonitor
         return Read(traced);
     }
 
-    /// <summary>Takes an event.</summary>
-    /// <returns>False once something was not allowed.</returns>
+    /// <summary>Checks an event.</summary>
+    /// <returns>False once a violation was found.</returns>
     internal bool Read(ProtocolEvent traced)
     {
         if (Violation is null)
@@ -88,7 +88,7 @@ internal sealed class SpecMonitor
             ?? Settle(replica, e);
     }
 
-    /// <summary>What an event may not have changed is as it was.</summary>
+    /// <summary>Checks that an event changed only the fields that it may change.</summary>
     private static (string, string)? JudgeShape(SpecReplica replica, ProtocolEvent e)
     {
         if (e.Term < replica.Term)
@@ -192,7 +192,7 @@ internal sealed class SpecMonitor
         return null;
     }
 
-    /// <summary>A replica starts: with what its medium holds, or for the first time.</summary>
+    /// <summary>Checks a replica's first start or its recovery from disk.</summary>
     private (string, string)? Start(ProtocolEvent e)
     {
         bool isKnown = _replicas.TryGetValue(e.Replica, out SpecReplica? replica);
@@ -216,7 +216,7 @@ internal sealed class SpecMonitor
             : Settle(replica, e);
     }
 
-    /// <summary>The event is allowed: what it says holds now.</summary>
+    /// <summary>Applies a valid event to the model.</summary>
     private static (string, string)? Settle(SpecReplica replica, ProtocolEvent e)
     {
         replica.EnterTerm(e.Term, e.Vote);

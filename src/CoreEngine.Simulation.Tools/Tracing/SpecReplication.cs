@@ -22,8 +22,8 @@ internal static class SpecReplication
         return null;
     }
 
-    /// <summary>A follower's log after a leader's message: the first entries of the message, the conflict
-    /// gone.</summary>
+    /// <summary>Updates a follower's log from a leader's message: truncates any conflict and appends a prefix of the
+    /// entries.</summary>
     internal static (string, string)? Take(SpecReplica replica, ProtocolEvent e)
     {
         ulong before = (ulong)replica.Log.Count;
@@ -49,7 +49,7 @@ internal static class SpecReplication
             replica.Log.RemoveRange((int)kept, (int)(before - kept));
         }
 
-        // Memory may be full: then the rest is left, never the middle.
+        // If memory is full, a suffix of the entries may be dropped, but never ones in the middle.
         while ((ulong)replica.Log.Count < e.Log
             && (ulong)replica.Log.Count < message.Index + (ulong)cause.Terms.Count)
         {
@@ -106,7 +106,7 @@ internal static class SpecReplication
 
     internal static (string, string)? SendReply(SpecGroup group, SpecReplica replica, TracedMessage message)
     {
-        // An answer that waited for the disk may leave in a later term: then nobody counts it.
+        // A reply that waited for the disk may be sent in a later term, and is then ignored.
         if (message.Durable == 0 || message.Term != replica.Term)
         {
             return null;
@@ -140,7 +140,7 @@ internal static class SpecReplication
 
     private static (string, string)? JudgeQuorum(SpecReplica replica, ProtocolEvent e)
     {
-        // Figure 8: an entry of an older term is committed by one of the own term, never by being counted.
+        // Figure 8: an older term's entry commits only through one of the current term, never by counting.
         if (replica.Log[(int)e.Commit - 1] != e.Term)
         {
             return ("commit-own-term", Text($"entry {e.Commit} is of term {replica.Log[(int)e.Commit - 1]}"));

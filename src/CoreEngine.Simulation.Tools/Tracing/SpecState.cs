@@ -15,7 +15,7 @@ internal sealed class SpecReplica
     internal uint DurableVote;
     internal ulong DurableIndex;
 
-    /// <summary>The event of the call in hand, when a message caused it.</summary>
+    /// <summary>The event of the current call, when a message caused it.</summary>
     internal ProtocolEvent? Receiving;
 
     /// <summary>The highest commit index that the newest leader has sent to it.</summary>
@@ -29,13 +29,13 @@ internal sealed class SpecReplica
 
     internal HashSet<(ulong Term, uint Vote)> Durable { get; } = [];
 
-    /// <summary>To whom it said yes, by term.</summary>
+    /// <summary>The candidate that it voted for, by term.</summary>
     internal Dictionary<ulong, uint> Granted { get; } = [];
 
     /// <summary>End of its log when it became candidate, by term.</summary>
     internal Dictionary<ulong, (ulong Index, ulong Term)> Candidacies { get; } = [];
 
-    /// <summary>Who said yes to it in this term.</summary>
+    /// <summary>The replicas that voted for it in this term.</summary>
     internal HashSet<uint> Grants { get; } = [];
 
     /// <summary>What followers have acknowledged to it in this term.</summary>
@@ -43,7 +43,7 @@ internal sealed class SpecReplica
 
     internal ulong LastTerm => Log.Count == 0 ? 0 : Log[^1];
 
-    /// <summary>0 before the log; false behind it.</summary>
+    /// <summary>Gets the term at an index, 0 before the first entry. False after the log's end.</summary>
     internal bool TryTermAt(ulong index, out ulong term)
     {
         term = index == 0 || index > (ulong)Log.Count ? 0 : Log[(int)index - 1];
@@ -67,7 +67,7 @@ internal sealed class SpecReplica
 /// <summary>What the specification knows of the group.</summary>
 internal sealed class SpecGroup
 {
-    /// <summary>Who led each term.</summary>
+    /// <summary>The leader of each term.</summary>
     internal Dictionary<ulong, uint> Leaders { get; } = [];
 
     /// <summary>The log of each term's leader: it only grows.</summary>
@@ -81,8 +81,8 @@ internal sealed class SpecGroup
 }
 
 /// <summary>A step that the specification does not allow.</summary>
-/// <param name="Line">From 1.</param>
-/// <param name="Rule">Its name.</param>
+/// <param name="Line">The 1-based line number.</param>
+/// <param name="Rule">The name of the violated rule.</param>
 /// <param name="Text">What was found.</param>
 internal sealed record SpecViolation(long Line, string Rule, string Text)
 {

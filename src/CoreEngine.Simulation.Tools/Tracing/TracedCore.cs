@@ -9,8 +9,7 @@ using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Simulation.Tracing;
 
-/// <summary>A core that tells what happens in it: stands between the loop and the real core, and changes
-/// nothing.</summary>
+/// <summary>Wraps the real core and emits trace events without changing its behavior.</summary>
 internal sealed class TracedCore : IRaftCore
 {
     private readonly RaftCore _core;
@@ -46,12 +45,12 @@ internal sealed class TracedCore : IRaftCore
 
     public bool IsQuiescent => _core.IsQuiescent;
 
-    /// <summary>Of the core.</summary>
+    /// <summary>The core's group ID.</summary>
     internal uint Group => State.Options.Group;
 
     private RaftState State => _core.State;
 
-    /// <summary>Who votes; while a group is being founded, who will.</summary>
+    /// <summary>The voters, or the initial members during bootstrap.</summary>
     private static uint[] VotersOf(RaftState state) =>
         state.Quorum.Count > 0 || state.Options.InitialMembers is null
             ? [.. Enumerable.Range(0, state.Quorum.Count).Select(state.Quorum.ReplicaAt)]
@@ -86,7 +85,7 @@ internal sealed class TracedCore : IRaftCore
         Before();
         Note(outputs);
 
-        // Each by itself: a reply may have waited for a write that another one follows.
+        // Trace each write separately, because a reply may have waited for an earlier one only.
         while (_writes.TryPeek(out (ulong Ticket, ulong Term, uint Vote) write) && write.Ticket <= ticket)
         {
             (_, _durableTerm, _durableVote) = _writes.Dequeue();
@@ -250,7 +249,7 @@ internal sealed class TracedCore : IRaftCore
 
     private void Before() => _before = new Snapshot(State);
 
-    /// <summary>Tells the differences, each event with what was true after it and before the next one.</summary>
+    /// <summary>Emits an event for each state change, with the state just after that change.</summary>
     private void After(Outputs outputs)
     {
         Note(outputs);
@@ -297,7 +296,7 @@ internal sealed class TracedCore : IRaftCore
         }
     }
 
-    /// <summary>Remembers the hard states that were asked for, until they are durable.</summary>
+    /// <summary>Tracks requested hard-state writes until they are durable.</summary>
     private void Note(Outputs outputs)
     {
         foreach (ref readonly PersistItem item in outputs.Persist)

@@ -4,7 +4,7 @@ using CoreEngine.IO.Transport;
 
 namespace CoreEngine.Simulation.Tracing;
 
-/// <summary>A transport that tells of every frame before it leaves, and changes nothing.</summary>
+/// <summary>Wraps a transport and traces every frame before it is sent.</summary>
 /// <remarks>A frame that the transport then refuses counts as sent and lost.</remarks>
 internal sealed class TracedTransport(ITransport transport, ProtocolTracer tracer) : ITransport
 {

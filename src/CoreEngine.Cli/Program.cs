@@ -11,7 +11,7 @@ using CoreEngine.Cli.Locking;
 
 namespace CoreEngine.Cli;
 
-/// <summary>The command-line tool: each command stands in its own file.</summary>
+/// <summary>The command-line tool: each command is in its own file.</summary>
 internal static class Program
 {
     internal static async Task<int> Main(string[] arguments)
@@ -60,8 +60,8 @@ internal static class Program
 
         try
         {
-            // Commands stop on signals in their own way, each to its end: no default handler that kills them after a
-            // while.
+            // Commands handle signals and shut down by themselves, so disable the default handler that would kill them
+            // after a timeout.
             var invocation =
                 new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null };
             return await parsed.InvokeAsync(invocation);

@@ -4,15 +4,15 @@ using System.Threading;
 
 namespace CoreEngine.Cli.Bench;
 
-/// <summary>What a process has used up: two of them give the cost of what lies between.</summary>
-/// <param name="At">Stamp of <see cref="Stopwatch"/>.</param>
+/// <summary>A sample of a process's resource counters. Two samples give the cost of an interval.</summary>
+/// <param name="At">Timestamp of <see cref="Stopwatch"/>.</param>
 /// <param name="AllocatedBytes">Managed bytes, all threads, exact.</param>
 /// <param name="Collections">Collections of generation 0 and above.</param>
 /// <param name="CpuUs">User and system time of all threads, in microseconds.</param>
 /// <param name="Writes">Durable writes so far: as the process's logs count them, else write calls to files.</param>
 internal readonly record struct Counters(long At, long AllocatedBytes, int Collections, double CpuUs, long Writes)
 {
-    /// <summary>What was used since.</summary>
+    /// <summary>The usage since an earlier sample.</summary>
     internal Usage Since(in Counters earlier) => new(
         Stopwatch.GetElapsedTime(earlier.At, At).TotalSeconds,
         AllocatedBytes - earlier.AllocatedBytes,
@@ -21,10 +21,10 @@ internal readonly record struct Counters(long At, long AllocatedBytes, int Colle
         Writes - earlier.Writes);
 }
 
-/// <summary>The cost of a stretch of time in one process.</summary>
+/// <summary>One process's resource usage during an interval.</summary>
 internal readonly record struct Usage(double Seconds, long AllocatedBytes, int Collections, double CpuUs, long Writes);
 
-/// <summary>Lets a measured stretch of time pass; a cancelled run ends it early.</summary>
+/// <summary>Waits for a measurement interval, or until cancellation.</summary>
 internal static class Stretch
 {
     /// <exception cref="OperationCanceledException">The run was cancelled.</exception>

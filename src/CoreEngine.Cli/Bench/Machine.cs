@@ -5,7 +5,7 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.Cli.Bench;
 
-/// <summary>What the numbers were measured on.</summary>
+/// <summary>Describes the benchmark machine.</summary>
 internal static class Machine
 {
     /// <summary>Cores, memory, processor, kernel, runtime: one line.</summary>

@@ -6,7 +6,7 @@ namespace CoreEngine.Cli.Bench;
 /// <param name="Layer">disk, tcp, tcp-ring, tcp-pipes, log, engine, cluster, cluster-inline,
 /// cluster-ticket or cluster-resp.</param>
 /// <param name="Payload">Bytes of one operation's payload.</param>
-/// <param name="Outstanding">Operations under way at a time.</param>
+/// <param name="Outstanding">Operations in flight at a time.</param>
 internal readonly record struct RowKey(string Layer, int Payload, int Outstanding)
 {
     /// <summary>As <c>--only</c> takes it.</summary>
@@ -16,7 +16,7 @@ internal readonly record struct RowKey(string Layer, int Payload, int Outstandin
 /// <summary>One repetition of one row.</summary>
 internal sealed record Measurement
 {
-    /// <summary>A hundredth of the operations met a pause: the 99th percentile is the pause's.</summary>
+    /// <summary>If pauses affect 1% of operations, they determine the 99th percentile.</summary>
     private const double StoppedShareMax = 0.01;
 
     internal required RowKey Key { get; init; }
@@ -38,13 +38,13 @@ internal sealed record Measurement
     /// </summary>
     internal required double BytesPerOp { get; init; }
 
-    /// <summary>The same in the follower that allocates most; negative where there is none.</summary>
+    /// <summary>Bytes per operation in the follower that allocates most; negative where there is none.</summary>
     internal double FollowerBytesPerOp { get; init; } = -1;
 
-    /// <summary>The same in the process that allocates most.</summary>
+    /// <summary>Bytes per operation in the process that allocates most.</summary>
     internal double WorstBytesPerOp => double.Max(BytesPerOp, FollowerBytesPerOp);
 
-    /// <summary>Collections during the measured time, in all processes that can be asked.</summary>
+    /// <summary>Garbage collections during the measurement, in all processes that report them.</summary>
     internal int Collections { get; init; }
 
     /// <summary>CPU microseconds per operation, summed over all processes that do the work.</summary>
@@ -53,14 +53,13 @@ internal sealed record Measurement
     /// <summary>Durable writes per second, summed over all replicas.</summary>
     internal required double WritesPerSecond { get; init; }
 
-    /// <summary>What the whole machine used meanwhile, the kernel's own threads included.</summary>
+    /// <summary>Machine-wide usage during the measurement, including kernel threads.</summary>
     internal MachineRates Machine { get; init; } = MachineRates.Unknown;
 
-    /// <summary>The log has added segments to itself meanwhile, full of zeroes: every byte was written twice.</summary>
+    /// <summary>Whether the log added zero-filled segments, so that every byte was written twice.</summary>
     internal bool HasLogGrown { get; init; }
 
-    /// <summary>What else was going on, for people: the machine was stopped by its host, the log grew. Empty when
-    /// neither was.</summary>
+    /// <summary>Describes disturbances: hypervisor pauses or log growth. Empty if there were none.</summary>
     internal string Circumstances
     {
         get
@@ -83,15 +82,14 @@ internal sealed record Measurement
 
     internal long Unknown { get; init; }
 
-    /// <summary>What must be known to read the row, such as the number of connections.</summary>
+    /// <summary>Context needed to interpret the row, such as the number of connections.</summary>
     internal string Remark { get; init; } = "";
 
-    /// <summary>A broken promise that the load has noticed; null when all held.</summary>
+    /// <summary>A violated guarantee that the load detected, or null.</summary>
     internal string? Violation { get; init; }
 
-    /// <summary>
-    /// Operations under way by Little's law: rate times mean latency. Far from the stated number, the row lies.
-    /// </summary>
+    /// <summary>Operations in flight by Little's law: rate times mean latency. A large deviation from the stated number
+    /// invalidates the row.</summary>
     internal double ConcurrencySeen => Rate * MeanUs / 1e6;
 
     /// <summary>True when the measured numbers contradict each other by more than 5 %.</summary>

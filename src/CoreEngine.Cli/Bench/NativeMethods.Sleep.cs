@@ -7,7 +7,7 @@ internal static partial class NativeMethods
 {
     private const int SetTimerSlack = 29;
 
-    /// <summary>For the calling thread: the kernel may wake it so many nanoseconds late, instead of 50 us.</summary>
+    /// <summary>Sets the calling thread's timer slack in nanoseconds. The default is 50 us.</summary>
     internal static void Sharpen(nuint nanoseconds) => _ = Control(SetTimerSlack, nanoseconds, 0, 0, 0);
 
     /// <summary>Sleeps; a signal may end it early, and the caller looks at the clock anyway.</summary>

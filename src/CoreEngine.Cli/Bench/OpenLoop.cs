@@ -5,7 +5,7 @@ using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Bench;
 
-/// <summary>What an open loop sends its operations to. It reports each end to <see cref="OpenLoop.Account"/>.</summary>
+/// <summary>The target of an open loop. It reports each completion to <see cref="OpenLoop.Account"/>.</summary>
 internal interface IOpenTarget
 {
     /// <summary>Starts or queues an operation, given the timestamp at which it was due.</summary>

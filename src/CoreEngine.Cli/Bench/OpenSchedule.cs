@@ -12,7 +12,7 @@ internal sealed class OpenSchedule
 
     /// <param name="rate">Arrivals per second.</param>
     /// <param name="seed">The same seed gives the same schedule.</param>
-    /// <param name="start">Stamp of <see cref="Stopwatch"/> from which it counts.</param>
+    /// <param name="start">Timestamp of <see cref="Stopwatch"/> from which it counts.</param>
     internal OpenSchedule(double rate, uint seed, long start)
     {
         _chance = new Random(unchecked((int)seed));
@@ -21,7 +21,7 @@ internal sealed class OpenSchedule
         Advance();
     }
 
-    /// <summary>When the next one begins, a stamp of <see cref="Stopwatch"/>.</summary>
+    /// <summary>When the next one begins, a timestamp of <see cref="Stopwatch"/>.</summary>
     internal long Next => (long)_next;
 
     internal void Advance() => _next -= Math.Log(1 - _chance.NextDouble()) * _meanTicks;

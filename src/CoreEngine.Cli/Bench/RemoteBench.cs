@@ -11,7 +11,7 @@ namespace CoreEngine.Cli.Bench;
 /// <summary>
 /// Measures replicas that run elsewhere, as a client: a round trip, closed loops of SETs at the leader, open loops.
 /// </summary>
-/// <remarks>What the replicas use up themselves cannot be seen from here: their costs are not in the rows.</remarks>
+/// <remarks>The replicas' resource usage is not visible to a client, so the rows omit it.</remarks>
 internal sealed class RemoteBench(RemoteBenchSettings settings, Action<string> progress)
 {
     internal const string ClosedLayer = "remote-resp";
@@ -20,7 +20,7 @@ internal sealed class RemoteBench(RemoteBenchSettings settings, Action<string> p
     private const int ConnectionsMax = 16;
     private const int PerConnection = 16;
 
-    /// <summary>Shares of the best closed loop at which open loops are run.</summary>
+    /// <summary>Open-loop rates, as fractions of the best closed-loop rate.</summary>
     private static readonly double[] Shares = [0.05, 0.1, 0.2, 0.35, 0.5, 0.65, 0.8, 0.9, 1.0];
 
     private readonly RemoteCluster _cluster = new(settings.Peers, settings.Local);
@@ -71,7 +71,7 @@ internal sealed class RemoteBench(RemoteBenchSettings settings, Action<string> p
         Difference = _cluster.Compare(cancellationToken);
     }
 
-    /// <summary>The network and the server's front, without the engine.</summary>
+    /// <summary>Measures the network and the server's front end, without the engine.</summary>
     private Measurement Ping(IPEndPoint leader, CancellationToken cancellationToken)
     {
         using var link = RespConnection.Connect(leader, settings.Local);

@@ -6,7 +6,7 @@ using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Cli.Bench;
 
-/// <summary>What a measurement of running replicas is to do.</summary>
+/// <summary>The settings of a benchmark against running replicas.</summary>
 internal sealed record RemoteBenchSettings
 {
     /// <summary>Where replicas serve clients.</summary>
@@ -19,19 +19,19 @@ internal sealed record RemoteBenchSettings
     /// <summary>Bytes of a value.</summary>
     internal required IReadOnlyList<int> Payloads { get; init; }
 
-    /// <summary>SETs under way at a time.</summary>
+    /// <summary>SETs in flight at a time.</summary>
     internal required IReadOnlyList<int> Outstanding { get; init; }
 
-    /// <summary>Where connections come from; null: the system chooses.</summary>
+    /// <summary>The local address to bind to; null lets the system choose.</summary>
     internal IPAddress? Local { get; init; }
 
-    /// <summary>Cores of the load's threads, dealt out in turn; empty: the system chooses.</summary>
+    /// <summary>Cores of the load's threads, assigned round-robin; empty: the system chooses.</summary>
     internal IReadOnlyList<int> Cores { get; init; } = [];
 
-    /// <summary>Open loops as well.</summary>
+    /// <summary>Whether to run open loops too.</summary>
     internal bool WithOpenLoops { get; init; }
 
-    /// <summary>Before a row's measured time.</summary>
+    /// <summary>The warm-up time before each row.</summary>
     internal double WarmSeconds => double.Min(1, Seconds / 2);
 
     /// <summary>The calling thread runs on these cores only.</summary>

@@ -10,9 +10,9 @@ using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Bench;
 
-/// <summary>What a replica says of itself.</summary>
+/// <summary>A replica's self-reported status.</summary>
 /// <param name="Address">Where it serves clients.</param>
-/// <param name="Lines">Of INFO, by name.</param>
+/// <param name="Lines">The INFO fields, by name.</param>
 internal sealed record RemoteReplica(IPEndPoint Address, IReadOnlyDictionary<string, string> Lines)
 {
     internal bool IsLeader => this["role"] == "leader";
@@ -20,7 +20,7 @@ internal sealed record RemoteReplica(IPEndPoint Address, IReadOnlyDictionary<str
     /// <summary>A line of INFO; empty when it is not there.</summary>
     internal string this[string name] => Lines.GetValueOrDefault(name, "");
 
-    /// <exception cref="IOException">It cannot be reached, or is no CoreEngine.</exception>
+    /// <exception cref="IOException">The server is unreachable or is not CoreEngine.</exception>
     internal static RemoteReplica Ask(IPEndPoint address, IPAddress? local)
     {
         try
@@ -40,18 +40,18 @@ internal sealed record RemoteReplica(IPEndPoint Address, IReadOnlyDictionary<str
     }
 }
 
-/// <summary>Replicas that run somewhere.</summary>
+/// <summary>A cluster of remote replicas.</summary>
 internal sealed class RemoteCluster(IReadOnlyList<IPEndPoint> peers, IPAddress? local)
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan Pace = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Asks all; every one must answer.</summary>
-    /// <exception cref="IOException">One does not.</exception>
+    /// <summary>Queries every replica.</summary>
+    /// <exception cref="IOException">A replica does not reply.</exception>
     internal IReadOnlyList<RemoteReplica> AskAll() => [.. peers.Select(peer => RemoteReplica.Ask(peer, local))];
 
     /// <summary>Waits until one of the named replicas leads.</summary>
-    /// <exception cref="IOException">None does.</exception>
+    /// <exception cref="IOException">No leader was found.</exception>
     internal RemoteReplica Leader(CancellationToken cancellationToken)
     {
         IReadOnlyList<RemoteReplica> all = AskUntil(static all => all.Any(static it => it.IsLeader), cancellationToken);

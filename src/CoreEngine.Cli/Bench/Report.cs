@@ -4,10 +4,10 @@ using Spectre.Console;
 
 namespace CoreEngine.Cli.Bench;
 
-/// <summary>Shows the rows to people.</summary>
+/// <summary>Formats the rows for display.</summary>
 internal static class Report
 {
-    /// <summary>Width where nobody's terminal decides: the table must not wrap in a file.</summary>
+    /// <summary>The width when there is no terminal, large enough that the table does not wrap.</summary>
     private const int PlainWidth = 240;
 
     /// <summary>A console that writes plain text when the output is no terminal.</summary>

@@ -9,7 +9,7 @@ using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Bench;
 
-/// <summary>One connection with a fixed number of SETs under way, on a thread of its own.</summary>
+/// <summary>One connection with a fixed number of SETs in flight, on a thread of its own.</summary>
 internal sealed class RespCaller : IDisposable
 {
     private readonly RespConnection _link;
@@ -22,10 +22,10 @@ internal sealed class RespCaller : IDisposable
     private bool _stopping;
     private long _sent;
 
-    /// <param name="address">Of the server.</param>
+    /// <param name="address">The server's address.</param>
     /// <param name="payload">Bytes of a value.</param>
-    /// <param name="pipeline">SETs under way.</param>
-    /// <param name="local">Where the connection comes from; null: the system chooses.</param>
+    /// <param name="pipeline">SETs in flight.</param>
+    /// <param name="local">The local address to bind to; null lets the system choose.</param>
     /// <param name="atStart">Called first by the caller's thread; may be null.</param>
     internal RespCaller(
         IPEndPoint address, int payload, int pipeline, IPAddress? local = null, Action? atStart = null)
@@ -39,13 +39,13 @@ internal sealed class RespCaller : IDisposable
 
     internal long Done => _load.Done;
 
-    /// <summary>The last error of the server; for people.</summary>
+    /// <summary>The last error of the server; for display.</summary>
     internal string LastError => _load.LastError;
 
     /// <summary>Runs a closed loop on several connections, and disposes of them. Only commits count.</summary>
     /// <param name="key">The row; it gets the number that the connections really have in flight.</param>
     /// <param name="callers">Not started yet.</param>
-    /// <param name="warmSeconds">Before the measured time.</param>
+    /// <param name="warmSeconds">The warm-up time.</param>
     /// <param name="seconds">The measured time.</param>
     /// <param name="serverCosts">Reads the servers' counters; null if they are on other machines.</param>
     /// <param name="cancellationToken">Ends the run.</param>
@@ -93,7 +93,7 @@ internal sealed class RespCaller : IDisposable
 
     internal void Start() => _thread.Start();
 
-    /// <summary>Starts nothing anew; returns when all replies have come.</summary>
+    /// <summary>Stops sending and waits for all outstanding replies.</summary>
     internal void Stop()
     {
         Volatile.Write(ref _stopping, true);
@@ -130,7 +130,7 @@ internal sealed class RespCaller : IDisposable
         }
     }
 
-    /// <summary>Takes one reply, and the others that have come with it.</summary>
+    /// <summary>Reads one reply, and any others that are already buffered.</summary>
     private int TakeReplies()
     {
         int count = 0;

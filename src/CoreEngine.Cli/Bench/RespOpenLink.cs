@@ -7,7 +7,7 @@ using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Bench;
 
-/// <summary>One connection of an open loop: the schedule's thread sends, one of its own takes the replies.</summary>
+/// <summary>One connection of an open loop. The scheduler thread sends; a dedicated thread reads replies.</summary>
 internal sealed class RespOpenLink : IDisposable
 {
     private const int PlacesMax = 4096;
@@ -21,15 +21,15 @@ internal sealed class RespOpenLink : IDisposable
     private ExceptionDispatchInfo? _failure;
     private long _sent;
 
-    /// <summary>The sender sleeps until there is room.</summary>
+    /// <summary>Whether the sender is waiting for a free slot.</summary>
     private bool _isWaiting;
     private bool _isOver;
 
-    /// <param name="address">Of the server.</param>
+    /// <param name="address">The server's address.</param>
     /// <param name="payload">Bytes of a value.</param>
-    /// <param name="local">Where the connection comes from; null: the system chooses.</param>
+    /// <param name="local">The local address to bind to; null lets the system choose.</param>
     /// <param name="atStart">Called first by the receiving thread; may be null.</param>
-    /// <param name="ended">Told of each reply: the intended start, and whether it was committed.</param>
+    /// <param name="ended">Called for each reply: the intended start, and whether it was committed.</param>
     internal RespOpenLink(
         IPEndPoint address, int payload, IPAddress? local, Action? atStart, Action<long, bool> ended)
     {
@@ -44,7 +44,7 @@ internal sealed class RespOpenLink : IDisposable
 
     internal long Unknown => _load.Unknown;
 
-    /// <summary>Queues a SET; waits where too many are under way.</summary>
+    /// <summary>Queues a SET; waits if too many are in flight.</summary>
     /// <exception cref="IOException">The connection broke.</exception>
     internal void Add(long intended)
     {
@@ -76,7 +76,7 @@ internal sealed class RespOpenLink : IDisposable
     {
         lock (_gate)
         {
-            // The flag is seen by whoever makes room after this look, or this look sees the room.
+            // Either the receiver sees the flag after freeing a slot, or this check sees the free slot.
             Volatile.Write(ref _isWaiting, true);
             Interlocked.MemoryBarrier();
             while (_sent - _load.Done >= PlacesMax && !_isOver)
@@ -97,7 +97,7 @@ internal sealed class RespOpenLink : IDisposable
             atStart?.Invoke();
             while (TakeReply())
             {
-                // Until the answer to the PING that stands behind all others.
+                // Read until the reply to the final PING.
             }
         }
         catch (IOException error)

@@ -14,9 +14,9 @@ internal sealed class RespOpenLoad : IOpenTarget, IDisposable
     private readonly RespOpenLink[] _links;
     private long _sent;
 
-    /// <param name="address">The leader's, for clients.</param>
-    /// <param name="shape">What is to be sent; the quorum is the server's affair.</param>
-    /// <param name="local">Where connections come from; null: the system chooses.</param>
+    /// <param name="address">The leader's client address.</param>
+    /// <param name="shape">The load to send. Its quorum is ignored, because the server decides that.</param>
+    /// <param name="local">The local address to bind to; null lets the system choose.</param>
     /// <param name="atStart">Called first by each thread; may be null.</param>
     internal RespOpenLoad(IPEndPoint address, OpenShape shape, IPAddress? local, Action? atStart)
     {

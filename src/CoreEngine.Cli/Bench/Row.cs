@@ -37,7 +37,7 @@ internal sealed class Row(RowKey key)
     internal (double Min, double Max) P50Range =>
         (_repetitions.Min(static m => m.P50Us), _repetitions.Max(static m => m.P50Us));
 
-    /// <summary>Everything that a reader must know before he believes the row; empty when all is well.</summary>
+    /// <summary>The row's caveats; empty if there are none.</summary>
     internal string Remarks
     {
         get

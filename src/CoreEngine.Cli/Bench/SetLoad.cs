@@ -6,8 +6,8 @@ using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Bench;
 
-/// <summary>SETs of one size under keys in turn, each with another value; and what the replies said. One thread
-/// sends, one takes replies, any reads the counts.</summary>
+/// <summary>Generates fixed-size SETs with rotating keys and distinct values, and counts replies. One thread sends, one
+/// reads replies, and any may read the counts.</summary>
 internal sealed class SetLoad
 {
     private const int KeysMax = 10_000;
@@ -40,10 +40,10 @@ internal sealed class SetLoad
 
     internal long Unknown => Volatile.Read(ref _unknown);
 
-    /// <summary>The last error of the server; for people.</summary>
+    /// <summary>The last error of the server; for display.</summary>
     internal string LastError { get; private set; } = "";
 
-    /// <summary>Queues the next one.</summary>
+    /// <summary>Queues the next SET.</summary>
     internal void AddTo(RespConnection link)
     {
         Number(_sequence % KeysMax, _command.AsSpan(_keyAt, Digits));
@@ -52,9 +52,9 @@ internal sealed class SetLoad
         link.AddEncoded(_command);
     }
 
-    /// <summary>Takes in a reply.</summary>
+    /// <summary>Records a reply.</summary>
     /// <returns>True when it says that the write was committed.</returns>
-    /// <exception cref="IOException">It is no reply to a SET.</exception>
+    /// <exception cref="IOException">The reply is not valid for a SET.</exception>
     internal bool Account(RespReply reply)
     {
         bool isDone = reply.Type == RespReplyType.Simple && reply.Text.Span.SequenceEqual("OK"u8);

@@ -37,7 +37,7 @@ internal sealed record ReplicaView
 
     internal bool IsLeader => Role == "leader";
 
-    /// <summary>Reads the reply; null when it is none of ours.</summary>
+    /// <summary>Parses the reply; null if it is not from a CoreEngine server.</summary>
     internal static ReplicaView? Parse(uint replica, string info)
     {
         Dictionary<string, string> fields = RespReply.FieldsOf(info);

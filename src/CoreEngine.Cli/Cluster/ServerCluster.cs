@@ -57,7 +57,7 @@ internal sealed class ServerCluster : IDisposable
     private readonly ServerClusterOptions _options;
     private readonly ViewSource _views;
 
-    /// <summary>One before each replica, or none. Either side can connect, so both directions need a proxy.</summary>
+    /// <summary>One proxy per replica, or none. Either side can connect, so both directions need one.</summary>
     private readonly TcpProxy[] _proxies;
 
     /// <summary>Formats the data directories and writes the configurations. Starts nothing.</summary>

@@ -118,7 +118,7 @@ internal sealed class ServerProcess(string directory, uint replica, IPEndPoint c
         }
     }
 
-    /// <summary>Asks the process to end in good order. Returns its exit code once it is gone.</summary>
+    /// <summary>Asks the process to end gracefully. Returns its exit code once it is gone.</summary>
     internal async Task<int> StopAsync()
     {
         if (_process is null)

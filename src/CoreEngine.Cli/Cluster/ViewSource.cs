@@ -9,16 +9,14 @@ using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Cluster;
 
-/// <summary>
-/// Asks replicas for INFO on connections of its own: a task that looks beside another must not share one.
-/// </summary>
+/// <summary>Queries replicas for INFO on its own connections, because concurrent tasks cannot share one.</summary>
 internal sealed class ViewSource(
     IReadOnlyList<IPEndPoint> endpoints, TimeSpan? timeout = null, Func<Socket>? open = null) : IDisposable
 {
     private readonly TimeSpan _timeout = timeout ?? TimeSpan.FromSeconds(1);
     private readonly RespConnection?[] _connections = new RespConnection?[endpoints.Count];
 
-    /// <summary>What each replica says of itself now; null for one that does not answer.</summary>
+    /// <summary>Each replica's current status; null for one that does not reply.</summary>
     internal Task<ReplicaView?[]> LookAsync() =>
         Task.WhenAll(Enumerable.Range(0, _connections.Length).Select(LookAsync));
 
@@ -41,7 +39,7 @@ internal sealed class ViewSource(
         }
         catch (IOException)
         {
-            // Dead, stopped, cut off or just starting: the next look makes a new connection.
+            // The replica is down, paused, partitioned or starting. The next query reconnects.
             _connections[place]?.Dispose();
             _connections[place] = null;
             return null;

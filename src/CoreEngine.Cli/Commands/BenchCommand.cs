@@ -120,7 +120,7 @@ internal static class BenchCommand
         using var stop = new StopSignal { HasDeadline = true };
         var bench = new RemoteBench(settings, Console.Error.WriteLine);
 
-        // A thread of its own, which stays on the cores that it is given; those of the load go to theirs by themselves.
+        // Use a dedicated thread, which keeps its CPU affinity. The load threads pin themselves.
         await Task.Factory.StartNew(
             () => Drive(settings, bench, stop.Token),
             CancellationToken.None,

@@ -7,7 +7,7 @@ using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Cli.Commands;
 
-/// <summary><c>coreengine check FILE...</c>: judges histories, and writes them for other checkers.</summary>
+/// <summary><c>coreengine check FILE...</c>: checks histories, and writes them for other checkers.</summary>
 internal static class CheckCommand
 {
     internal static Command Create()

@@ -6,7 +6,7 @@ using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Commands;
 
-/// <summary><c>coreengine client</c>: a workload against running replicas, with a history that can be judged.</summary>
+/// <summary><c>coreengine client</c>: runs a workload against replicas and records a checkable history.</summary>
 internal static class ClientCommand
 {
     private const int CountMax = 10_000;

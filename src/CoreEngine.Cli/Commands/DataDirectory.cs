@@ -8,7 +8,7 @@ namespace CoreEngine.Cli.Commands;
 /// <summary>The argument of the commands that look at a data directory.</summary>
 internal static class DataDirectory
 {
-    /// <summary>Does the same to the log of every shard: the directory's own, then those below it.</summary>
+    /// <summary>Runs an action on each shard's log: the directory itself, then its subdirectories.</summary>
     /// <returns>The worst of the results.</returns>
     internal static int ForEachShard(string directory, Func<string, int> look)
     {

@@ -4,12 +4,12 @@ using CoreEngine.Simulation.Faults;
 
 namespace CoreEngine.Cli.Commands;
 
-/// <summary>What a failing seed leaves behind: the smallest plan that still fails, saved and printed.</summary>
+/// <summary>Prints and saves the smallest plan that reproduces a seed's failure.</summary>
 internal static class FailureScript
 {
-    /// <summary>Shrinks the run of these options, prints and saves what is left.</summary>
+    /// <summary>Shrinks the run of these options, prints and saves the result.</summary>
     /// <param name="output">Where it is printed.</param>
-    /// <param name="options">Of the run that failed.</param>
+    /// <param name="options">The options of the run that failed.</param>
     /// <param name="directory">Where the script is saved.</param>
     /// <returns>The path of the script; null when the run did not fail.</returns>
     internal static string? Write(TextWriter output, SimulatorOptions options, string directory)

@@ -5,14 +5,13 @@ using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Cli.Commands;
 
-/// <summary>History files in and out.</summary>
+/// <summary>Reads and writes history files.</summary>
 internal static class HistoryFiles
 {
     private const int FirstLineBytesMax = 1024 * 1024;
 
-    /// <summary>Reads files and makes one history of them.</summary>
-    /// <exception cref="BadInputException">A file is missing or no history, or the files do not fit
-    /// together.</exception>
+    /// <summary>Reads files and merges them into one history.</summary>
+    /// <exception cref="BadInputException">A file is missing or invalid, or the files cannot be merged.</exception>
     internal static IReadOnlyList<HistoryEvent> Load(IReadOnlyList<string> paths)
     {
         var histories = new List<IReadOnlyList<HistoryEvent>>();
@@ -45,7 +44,7 @@ internal static class HistoryFiles
     }
 
     /// <summary>Writes a history for other checkers, to each file that is named.</summary>
-    /// <exception cref="BadInputException">The events are no history, or a file cannot be created.</exception>
+    /// <exception cref="BadInputException">The events are invalid, or a file cannot be created.</exception>
     internal static void Export(IReadOnlyList<HistoryEvent> events, string? edn, string? porcupine)
     {
         if (edn is not null)

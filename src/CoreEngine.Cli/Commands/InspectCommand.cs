@@ -4,7 +4,7 @@ using CoreEngine.IO.Log;
 
 namespace CoreEngine.Cli.Commands;
 
-/// <summary><c>coreengine inspect DIR</c>: what a data directory holds, for people. Read-only.</summary>
+/// <summary><c>coreengine inspect DIR</c>: prints the contents of a data directory. Read-only.</summary>
 internal static class InspectCommand
 {
     internal static Command Create()

@@ -4,7 +4,7 @@ using System.Threading.Tasks;
 namespace CoreEngine.Cli.Commands;
 
 /// <summary>
-/// Notices that the parent has closed this process's standard input, or is gone: then a child has no more work.
+/// Detects that the parent has exited or closed this process's standard input, so that the child can stop.
 /// </summary>
 internal static class ParentWatch
 {

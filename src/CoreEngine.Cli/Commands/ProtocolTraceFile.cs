@@ -11,21 +11,21 @@ namespace CoreEngine.Cli.Commands;
 /// <summary>Protocol traces as files: one event per line.</summary>
 internal static class ProtocolTraceFile
 {
-    /// <summary>Writes the events of a run to a file, in place of what was there.</summary>
+    /// <summary>Writes the events of a run to a file, replacing its contents.</summary>
     /// <exception cref="BadInputException">The file cannot be written.</exception>
     /// <param name="path">The file; null: none is written.</param>
-    /// <param name="run">Is given what takes the events, or null; returns the exit code.</param>
+    /// <param name="run">Receives the event sink, or null, and returns the exit code.</param>
     internal static int Write(string? path, Func<Action<ProtocolEvent>?, int> run)
     {
         using StreamWriter? writer = Open(path, static file => new StreamWriter(file));
         return run(writer is null ? null : traced => writer.WriteLine(ProtocolTraceWriter.Write(traced)));
     }
 
-    /// <summary>Opens the trace of a replica of its own process; null for none.</summary>
+    /// <summary>Opens the trace file of a replica process; null for none.</summary>
     /// <exception cref="BadInputException">The file cannot be written.</exception>
     internal static ProcessTrace? Append(string? path) => Open(path, ProcessTrace.Append);
 
-    /// <summary>Judges a trace, or the traces of several replicas of one machine, merged by time.</summary>
+    /// <summary>Checks a trace, or the traces of several replicas of one machine, merged by time.</summary>
     /// <returns>The exit code: 1 when a step is not allowed.</returns>
     /// <exception cref="BadInputException">There is no such file, it is empty, or it has no times to merge
     /// by.</exception>
@@ -76,7 +76,7 @@ internal static class ProtocolTraceFile
         }
     }
 
-    /// <summary>All lines but a last one that a kill cut off, which is told.</summary>
+    /// <summary>Returns all complete lines, and reports a truncated last line.</summary>
     private static IEnumerable<string> Lines(string path)
     {
         string? last = null;
@@ -107,7 +107,7 @@ internal static class ProtocolTraceFile
         return file.ReadByte() is '\n' or '\r';
     }
 
-    /// <summary>Lines of several files in the order of their times; of equal ones in the order of the files.</summary>
+    /// <summary>Merges the lines of several files by time. Ties keep the order of the files.</summary>
     private static List<string> Merge(IReadOnlyList<string> paths)
     {
         var lines = new List<(long Time, string Line)>();

@@ -9,8 +9,8 @@ using CoreEngine.Simulation.Monitoring;
 namespace CoreEngine.Cli.Commands;
 
 /// <summary>
-/// What a release must hold up against: a simulated year without a violation, with every rare state reached. Takes many
-/// hours, so it notes how far it came, and the same command goes on from there.
+/// The release check: a simulated year with no violation and every rare state reached. It takes many hours, so it saves
+/// checkpoints from which the same command resumes.
 /// </summary>
 internal sealed class ReleaseGate(string path, double hours, int jobs)
 {
@@ -18,7 +18,7 @@ internal sealed class ReleaseGate(string path, double hours, int jobs)
     internal const int FaultSeconds = 60;
     private const double HourNs = 3.6e12;
 
-    /// <summary>Seeds between two notes: what an interruption costs at most.</summary>
+    /// <summary>Seeds between checkpoints, which bounds the work lost to an interruption.</summary>
     private const int SeedsPerNote = 500;
     private const string Heading = "coreengine release gate";
 
@@ -27,7 +27,7 @@ internal sealed class ReleaseGate(string path, double hours, int jobs)
     private TimeSpan _cpu;
 
     /// <returns>The exit code: 1 when a seed failed or a rare state was never reached.</returns>
-    /// <exception cref="BadInputException">The notes are of another program, or unreadable.</exception>
+    /// <exception cref="BadInputException">The checkpoint is unreadable or from another build.</exception>
     internal int Run()
     {
         Resume();
@@ -56,7 +56,7 @@ internal sealed class ReleaseGate(string path, double hours, int jobs)
     private static SimulatorOptions OptionsOf(ulong seed) =>
         new() { Seed = seed, FaultsNs = FaultSeconds * SimulatorOptions.Second };
 
-    /// <summary>Names the program exactly: notes of another one prove nothing.</summary>
+    /// <summary>Identifies the exact build, because another build's checkpoint proves nothing.</summary>
     private static string Program()
     {
         Type[] parts = [typeof(Crc32C), typeof(Engine), typeof(SimulationTotals)];
@@ -115,7 +115,7 @@ internal sealed class ReleaseGate(string path, double hours, int jobs)
     private static bool TryTime(string text, out TimeSpan time) =>
         TimeSpan.TryParseExact(text, "c", CultureInfo.InvariantCulture, out time);
 
-    /// <summary>A new file takes the place of the old one: an interruption leaves one of them whole.</summary>
+    /// <summary>Replaces the checkpoint atomically, so that an interruption leaves a complete file.</summary>
     private void Note()
     {
         if (_totals.Failed is null)

@@ -103,7 +103,7 @@ internal static class RunCommand
             ? new(static core => core, transport => new EquivocatingTransport(transport, keys!.Keys, cluster))
             : throw new BadInputException("--equivocate: needs a HotStuff configuration that sets \"cluster\"");
 
-    /// <summary>Opens the replica, which may take long where others are not up, and serves.</summary>
+    /// <summary>Opens the replica, which may take long if peers are not up, and serves.</summary>
     private static async Task<string?> RunAsync(
         ReplicaConfig config, EngineOptions options, ServedKeys? keys, ReplicaConsole console, CancellationToken stop)
     {

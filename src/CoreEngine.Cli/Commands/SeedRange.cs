@@ -5,11 +5,11 @@ using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Cli.Commands;
 
-/// <summary>Seeds one after another, several at a time, with live progress.</summary>
-/// <param name="first">As the first run is to be; the others have the seeds behind its own.</param>
-/// <param name="count">Seeds at most.</param>
-/// <param name="jobs">Seeds at a time.</param>
-/// <param name="directory">For the script of a failure.</param>
+/// <summary>Runs consecutive seeds in parallel, with live progress.</summary>
+/// <param name="first">The options of the first run. Later runs use the following seeds.</param>
+/// <param name="count">The maximum number of seeds.</param>
+/// <param name="jobs">The number of seeds to run in parallel.</param>
+/// <param name="directory">Where to save a failure's script.</param>
 internal sealed class SeedRange(SimulatorOptions first, int count, int jobs, string directory)
 {
     /// <returns>The exit code: 1 when a seed failed.</returns>

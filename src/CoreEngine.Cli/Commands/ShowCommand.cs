@@ -5,7 +5,7 @@ using CoreEngine.Cli.Show;
 
 namespace CoreEngine.Cli.Commands;
 
-/// <summary><c>coreengine show [WORD]</c>: known results of the theory, shown by running something.</summary>
+/// <summary><c>coreengine show [WORD]</c>: runs demonstrations of known theoretical results.</summary>
 internal static class ShowCommand
 {
     internal static Command Create()

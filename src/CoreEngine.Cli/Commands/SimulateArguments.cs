@@ -2,7 +2,7 @@ using System.CommandLine;
 
 namespace CoreEngine.Cli.Commands;
 
-/// <summary>What <c>coreengine simulate</c> may be told.</summary>
+/// <summary>The arguments of <c>coreengine simulate</c>.</summary>
 internal sealed class SimulateArguments
 {
     internal Option<ulong?> Seed { get; } =

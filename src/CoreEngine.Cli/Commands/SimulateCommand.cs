@@ -25,15 +25,15 @@ internal static class SimulateCommand
         return command;
     }
 
-    /// <summary>How to see a seed again.</summary>
+    /// <summary>The command that replays a seed.</summary>
     internal static string Replay(SimulatorOptions options) =>
         $"coreengine simulate --seed {options.Seed} --seconds {options.FaultsNs / Second}"
         + $"{DocumentsFlag(options)} --trace";
 
-    /// <summary>What says that there were documents; empty when there were none.</summary>
+    /// <summary>The flag that enables documents; empty if the run had none.</summary>
     internal static string DocumentsFlag(SimulatorOptions options) => options.HasDocument ? " --documents" : "";
 
-    /// <summary>What was found, and what is broken by the name of the monitor that found it.</summary>
+    /// <summary>Describes a violation and the component at fault.</summary>
     internal static string Complaint(Violation failure) =>
         $"VIOLATION: {failure}{Environment.NewLine}monitor: {failure.Monitor.Name}, component: "
         + failure.Monitor.Component + (failure.Calls.Length > 0 ? Environment.NewLine : "") + failure.Calls;
@@ -159,7 +159,7 @@ internal static class SimulateCommand
         };
     }
 
-    /// <param name="directory">For the script, when a failure is to be shrunk; null when not.</param>
+    /// <param name="directory">Where to save the script of a shrunk failure; null disables shrinking.</param>
     private static int RunOne(SimulatorOptions options, bool isTraced, string? directory)
     {
         long start = Stopwatch.GetTimestamp();

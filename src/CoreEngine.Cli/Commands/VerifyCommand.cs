@@ -5,7 +5,7 @@ using CoreEngine.IO.Log;
 
 namespace CoreEngine.Cli.Commands;
 
-/// <summary><c>coreengine verify DIR</c>: walks every checksum. Read-only.</summary>
+/// <summary><c>coreengine verify DIR</c>: verifies every checksum. Read-only.</summary>
 internal static class VerifyCommand
 {
     internal static Command Create()

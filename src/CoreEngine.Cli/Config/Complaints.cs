@@ -2,17 +2,17 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Cli.Config;
 
-/// <summary>Gathers everything that is wrong with a configuration, so that it can be mended in one go.</summary>
+/// <summary>Collects all errors in a configuration, so that they can be fixed together.</summary>
 internal sealed class Complaints(string source)
 {
-    /// <summary>More than these are not of use to anybody.</summary>
+    /// <summary>The maximum number of errors reported.</summary>
     private const int LinesMax = 32;
 
     private readonly List<string> _lines = [];
 
     internal bool Any => _lines.Count > 0;
 
-    /// <summary>Adds a complaint about a setting: what is wrong, then what to do.</summary>
+    /// <summary>Adds an error about a setting: what is wrong, then what to do.</summary>
     internal void Add(string setting, string complaint, int line = 0)
     {
         if (_lines.Count < LinesMax)
@@ -22,7 +22,7 @@ internal sealed class Complaints(string source)
         }
     }
 
-    /// <summary>Adds a complaint when a condition does not hold.</summary>
+    /// <summary>Adds an error when a condition does not hold.</summary>
     internal void Require(bool holds, string setting, string complaint)
     {
         if (!holds)

@@ -59,7 +59,7 @@ internal static class EndpointText
             text = string.Concat("127.0.0.1:", text[Local.Length..]);
         }
 
-        // Without a colon behind the address the parser would take port 0 silently.
+        // Without a colon after the address the parser would take port 0 silently.
         endpoint = null;
         int colon = text.LastIndexOf(':');
         bool hasPort = colon > 0

@@ -6,10 +6,10 @@ using System.Text.Json;
 namespace CoreEngine.Cli.Config;
 
 /// <summary>
-/// Walks a JSON object field by field; knows where it is, so that a complaint names setting and line.
+/// Reads a JSON object field by field and tracks its position, so that errors name the setting and line.
 /// </summary>
-/// <remarks>Values of a wrong kind become complaints and defaults; text that is no JSON throws <see
-/// cref="JsonException"/>.</remarks>
+/// <remarks>A value of the wrong type records an error and yields a default. Invalid JSON throws
+/// <see cref="JsonException"/>.</remarks>
 internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Complaints complaints)
 {
     private readonly ReadOnlySpan<byte> _bytes = bytes;
@@ -23,7 +23,7 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
     /// <summary>Enters the outermost object.</summary>
     internal bool Begin() => _json.Read() && _json.TokenType == JsonTokenType.StartObject;
 
-    /// <summary>Goes to the next field of the object at hand and onto its value. False at the object's end.</summary>
+    /// <summary>Advances to the value of the current object's next field. False at the object's end.</summary>
     internal bool Next(out string key)
     {
         key = string.Empty;
@@ -31,7 +31,7 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
         {
             if (_peer is null)
             {
-                // Reading on proves that nothing stands behind the object.
+                // Read on to verify that nothing follows the object.
                 _json.Read();
             }
 
@@ -52,7 +52,7 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
     /// <summary>Whether the outermost object held this key.</summary>
     internal readonly bool Has(string key) => _seen.Contains(key);
 
-    /// <summary>True when the value is a list: the reader stands before its first element.</summary>
+    /// <summary>True when the value is a list: the reader is before its first element.</summary>
     internal readonly bool BeginArray() => _json.TokenType == JsonTokenType.StartArray;
 
     /// <summary>Enters the next object of the list. False at the list's end.</summary>
@@ -75,7 +75,7 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
         return false;
     }
 
-    /// <summary>Leaves an object of the list, and names what it lacks.</summary>
+    /// <summary>Leaves an object of the list, and reports its missing fields.</summary>
     internal void EndPeer()
     {
         foreach (string key in (ReadOnlySpan<string>)["replica", "address"])
@@ -95,7 +95,7 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
             ? text
             : Reject("must be a non-empty string", string.Empty);
 
-    /// <summary>One of several words. After a complaint, the value of the first.</summary>
+    /// <summary>Reads one of several words. After an error, returns the first choice's value.</summary>
     internal T Choice<T>(params (string Word, T Value)[] choices)
     {
         string text = Text();
@@ -120,13 +120,13 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
             ? endpoint
             : Reject($"is not an address; {EndpointText.RemoteRemedy}", new IPEndPoint(IPAddress.Loopback, 0));
 
-    /// <summary>A value that is true or false; else complains.</summary>
+    /// <summary>A value that is true or false; else reports an error.</summary>
     internal bool Flag() =>
         _json.TokenType is JsonTokenType.True or JsonTokenType.False
             ? _json.GetBoolean()
             : Reject("must be true or false", false);
 
-    /// <summary>A list of whole numbers; else complains.</summary>
+    /// <summary>A list of whole numbers; else reports an error.</summary>
     internal List<int> Wholes()
     {
         var numbers = new List<int>();
@@ -154,8 +154,7 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
 
     internal readonly void Complain(string complaint) => complaints.Add(Setting, complaint, Line());
 
-    /// <summary>The value is of a wrong kind: it is passed over whole, so that reading goes on behind it.</summary>
-    /// <summary>Complains about the current value and skips it. Reading continues with the placeholder.</summary>
+    /// <summary>Reports the current value and skips it. Reading continues with the placeholder.</summary>
     internal T Reject<T>(string complaint, T placeholder)
     {
         Complain(complaint);

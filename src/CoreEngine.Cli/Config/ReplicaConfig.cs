@@ -10,13 +10,13 @@ namespace CoreEngine.Cli.Config;
 /// </summary>
 internal sealed record ReplicaConfig
 {
-    /// <summary>This replica's number.</summary>
+    /// <summary>This replica's ID.</summary>
     internal uint Replica { get; init; }
 
     /// <summary>The data directory, as an absolute path.</summary>
     internal string Directory { get; init; } = string.Empty;
 
-    /// <summary>The cluster that the directory must belong to; null takes the directory's word.</summary>
+    /// <summary>The cluster that the directory must belong to; null accepts the stored ID.</summary>
     internal ClusterId? Cluster { get; init; }
 
     /// <summary>Where other replicas reach this one.</summary>
@@ -28,7 +28,7 @@ internal sealed record ReplicaConfig
     /// <summary>Where RESP clients reach this one.</summary>
     internal IPEndPoint Client { get; init; } = new(IPAddress.Loopback, 0);
 
-    /// <summary>Clients may be on other machines, though what they say is neither encrypted nor proven.</summary>
+    /// <summary>Allows remote clients although their connections are not protected by TLS.</summary>
     internal bool RemoteClientsInPlaintext { get; init; }
 
     /// <summary>The client port's PEM certificate chain. Empty for plaintext.</summary>
@@ -47,7 +47,7 @@ internal sealed record ReplicaConfig
 
     internal IReadOnlyList<Peer> Peers { get; init; } = [];
 
-    /// <summary>True: the cluster exists, and this replica waits until 'coreengine admin add' names it.</summary>
+    /// <summary>Whether this replica waits to be added to an existing cluster by 'coreengine admin add'.</summary>
     internal bool Join { get; init; }
 
     internal int HeartbeatMs { get; init; } = 50;
@@ -62,7 +62,7 @@ internal sealed record ReplicaConfig
     /// <summary>Microseconds that a shard with nothing to do looks for work before it sleeps; 0: none.</summary>
     internal int SpinMicros { get; init; }
 
-    /// <summary>Microseconds for which small writes gather behind the last ones; 0: none.</summary>
+    /// <summary>Batch delay for small writes, in microseconds; 0 disables it.</summary>
     internal int GatherMicros { get; init; }
 
     /// <summary>Bytes of a log segment, as the directory was formatted with.</summary>
@@ -74,10 +74,10 @@ internal sealed record ReplicaConfig
     /// <summary>The core of each shard's thread; null: the scheduler decides.</summary>
     internal IReadOnlyList<int>? Cores { get; init; }
 
-    /// <summary>How the log reaches its disk.</summary>
+    /// <summary>The log's disk I/O backend.</summary>
     internal DiskRing DiskRing { get; init; }
 
-    /// <summary>What carries the connections to other replicas.</summary>
+    /// <summary>The transport between replicas.</summary>
     internal PeerTransport PeerTransport { get; init; }
 
     /// <summary>PEM: this replica's certificate, as an absolute path; empty: links are plaintext.</summary>
@@ -86,16 +86,16 @@ internal sealed record ReplicaConfig
     /// <summary>PEM: its private key.</summary>
     internal string TlsKey { get; init; } = string.Empty;
 
-    /// <summary>PEM: the roots that the others' certificates must end in.</summary>
+    /// <summary>PEM: the root certificates that peers' certificates must chain to.</summary>
     internal string TlsTrust { get; init; } = string.Empty;
 
-    /// <summary>How often these files are looked at.</summary>
+    /// <summary>How often these files are checked for changes.</summary>
     internal int TlsReloadSeconds { get; init; } = 10;
 
-    /// <summary>Links prove who is at their ends.</summary>
+    /// <summary>Whether peer connections are authenticated with TLS.</summary>
     internal bool HasTls => TlsCertificate.Length + TlsKey.Length + TlsTrust.Length > 0;
 
-    /// <summary>The provider of libfabric, where that is the transport.</summary>
+    /// <summary>The provider of libfabric, if that is the transport.</summary>
     internal string FabricProvider { get; init; } = "shm";
 
     /// <summary>The fabric's network interface, address or domain; null uses the listen address.</summary>
@@ -104,7 +104,7 @@ internal sealed record ReplicaConfig
     /// <summary>Allows unencrypted data between replicas outside loopback.</summary>
     internal bool TrustedNetwork { get; init; }
 
-    /// <summary>RESP connections at a time.</summary>
+    /// <summary>The maximum number of concurrent RESP connections.</summary>
     internal int ConnectionsMax { get; init; } = 1024;
 
     /// <summary>The limit on keys and values; null derives it from the heap limit.</summary>

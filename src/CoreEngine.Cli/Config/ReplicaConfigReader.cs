@@ -33,7 +33,7 @@ internal static class ReplicaConfigReader
         ("fabric", PeerTransport.Fabric),
     ];
 
-    /// <summary>Reads and checks a file. A relative data directory is meant from where the file stands.</summary>
+    /// <summary>Reads and checks a file. A relative data directory is resolved from the file's directory.</summary>
     /// <exception cref="BadInputException">Names everything that is wrong, with the remedies.</exception>
     internal static ReplicaConfig Load(string path, bool needsDirectory = true)
     {
@@ -65,7 +65,7 @@ internal static class ReplicaConfigReader
     private static string FullPath(string path, string folder) =>
         path.Length == 0 ? path : Path.GetFullPath(path, folder);
 
-    /// <summary>Reads the settings; what cannot be read becomes a complaint.</summary>
+    /// <summary>Reads the settings and records an error for each invalid one.</summary>
     internal static ReplicaConfig Read(ReadOnlySpan<byte> bytes, Complaints complaints)
     {
         if (JsonLines.Utf16Of(bytes) is { } utf16)
@@ -98,7 +98,7 @@ internal static class ReplicaConfigReader
         }
         catch (InvalidOperationException error)
         {
-            // Bytes that are no characters, in a name or a value.
+            // A name or value contains invalid UTF-8.
             fields.Complain($"is not valid text: {error.Message} Save the file as UTF-8");
             return config;
         }

@@ -27,7 +27,7 @@ internal sealed class DemoClients : IDisposable
     /// <summary>The histories that the processes write.</summary>
     internal IReadOnlyList<string> Histories => _histories;
 
-    /// <summary>What they are, for the report.</summary>
+    /// <summary>A description of the clients, for the report.</summary>
     internal static string Description =>
         $"{ProcessCount} processes with {CheckedPerProcess} checked clients (1 operation in flight) and "
             + $"{LoadPerProcess} load clients "

@@ -12,12 +12,12 @@ internal static class DemoCluster
     /// <summary>The faulty replica of the Byzantine demo. It is the first leader.</summary>
     internal const uint Equivocator = 1;
 
-    /// <summary>Longest silence of a leader before a replica campaigns: the measure of a failover.</summary>
+    /// <summary>The maximum election timeout, against which failover time is measured.</summary>
     internal const int ElectionMaxMs = 600;
 
     /// <summary>Formats the data directories and writes the configurations.</summary>
-    /// <param name="directory">Where.</param>
-    /// <param name="withTls">Links by TLS, with certificates of a new authority.</param>
+    /// <param name="directory">The demo's directory.</param>
+    /// <param name="withTls">Whether links use TLS, with certificates of a new authority.</param>
     /// <param name="hotStuff">Four HotStuff replicas with new keys, instead of three Raft replicas.</param>
     /// <param name="partitioned">How many of the last replicas can be separated from the others.</param>
     /// <param name="replicas">Null for the usual number.</param>

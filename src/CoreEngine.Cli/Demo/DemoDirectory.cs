@@ -4,7 +4,7 @@ using System.IO;
 namespace CoreEngine.Cli.Demo;
 
 /// <summary>
-/// Where a demonstration keeps data, logs and histories. It must be on a medium that survives a power cut.
+/// Where a demonstration keeps data, logs and histories. It must be on a disk that survives a power cut.
 /// </summary>
 internal sealed class DemoDirectory(string path, bool isTemporary)
 {
@@ -13,10 +13,9 @@ internal sealed class DemoDirectory(string path, bool isTemporary)
     /// <summary>The name of the file system, such as ext4.</summary>
     internal string FileSystem { get; } = FileSystemOf(path);
 
-    /// <summary>
-    /// Makes the directory; without a wish under <c>artifacts</c> of the current directory, else in the temporary one.
-    /// </summary>
-    /// <exception cref="BadInputException">Only memory-backed places were found, or none can be written to.</exception>
+    /// <summary>Creates the directory. By default it is under <c>artifacts</c> in the current directory, or else in the
+    /// temporary directory.</summary>
+    /// <exception cref="BadInputException">All candidate directories are memory-backed or unwritable.</exception>
     internal static DemoDirectory Create(string? keep)
     {
         string[] places = keep is not null

@@ -2,13 +2,12 @@ using System;
 
 namespace CoreEngine.Cli.Demo;
 
-/// <summary>What the demonstration was asked for.</summary>
+/// <summary>The demo's options.</summary>
 /// <param name="Seconds">How long the clients work, all phases together, waits for elections and restarts not
 /// counted.</param>
 /// <param name="History">Where the merged history goes; null keeps it in the demonstration's directory.</param>
-/// <param name="Keep">Where everything is done and kept; null takes a new directory and removes it after a
-/// success.</param>
-/// <param name="Tls">Links by TLS, with certificates made for the demonstration.</param>
+/// <param name="Keep">A working directory to keep; null creates a temporary one and removes it on success.</param>
+/// <param name="Tls">Whether links use TLS, with certificates made for the demonstration.</param>
 /// <param name="Byzantine">Four HotStuff replicas, one of which equivocates.</param>
 internal sealed record DemoOptions(int Seconds, string? History, string? Keep, bool Tls = false, bool Byzantine = false)
 {

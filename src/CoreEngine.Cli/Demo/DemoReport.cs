@@ -9,14 +9,14 @@ using CoreEngine.Simulation.Checkers;
 
 namespace CoreEngine.Cli.Demo;
 
-/// <summary>Says what was measured and what of it is not as it must be.</summary>
+/// <summary>Reports the measurements and the failed checks.</summary>
 internal static class DemoReport
 {
     private const double OkPercentMin = 90;
     private const double ReadPercentMin = 30;
 
     /// <summary>Writes the report.</summary>
-    /// <returns>What failed, in words; nothing when all is well.</returns>
+    /// <returns>Descriptions of the failed checks; empty if all passed.</returns>
     internal static IReadOnlyList<string> Write(
         TextWriter output, DemoResults results, DemoDirectory directory, DemoOptions options)
     {

@@ -14,7 +14,7 @@ internal sealed class DemoResults
 
     internal List<FailoverWindow> Windows { get; } = [];
 
-    /// <summary>From the killed leader's start until it held everything that had been committed before it.</summary>
+    /// <summary>Time from the killed leader's restart until it had all previously committed entries.</summary>
     internal TimeSpan CatchUp { get; set; }
 
     /// <summary>Entries that it had to catch up.</summary>
@@ -30,6 +30,6 @@ internal sealed class DemoResults
 
     internal HistoryJudgement? Judgement { get; set; }
 
-    /// <summary>Where the merged history stands.</summary>
+    /// <summary>The path of the merged history.</summary>
     internal string HistoryPath { get; set; } = string.Empty;
 }

@@ -36,7 +36,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     private IPEndPoint[] Honest => [.. Cluster.Endpoints.Skip(Faulty)];
 
     /// <summary>Runs all phases.</summary>
-    /// <exception cref="ClusterException">Something did not happen in time, or ended that should not.</exception>
+    /// <exception cref="ClusterException">A step timed out, or a process exited unexpectedly.</exception>
     internal async Task<DemoResults> RunAsync(CancellationToken stop)
     {
         _cluster = DemoCluster.Format(directory.Path, options.Tls, hotStuff: options.Byzantine);
@@ -182,7 +182,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         screen.Note($"writes are acknowledged again {window.Length.TotalMilliseconds:0} ms after the kill");
     }
 
-    /// <summary>Stops the clients, reads everything back, compares the replicas, judges the history.</summary>
+    /// <summary>Stops the clients, reads everything back, compares the replicas, checks the history.</summary>
     private async Task FinishAsync(CancellationToken stop)
     {
         await Clients.StopAsync();

@@ -11,7 +11,7 @@ using Spectre.Console.Rendering;
 
 namespace CoreEngine.Cli.Demo;
 
-/// <summary>Shows what goes on: a live table on a terminal, plain lines elsewhere (a pipe, a log of CI).</summary>
+/// <summary>Shows progress: a live table on a terminal, plain lines elsewhere (a pipe, a log of CI).</summary>
 internal sealed class DemoScreen
 {
     private const int NotesMax = 10;
@@ -24,7 +24,7 @@ internal sealed class DemoScreen
     private readonly bool _isLive = !Console.IsOutputRedirected && AnsiConsole.Profile.Capabilities.Interactive;
     private string _rates = "clients: not started";
 
-    /// <summary>Says that something happened.</summary>
+    /// <summary>Prints an event.</summary>
     internal void Note(string text)
     {
         string line = $"{Stopwatch.GetElapsedTime(_start).TotalSeconds,6:0.0} s  {text}";
@@ -43,7 +43,7 @@ internal sealed class DemoScreen
         }
     }
 
-    /// <summary>Shows progress until stopped; what was noted stays on the screen.</summary>
+    /// <summary>Shows progress until stopped; printed events stay on the screen.</summary>
     /// <param name="endpoints">Replicas, asked for their state.</param>
     /// <param name="clients">Gives what the clients have counted; null before they started.</param>
     /// <param name="stop">Ends the display.</param>

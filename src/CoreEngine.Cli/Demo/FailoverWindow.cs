@@ -3,7 +3,7 @@ using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Cli.Demo;
 
-/// <summary>A time in which the cluster took no writes because the demonstration had killed something.</summary>
+/// <summary>An interval in which the cluster accepted no writes because the demo had killed a process.</summary>
 /// <param name="Name">What was killed.</param>
 /// <param name="Start">When, as CLOCK_MONOTONIC nanoseconds.</param>
 /// <param name="End">When a write was acknowledged again.</param>
@@ -11,7 +11,7 @@ internal sealed record FailoverWindow(string Name, long Start, long End)
 {
     internal TimeSpan Length => TimeSpan.FromTicks((End - Start) / 100);
 
-    /// <summary>Whether an operation lived in it, if only in part.</summary>
+    /// <summary>Whether an operation overlaps the window.</summary>
     internal bool Touches(long invoked, long returned) => invoked <= End && returned >= Start;
 
     /// <summary>The clock that windows and histories share.</summary>

@@ -5,34 +5,30 @@ using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Cli.Demo;
 
-/// <summary>What the recorded history shows.</summary>
+/// <summary>The results of checking the recorded history.</summary>
 internal sealed record HistoryJudgement
 {
     /// <summary>Operations recorded.</summary>
     internal required int Operations { get; init; }
 
-    /// <summary>Reads among a hundred operations.</summary>
+    /// <summary>The percentage of operations that are reads.</summary>
     internal required double ReadPercent { get; init; }
 
     /// <summary>Operations that touch no failover window.</summary>
     internal required int Outside { get; init; }
 
-    /// <summary>
-    /// Ok among a hundred of them. A cas that found another value was answered, and is not ok: it counts against it.
-    /// </summary>
+    /// <summary>The percentage of those operations that succeeded. A cas mismatch counts as a failure.</summary>
     internal required double OkPercent { get; init; }
 
     internal required LinearizabilityVerdict Verdict { get; init; }
 
-    /// <summary>
-    /// What the checker says of the same history with one stale read; null when none could be planted.
-    /// </summary>
+    /// <summary>The verdict on the same history with one injected stale read; null if none could be injected.</summary>
     internal required LinearizabilityVerdict? Planted { get; init; }
 
     /// <summary>Which read was changed, or why none was.</summary>
     internal required string PlantedText { get; init; }
 
-    /// <summary>Judges a merged history.</summary>
+    /// <summary>Checks a merged history.</summary>
     internal static HistoryJudgement Of(IReadOnlyList<HistoryEvent> events, IReadOnlyList<FailoverWindow> windows)
     {
         (int operations, int reads, int outside, int ok) = Count(events, windows);

@@ -24,7 +24,7 @@ internal static class LeaderProbe
 
     /// <summary>Waits until a write is acknowledged.</summary>
     /// <returns>When that was, as a timestamp of <see cref="FailoverWindow.Now"/>.</returns>
-    /// <exception cref="ClusterException">None was within the time.</exception>
+    /// <exception cref="ClusterException">No write was acknowledged in time.</exception>
     internal static async Task<long> WaitForWriteAsync(
         IReadOnlyList<IPEndPoint> endpoints, TimeSpan patience, CancellationToken stop)
     {
@@ -78,7 +78,7 @@ internal static class LeaderProbe
         }
         catch (Exception error) when (error is IOException or OperationCanceledException or ObjectDisposedException)
         {
-            // Dead, or asked too late: another probe will tell.
+            // The replica is down, or the probe came too late. Other probes continue.
         }
     }
 }

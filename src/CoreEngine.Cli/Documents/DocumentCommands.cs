@@ -8,7 +8,7 @@ namespace CoreEngine.Cli.Documents;
 /// <summary>Turns a RESP command into a change of the document.</summary>
 internal static class DocumentCommands
 {
-    /// <summary>Fills a change; the command's numbers were looked at.</summary>
+    /// <summary>Builds a change from a command whose numeric arguments have been validated.</summary>
     internal static void Fill(DocumentChange change, CommandCode code, RespReader reader, Document document)
     {
         string key = Encoding.UTF8.GetString(reader.Argument(1));
@@ -41,7 +41,7 @@ internal static class DocumentCommands
         }
     }
 
-    /// <summary>Commands that take any number of elements: one change, which shows whole everywhere.</summary>
+    /// <summary>Builds one atomic change from a command that takes any number of elements.</summary>
     private static void FillMany(
         DocumentChange change, CommandCode code, RespReader reader, Document document, string key)
     {

@@ -5,10 +5,10 @@ using CoreEngine.Cli.Server;
 
 namespace CoreEngine.Cli.Documents;
 
-/// <summary>What the document answered, as RESP.</summary>
+/// <summary>Encodes document results as RESP.</summary>
 internal static class DocumentReplies
 {
-    /// <summary>The reply to a change that is durable here, as Redis answers the command without the C.</summary>
+    /// <summary>Writes the reply to a locally durable change, as Redis does for the unprefixed command.</summary>
     internal static void Write(RespWriter output, CommandCode code, int operations, in DocumentReceipt receipt)
     {
         switch (code)

@@ -11,13 +11,12 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Documents;
 
-/// <summary>What one connection does with the document: its changes that are on their way, and how far it has come.
-/// </summary>
+/// <summary>One connection's document state: its changes in flight and its session token.</summary>
 /// <remarks>For one task at a time. Changes that follow each other are made durable together, and answered in order.
 /// </remarks>
 internal sealed class DocumentSession
 {
-    /// <summary>Bytes of a key.</summary>
+    /// <summary>The maximum key length in bytes.</summary>
     internal const int KeyBytesMax = 1024;
 
     private readonly DocumentChange _change = new();
@@ -26,15 +25,15 @@ internal sealed class DocumentSession
     private DocumentToken _seen;
     private DocumentToken _written;
 
-    /// <summary>Changes that wait.</summary>
+    /// <summary>The number of pending changes.</summary>
     internal int Count { get; private set; }
 
     internal bool IsFull => Count == ServerLimits.PendingMax;
 
-    /// <summary>Something may be called so.</summary>
+    /// <summary>Whether the bytes are a valid key.</summary>
     internal static bool IsKey(ReadOnlySpan<byte> key) => key.Length <= KeyBytesMax && Utf8.IsValid(key);
 
-    /// <summary>Takes in a command that changes the document.</summary>
+    /// <summary>Prepares a command that changes the document.</summary>
     /// <returns>The text of the error; null when it can be done.</returns>
     internal string? Prepare(CommandCode code, RespReader reader, Document document)
     {
@@ -51,7 +50,7 @@ internal sealed class DocumentSession
         }
         catch (ArgumentException error)
         {
-            // Something is longer than the document takes it; the message says what, and the limit.
+            // An argument exceeds a document limit. The message names both.
             return $"ERR {error.Message}";
         }
     }
@@ -154,7 +153,7 @@ internal sealed class DocumentSession
         }
     }
 
-    /// <summary>The connection has ended: the next client has seen nothing.</summary>
+    /// <summary>Clears the session state for the next connection.</summary>
     internal void Reset()
     {
         _seen = default;
@@ -210,7 +209,7 @@ internal sealed class DocumentSession
         return Utf8Parser.TryParse(text, out number, out int used) && used == text.Length;
     }
 
-    /// <summary>Own changes have one actor's sequence and readings only grow: the last ones stand for all.</summary>
+    /// <summary>Writes the token. The last change and last read suffice, because both are monotonic.</summary>
     private void WriteToken(RespWriter output)
     {
         DocumentToken token = _seen.Join(_written);

@@ -4,11 +4,11 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.Cli.Documents;
 
-/// <summary>The server's own document: opened beside its group, without keeping that waiting.</summary>
+/// <summary>The server's document. It opens in the background, without delaying the server's group.</summary>
 /// <remarks>For its first opening in the cluster a replica needs a majority; from then on it opens alone.</remarks>
 internal sealed class ServedDocument : IAsyncDisposable
 {
-    /// <summary>Not the number of the server's group.</summary>
+    /// <summary>The document's ID, which must differ from that of the server's group.</summary>
     private const uint Number = 2;
 
     private const string Name = "kv-document";
@@ -29,12 +29,12 @@ internal sealed class ServedDocument : IAsyncDisposable
     /// <summary>Null before it is open.</summary>
     internal Document? Document => Volatile.Read(ref _document);
 
-    /// <summary>Why commands cannot reach it, as the text of an error.</summary>
+    /// <summary>The error reply while the document is unavailable.</summary>
     internal string Problem => Volatile.Read(ref _problem);
 
     /// <summary>Begins to open it.</summary>
     /// <param name="engine">Disposed after this.</param>
-    /// <param name="log">Told when it cannot be opened.</param>
+    /// <param name="log">Receives a message if opening fails.</param>
     internal static ServedDocument Begin(Engine engine, Action<string> log)
     {
         var served = new ServedDocument();

@@ -4,24 +4,22 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.KeyValue;
 
-/// <summary>Where a block stands.</summary>
+/// <summary>The location of a block.</summary>
 internal readonly record struct BlockAddress(int Slab, int Offset);
 
 /// <summary>A block that may be moved: where it is, and the hash of the key in it.</summary>
 internal readonly record struct LiveBlock(BlockAddress Address, ulong Hash, int Capacity);
 
-/// <summary>
-/// Memory for keys and values: blocks one behind the other in slabs, the sparsest slab swept when too much is dead.
-/// </summary>
+/// <summary>Stores keys and values as consecutive blocks in slabs. The sparsest slab is compacted (swept) when too much
+/// space is dead.</summary>
 /// <remarks>
 /// Block: <c>u32 capacity, top bit 1 when live | 15 bits key length, 17 bits slack | u64 hash of the key | key | value
-/// | slack</c>.
-/// While a view lives, every change of bytes that it shows is told to it first.
-/// Slabs are recycled, so a state that no longer grows allocates nothing. Not thread-safe.
-/// Bound: while <see cref="TryNextLive"/> is called with <see cref="SweepFactor"/> bytes of budget for each byte
-/// allocated, slabs in use stay near 1.5 x live bytes + <see cref="SpareSlabs"/> slabs. A victim is at most two thirds
-/// full, like the average; a filled slab is at least five sixths full, since a block is at most a sixth of it; so eight
-/// bytes swept win back 8 x (1 - 2/3 x 6/5) = 1.6 for each one allocated.
+/// | slack</c>. An active view is notified before any of its bytes change. Slabs are recycled, so a state that no
+/// longer grows allocates nothing. Not thread-safe. Bound: while <see cref="TryNextLive"/> is called with
+/// <see cref="SweepFactor"/> bytes of budget for each byte allocated, slabs in use stay near 1.5 x live bytes +
+/// <see cref="SpareSlabs"/> slabs. A victim is at most two thirds full, like the average; a filled slab is at least
+/// five sixths full, since a block is at most a sixth of it; so eight bytes swept reclaim 8 x (1 - 2/3 x 6/5) = 1.6 for
+/// each one allocated.
 /// </remarks>
 internal sealed class BlockArena
 {
@@ -32,7 +30,7 @@ internal sealed class BlockArena
     /// <summary>Bytes of blocks to look at for each byte allocated.</summary>
     internal const int SweepFactor = 8;
 
-    /// <summary>Slabs that are kept though nothing is in them, and slack of the sweeping rule.</summary>
+    /// <summary>The number of empty slabs kept, which is also the slack before compaction starts.</summary>
     internal const int SpareSlabs = 2;
 
     private const uint LiveBit = 0x8000_0000;
@@ -47,7 +45,7 @@ internal sealed class BlockArena
     private int[] _live = new int[8];
     private int[] _end = new int[8];
 
-    /// <summary>Numbers of slabs in which nothing is, their memory kept; and numbers without memory.</summary>
+    /// <summary>Indexes of empty slabs that keep their memory, and of slabs without memory.</summary>
     private int[] _free = new int[8];
     private int[] _vacant = new int[8];
     private int _freeCount;
@@ -63,13 +61,13 @@ internal sealed class BlockArena
     private int _victim = None;
     private int _cursor;
 
-    /// <summary>Shows the state as it was at a capture; null when nobody looks.</summary>
+    /// <summary>The view of the last capture; null if there is none.</summary>
     private BlockView? _view;
 
     /// <summary>Bytes of live blocks, headers and slack included.</summary>
     internal long LiveBytes { get; private set; }
 
-    /// <summary>Bytes of slabs in which blocks stand, live or dead.</summary>
+    /// <summary>Bytes of slabs that contain live or dead blocks.</summary>
     internal long UsedBytes => (long)(_count - _freeCount - _vacantCount) * SlabBytes;
 
     /// <summary>Bytes of memory held.</summary>
@@ -85,7 +83,7 @@ internal sealed class BlockArena
         return (size + step - 1) & ~(step - 1);
     }
 
-    /// <summary>Takes a block and writes its header and key. The caller writes the value.</summary>
+    /// <summary>Allocates a block and writes its header and key. The caller writes the value.</summary>
     internal BlockAddress Allocate(ulong hash, ReadOnlySpan<byte> key, int valueLength)
     {
         int capacity = CapacityOf(key.Length, valueLength);
@@ -100,7 +98,7 @@ internal sealed class BlockArena
         return address;
     }
 
-    /// <summary>Gives a block back.</summary>
+    /// <summary>Frees a block.</summary>
     internal void Free(BlockAddress address)
     {
         uint word = BinaryPrimitives.ReadUInt32LittleEndian(Block(address));
@@ -121,13 +119,11 @@ internal sealed class BlockArena
     internal ReadOnlySpan<byte> Key(BlockAddress address) =>
         Block(address).Slice(HeaderBytes, KeyLengthOf(Block(address)));
 
-    /// <summary>
-    /// A value's place in its block, to read. Valid until the next allocation, release or move.
-    /// </summary>
+    /// <summary>The bytes of a block's value. Valid until the next allocation, release or move.</summary>
     internal ReadOnlySpan<byte> Value(BlockAddress address, int length) =>
         Block(address).Slice(HeaderBytes + KeyLengthOf(Block(address)), length);
 
-    /// <summary>A value's place in its block, to write a value of this length.</summary>
+    /// <summary>Returns the span in which to write a block's new value of this length.</summary>
     internal Span<byte> Rewrite(BlockAddress address, int length)
     {
         int capacity = Capacity(address);
@@ -138,7 +134,7 @@ internal sealed class BlockArena
         return block.Slice(HeaderBytes + key, length);
     }
 
-    /// <summary>Begins to show the state as it is now; a view from before shows nothing any more.</summary>
+    /// <summary>Captures a view of the current state and invalidates any earlier view.</summary>
     internal BlockView Capture()
     {
         _view?.End();
@@ -146,7 +142,7 @@ internal sealed class BlockArena
         return _view;
     }
 
-    /// <summary>Gives everything back.</summary>
+    /// <summary>Frees all blocks.</summary>
     internal void Clear()
     {
         _view?.End();
@@ -162,9 +158,9 @@ internal sealed class BlockArena
         LiveBytes = 0;
     }
 
-    /// <summary>Takes a block apart, as it stands in a copy of its slab.</summary>
-    /// <param name="slab">From the block on.</param>
-    /// <param name="capacity">Bytes to the next one.</param>
+    /// <summary>Parses a block from a copy of its slab.</summary>
+    /// <param name="slab">The slab's bytes, starting at the block.</param>
+    /// <param name="capacity">The distance to the next block, in bytes.</param>
     /// <returns>False when the block is dead.</returns>
     internal static bool TryRead(
         ReadOnlySpan<byte> slab, out int capacity, out ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
@@ -183,7 +179,7 @@ internal sealed class BlockArena
         (int)(BinaryPrimitives.ReadUInt32LittleEndian(Block(address)) & ~LiveBit);
 
     /// <summary>
-    /// The next block that should move, when too much is dead. The caller moves it before it asks again.
+    /// Finds the next block to move if compaction is needed. The caller must move it before calling again.
     /// </summary>
     /// <param name="budget">Bytes of blocks that may still be looked at; reduced.</param>
     /// <param name="block">The block.</param>
@@ -218,7 +214,7 @@ internal sealed class BlockArena
     }
 
     /// <summary>
-    /// Copies a block of <see cref="TryNextLive"/> elsewhere and frees it. The caller corrects what points at it.
+    /// Copies a block of <see cref="TryNextLive"/> elsewhere and frees it. The caller updates references to it.
     /// </summary>
     internal BlockAddress Move(in LiveBlock block)
     {
@@ -241,7 +237,7 @@ internal sealed class BlockArena
         BinaryPrimitives.WriteUInt32LittleEndian(block[4..], (uint)key | (slack << KeyBits));
     }
 
-    /// <summary>Bytes of a block are about to change.</summary>
+    /// <summary>Notifies the view before a block's bytes change.</summary>
     private void Touch(BlockAddress address, int length) =>
         _view?.Keep(address.Slab, _slabs[address.Slab]!, address.Offset, length);
 

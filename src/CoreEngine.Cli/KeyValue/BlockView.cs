@@ -4,13 +4,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.KeyValue;
 
-/// <summary>The slabs of an arena as they were at a capture, read by one thread while another goes on changing
+/// <summary>The slabs of an arena as they were at a capture, read by one thread while another keeps changing
 /// them.</summary>
 /// <remarks>
 /// Copy-on-write by pages of <see cref="PageBytes"/>: before the arena changes a page for the first time it keeps a
-/// copy
-/// here. The reader copies a page, then looks whether a copy was kept meanwhile, and then takes that one: a change that
-/// his copy may have caught was announced before it began. Memory: at most the pages that change while the view lives.
+/// copy here. The reader copies a page, then checks whether a copy was kept meanwhile, and if so uses that one. This is
+/// safe because the copy is published before the change begins. Memory: at most the pages that change while the view
+/// lives.
 /// </remarks>
 internal sealed class BlockView(ReadOnlySpan<byte[]?> slabs, ReadOnlySpan<int> ends)
 {
@@ -26,10 +26,10 @@ internal sealed class BlockView(ReadOnlySpan<byte[]?> slabs, ReadOnlySpan<int> e
     /// <summary>Slabs, some of them empty.</summary>
     internal int Slabs => _slabs.Length;
 
-    /// <summary>Pages that were copied because they changed. Any thread, roughly.</summary>
+    /// <summary>The approximate number of pages copied on write. Any thread may read it.</summary>
     internal int PagesKept { get; private set; }
 
-    /// <summary>Any thread: nobody reads any more, or nobody may.</summary>
+    /// <summary>Ends the view, so that further reads fail. Callable from any thread.</summary>
     internal void End()
     {
         Volatile.Write(ref _isEnded, true);
@@ -39,10 +39,10 @@ internal sealed class BlockView(ReadOnlySpan<byte[]?> slabs, ReadOnlySpan<int> e
         Array.Clear(_kept);
     }
 
-    /// <summary>The arena's thread: bytes of a slab are about to change.</summary>
+    /// <summary>Saves pages before they change. Runs on the arena's thread.</summary>
     internal void Keep(int slab, byte[] bytes, int offset, int length)
     {
-        // A slab that was made since, under an old number, is not shown.
+        // A slab allocated after the capture at a reused index is not part of the view.
         if (slab >= _slabs.Length || _slabs[slab] != bytes || Volatile.Read(ref _isEnded))
         {
             return;
@@ -61,7 +61,7 @@ internal sealed class BlockView(ReadOnlySpan<byte[]?> slabs, ReadOnlySpan<int> e
         }
     }
 
-    /// <summary>The reader's thread: copies what of a slab was in use at the capture.</summary>
+    /// <summary>Copies the part of a slab that was in use at the capture. Runs on the reader's thread.</summary>
     /// <param name="target">At least <see cref="BlockArena.SlabBytes"/> bytes.</param>
     /// <returns>Bytes in use.</returns>
     /// <exception cref="OperationCanceledException">The view has ended.</exception>

@@ -66,7 +66,7 @@ internal sealed class KeyTable
         int hole = slot;
         for (int at = After(hole); _slots[at].Hash != 0; at = After(at))
         {
-            // Whoever would be reached through the hole moves into it: its home is not behind the hole.
+            // Move an entry into the hole if its probe sequence passes through the hole.
             int distance = (at - Home(_slots[at].Hash)) & (_slots.Length - 1);
             if (distance >= ((at - hole) & (_slots.Length - 1)))
             {

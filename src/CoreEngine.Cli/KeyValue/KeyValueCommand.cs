@@ -3,19 +3,19 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.KeyValue;
 
-/// <summary>What a command does. The number stands in the log: it never changes its meaning.</summary>
+/// <summary>A command's operation. The values are stored in the log and must never change meaning.</summary>
 internal enum KeyValueOperation : byte
 {
     /// <summary>key value: sets. Reply: ok.</summary>
     Set = 1,
 
-    /// <summary>key value: sets an absent key. Reply: ok, or nil when it is there.</summary>
+    /// <summary>key value: sets an absent key. Reply: ok, or nil when it exists.</summary>
     SetIfAbsent = 2,
 
-    /// <summary>key value: sets a key that is there. Reply: ok, or nil when it is absent.</summary>
+    /// <summary>key value: sets a key that exists. Reply: ok, or nil when it is absent.</summary>
     SetIfPresent = 3,
 
-    /// <summary>key...: makes the keys absent. Reply: how many were there.</summary>
+    /// <summary>key...: deletes the keys. Reply: how many existed.</summary>
     Delete = 4,
 
     /// <summary>key: adds one to a 64-bit decimal; an absent key counts as 0. Reply: the sum.</summary>
@@ -66,7 +66,7 @@ internal enum KeyValueOperation : byte
     Count = 36,
 }
 
-/// <summary>A command as the log holds it, taken apart in place.</summary>
+/// <summary>A command in its log encoding, parsed without copying.</summary>
 /// <remarks>
 /// Layout: <c>u8 operation | (length, LEB128 of at most 3 bytes | bytes)...</c> to the end. Bytes come from the log and
 /// still are checked: a command of a later version is refused, never guessed.
@@ -74,19 +74,18 @@ internal enum KeyValueOperation : byte
 internal readonly ref struct KeyValueCommand
 {
     /// <summary>
-    /// Bytes of a key. Longer ones are refused before they are proposed, and again when they are read.
+    /// The maximum key length in bytes. Longer ones are refused before they are proposed, and again when they are read.
     /// </summary>
     internal const int KeyBytesMax = 16 * 1024;
 
-    /// <summary>Keys of one Delete.</summary>
+    /// <summary>The maximum number of keys in one Delete.</summary>
     internal const int KeysMax = 1024;
 
     /// <summary>Bytes that the operation and the lengths of key, old and new value take at most.</summary>
     internal const int OverheadBytesMax = 1 + (3 * KeyValueParts.LengthBytesMax);
 
-    /// <summary>
-    /// Bytes of a value: with the longest key, and twice in a CompareAndSet half of it, a command fits an entry.
-    /// </summary>
+    /// <summary>The maximum value length in bytes. An entry fits the longest key and one such value, or two of half the
+    /// length for CompareAndSet.</summary>
     internal const int ValueBytesMax = Limits.EntryBytesMax - KeyBytesMax - OverheadBytesMax;
 
     private KeyValueCommand(KeyValueOperation operation, KeyValueParts parts)
@@ -100,7 +99,7 @@ internal readonly ref struct KeyValueCommand
 
     internal readonly KeyValueOperation Operation;
 
-    /// <summary>The key; of a Delete the first.</summary>
+    /// <summary>The key, or the first key of a Delete.</summary>
     internal readonly ReadOnlySpan<byte> Key;
 
     /// <summary>
@@ -114,7 +113,7 @@ internal readonly ref struct KeyValueCommand
     /// <summary>All parts from the first on: the keys of a Delete.</summary>
     internal readonly KeyValueParts Keys;
 
-    /// <summary>Takes a command apart. False when its bytes make no sense, whatever they are.</summary>
+    /// <summary>Parses a command from arbitrary bytes. False if they are malformed.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> bytes, out KeyValueCommand command)
     {
         command = default;
@@ -173,7 +172,7 @@ internal readonly ref struct KeyValueCommand
     };
 }
 
-/// <summary>Walks the parts of a command. A copy walks on its own.</summary>
+/// <summary>Iterates over the parts of a command. A copy iterates independently.</summary>
 internal ref struct KeyValueParts(ReadOnlySpan<byte> bytes)
 {
     /// <summary>Bytes of a part's length: 21 bits hold every legal one.</summary>
@@ -181,11 +180,11 @@ internal ref struct KeyValueParts(ReadOnlySpan<byte> bytes)
 
     private ReadOnlySpan<byte> _rest = bytes;
 
-    /// <summary>True when every byte was a part's.</summary>
+    /// <summary>Whether all bytes have been consumed.</summary>
     internal readonly bool IsAtEnd => _rest.IsEmpty;
 
     /// <summary>
-    /// The next part. False at the end, or when the bytes make no sense: then they are not at the end.
+    /// Reads the next part. False at the end, or on malformed bytes, in which case <see cref="IsAtEnd"/> is false.
     /// </summary>
     internal bool TryRead(out ReadOnlySpan<byte> part)
     {

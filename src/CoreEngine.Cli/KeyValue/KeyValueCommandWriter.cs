@@ -3,12 +3,12 @@ using System;
 namespace CoreEngine.Cli.KeyValue;
 
 /// <summary>Writes a command part by part, in the layout of <see cref="KeyValueCommand"/>.</summary>
-/// <remarks>Does not count parts: the reader of the written bytes is the judge of arity.</remarks>
+/// <remarks>Does not count parts. The reader validates the arity.</remarks>
 internal ref struct KeyValueCommandWriter
 {
     private readonly Span<byte> _target;
 
-    /// <param name="target">Room for the command; the written bytes are its beginning.</param>
+    /// <param name="target">The buffer, which is filled from its start.</param>
     /// <param name="operation">What the command does.</param>
     internal KeyValueCommandWriter(Span<byte> target, KeyValueOperation operation)
     {
@@ -38,7 +38,7 @@ internal ref struct KeyValueCommandWriter
     }
 
     /// <summary>Makes a part of the bytes that were built <see cref="KeyValueParts.LengthBytesMax"/> bytes into the
-    /// room, and returns its size.</summary>
+    /// buffer, and returns its size.</summary>
     internal static int Frame(Span<byte> room, int length)
     {
         room.Slice(KeyValueParts.LengthBytesMax, length).CopyTo(room[WriteLength(room, length)..]);

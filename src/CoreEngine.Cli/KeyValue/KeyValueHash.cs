@@ -36,7 +36,7 @@ internal static class KeyValueHash
     {
         ulong high = Math.BigMul(hash ^ Second, word ^ First, out ulong low);
 
-        // The product of 0 and anything forgets the other: keep both operands beside it.
+        // A zero operand would erase the other in the product, so add both back in.
         return unchecked((high ^ low) + (hash * Second) + word);
     }
 }

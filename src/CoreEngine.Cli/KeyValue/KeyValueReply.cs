@@ -4,13 +4,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.KeyValue;
 
-/// <summary>Which kind of reply this is. The number stands on the wire between replicas.</summary>
+/// <summary>The kind of reply. The values are part of the wire format between replicas.</summary>
 internal enum KeyValueReplyType : byte
 {
     /// <summary>Done.</summary>
     Ok = 1,
 
-    /// <summary>Nothing there, or nothing done.</summary>
+    /// <summary>The key is absent, or nothing was changed.</summary>
     Nil = 2,
 
     /// <summary>A number.</summary>
@@ -29,7 +29,7 @@ internal enum KeyValueError : byte
     /// <summary>No error.</summary>
     None = 0,
 
-    /// <summary>Its bytes make no sense.</summary>
+    /// <summary>The command is malformed.</summary>
     BadCommand = 1,
 
     /// <summary>The value is not a 64-bit decimal.</summary>
@@ -74,7 +74,7 @@ internal readonly ref struct KeyValueReply(
     internal static KeyValueReply Value(ReadOnlySpan<byte> bytes) =>
         new(KeyValueReplyType.Bulk, 0, KeyValueError.None, bytes);
 
-    /// <summary>Takes a reply apart. False when its bytes make no sense.</summary>
+    /// <summary>Parses a reply. False if it is malformed.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> bytes, out KeyValueReply reply)
     {
         reply = bytes switch
@@ -92,7 +92,7 @@ internal readonly ref struct KeyValueReply(
 
     private static bool IsError(byte code) => (KeyValueError)code is > 0 and <= KeyValueError.ReplyTooLarge;
 
-    /// <summary>What a RESP client is told of an error, without the leading dash.</summary>
+    /// <summary>The RESP text of an error, without the leading dash.</summary>
     internal static ReadOnlySpan<byte> TextOf(KeyValueError error) => error switch
     {
         KeyValueError.BadCommand => "ERR the logged command is not valid for this version"u8,

@@ -5,13 +5,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.KeyValue;
 
-/// <summary>What bounds a store. The same on every replica: it decides which commands are refused.</summary>
+/// <summary>A store's limits. They decide which commands are refused, so all replicas must agree.</summary>
 internal sealed record KeyValueStoreOptions
 {
     /// <summary>Bytes that keys and values may be charged for, see <see cref="KeyValueStore.ChargedBytes"/>.</summary>
     internal long MemoryBytesMax { get; init; } = 1024L * 1024 * 1024;
 
-    /// <summary>Keys that the table is made for at the start; more make it grow.</summary>
+    /// <summary>The table's initial capacity in keys. It grows as needed.</summary>
     internal int KeysExpected { get; init; } = 64 * 1024;
 }
 
@@ -48,8 +48,8 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
     internal long NowMs { get; set; }
 
     /// <summary>
-    /// Bytes that the state is charged for: each key's block, rounded up as its lengths alone say, and its share of the
-    /// table.
+    /// Bytes that the state is charged for: each key's block, rounded up based only on its lengths, and its share of
+    /// the table.
     /// </summary>
     internal long ChargedBytes { get; private set; }
 
@@ -58,18 +58,18 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
 
     /// <summary>
     /// A running digest of every command's effect and reply, in order: equal histories give equal digests, and replicas
-    /// whose states part differ from then on. Not cryptographic.
+    /// whose states diverge differ from then on. Not cryptographic.
     /// </summary>
     internal ulong Digest { get; private set; }
 
     /// <summary>The replicated limit on <see cref="ChargedBytes"/>.</summary>
     internal long BytesMax => options.MemoryBytesMax;
 
-    /// <summary>The charge for a new key that takes so many bytes together with its value.</summary>
+    /// <summary>The charge for a new key that takes this many bytes together with its value.</summary>
     internal static int ChargeOf(int bytes) => BlockArena.CapacityOf(0, bytes) + SlotCharge;
 
     /// <summary>Applies one command of the log.</summary>
-    /// <param name="bytes">The command, see <see cref="KeyValueCommand"/>. Nonsense is refused by a reply.</param>
+    /// <param name="bytes">The command, see <see cref="KeyValueCommand"/>. Invalid bytes get an error reply.</param>
     /// <param name="reply">At least <see cref="KeyValueReply.CommandReplyBytesMax"/> bytes.</param>
     /// <returns>Bytes of the reply.</returns>
     internal int Apply(ReadOnlySpan<byte> bytes, Span<byte> reply)
@@ -128,7 +128,7 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
         return count;
     }
 
-    /// <summary>Shows keys and values as they are now, while they go on changing; ends an earlier view.</summary>
+    /// <summary>Captures a point-in-time view of the keys and values, and ends any earlier view.</summary>
     internal BlockView Capture() => _arena.Capture();
 
     /// <summary>Empties the store, before a restore.</summary>
@@ -153,7 +153,7 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
             && TryWrite(hash, -1, key, value);
     }
 
-    /// <summary>Every key was restored: the digest goes on from where it was.</summary>
+    /// <summary>Completes a restore by setting the digest from the snapshot.</summary>
     internal void Restored(ulong digest) => Digest = digest;
 
     private KeyValueReply Execute(in KeyValueCommand command)
@@ -341,7 +341,7 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
     }
 
     /// <summary>
-    /// Gives a present key a block for a value of another length, the same one when that fits exactly.
+    /// Resizes an existing key's block for a new value length, reusing the block if its capacity matches.
     /// </summary>
     private bool TryResize(ulong hash, int slot, ReadOnlySpan<byte> key, int length, int keepBytes)
     {

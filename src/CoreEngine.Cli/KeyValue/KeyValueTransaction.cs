@@ -43,7 +43,7 @@ internal static class KeyValueTransaction
     }
 
     /// <summary>Applies what <see cref="TryRead"/> returned, and returns the length of the reply.</summary>
-    /// <param name="wallMs">For reads outside the log, whose time stands still while the group is idle.</param>
+    /// <param name="wallMs">For reads outside the log, whose time does not advance while the group is idle.</param>
     internal static int Apply(
         KeyValueStore store, KeyValueParts parts, int spareBytes, Span<byte> reply, long wallMs = 0)
     {

@@ -4,7 +4,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Resp;
 
-/// <summary>The arguments of one command, one behind the other in one buffer.</summary>
+/// <summary>The arguments of one command, stored consecutively in one buffer.</summary>
 /// <remarks>Not thread-safe. The buffer comes from the shared pool; a large one goes back when the next command
 /// begins.</remarks>
 internal sealed class RespArguments : IDisposable
@@ -66,7 +66,7 @@ internal sealed class RespArguments : IDisposable
         }
     }
 
-    /// <summary>Gives the buffer back. No use afterwards but reading that nothing is there.</summary>
+    /// <summary>Returns the buffer to the pool. Afterwards the list is empty and must not be modified.</summary>
     public void Dispose()
     {
         Count = 0;

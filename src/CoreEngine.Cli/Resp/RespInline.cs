@@ -3,7 +3,7 @@ using System.Text;
 
 namespace CoreEngine.Cli.Resp;
 
-/// <summary>What the splitting of a line came to.</summary>
+/// <summary>The result of splitting a line.</summary>
 internal enum RespInlineResult
 {
     Done,

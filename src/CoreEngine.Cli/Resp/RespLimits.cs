@@ -3,16 +3,14 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Resp;
 
-/// <summary>What one connection may send.</summary>
+/// <summary>Limits on one connection's input.</summary>
 internal sealed record RespLimits
 {
-    /// <summary>
-    /// Arguments that are announced beyond this are no command at all, as in Redis: the connection ends.
-    /// </summary>
+    /// <summary>A larger declared argument count is a protocol error that closes the connection, as in Redis.</summary>
     internal const int ArgumentsAnnouncedMax = 1024 * 1024;
 
     /// <summary>
-    /// Bytes that are announced beyond this are no argument at all, as in Redis: the connection ends.
+    /// A larger declared argument length is a protocol error that closes the connection, as in Redis.
     /// </summary>
     internal const int BulkBytesAnnouncedMax = 512 * 1024 * 1024;
 

@@ -5,7 +5,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Resp;
 
-/// <summary>What a read came to.</summary>
+/// <summary>The result of a read.</summary>
 internal enum RespReadStatus
 {
     /// <summary>The input is used up and no command is complete.</summary>
@@ -15,7 +15,7 @@ internal enum RespReadStatus
     Command,
 
     /// <summary>
-    /// A command exceeded a limit and was skipped: answer <see cref="RespReader.Problem"/> and go on reading.
+    /// A command exceeded a limit and was skipped: answer <see cref="RespReader.Problem"/> and continue reading.
     /// </summary>
     Oversize,
 
@@ -26,9 +26,9 @@ internal enum RespReadStatus
 /// <summary>Reads the commands of one connection: RESP2 arrays of bulk strings, and inline commands.</summary>
 /// <remarks>
 /// Looks at each byte once and keeps what a command needs in its own buffer, so input may end anywhere, and all that is
-/// read is consumed: a pipe never holds more than one read. What exceeds a limit is counted away, not held. No bytes
-/// whatever make it throw. Allocates nothing per command once its buffers have their size. Not thread-safe: one reader
-/// per connection.
+/// read is consumed: a pipe never holds more than one read. Oversized input is skipped without buffering. No input
+/// makes it throw. Allocates nothing per command once its buffers have their size. Not thread-safe: one reader per
+/// connection.
 /// </remarks>
 internal sealed class RespReader(RespLimits limits) : IDisposable
 {
@@ -54,7 +54,7 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
     /// <summary>Bytes of the present argument that are still to come.</summary>
     private int _bodyLeft;
 
-    /// <summary>The present command exceeded a limit: the rest of it is counted away.</summary>
+    /// <summary>Whether the current command exceeded a limit, so that its remainder is skipped.</summary>
     private bool _isSkipping;
 
     private enum Stage
@@ -69,7 +69,7 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
         Broken,
     }
 
-    /// <summary>Nothing of a command has come that has not ended.</summary>
+    /// <summary>Whether no partial command is buffered.</summary>
     internal bool IsBetweenCommands => _stage == Stage.Start && _lineLength == 0;
 
     /// <summary>Arguments of the command that was read, its name included; at least one.</summary>
@@ -94,7 +94,7 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
     }
 
     /// <summary>Reads up to the end of the next command.</summary>
-    /// <param name="input">What has been received; comes back without what was consumed.</param>
+    /// <param name="input">The received bytes. On return, the unconsumed remainder.</param>
     internal RespReadStatus Read(ref ReadOnlySequence<byte> input)
     {
         var status = RespReadStatus.NeedMore;
@@ -115,7 +115,7 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
     }
 
     /// <summary>Reads up to the end of the next command.</summary>
-    /// <param name="input">What has been received; comes back without what was consumed.</param>
+    /// <param name="input">The received bytes. On return, the unconsumed remainder.</param>
     internal RespReadStatus Read(ref ReadOnlySpan<byte> input)
     {
         var status = RespReadStatus.NeedMore;
@@ -151,7 +151,7 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
         return status;
     }
 
-    /// <summary>Gives the buffers back.</summary>
+    /// <summary>Returns the buffers to the pool.</summary>
     public void Dispose() => _arguments.Dispose();
 
     private RespReadStatus TakeLine(ref ReadOnlySpan<byte> input)
@@ -166,7 +166,7 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
                 : Break("too big bulk count string"u8);
         }
 
-        // A line in one piece is read where it stands; one in several is gathered first.
+        // A contiguous line is parsed in place. A fragmented one is buffered first.
         bool isWhole = feed >= 0 && _lineLength == 0;
         if (!isWhole)
         {

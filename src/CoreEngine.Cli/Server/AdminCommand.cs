@@ -12,7 +12,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>What an operator is answered.</summary>
+/// <summary>The reply to an admin command.</summary>
 /// <param name="IsError">The text is an error, its first word the kind.</param>
 /// <param name="Text">UTF-8; JSON unless an error.</param>
 internal readonly record struct AdminReply(bool IsError, byte[] Text)
@@ -20,7 +20,7 @@ internal readonly record struct AdminReply(bool IsError, byte[] Text)
     internal static AdminReply Error(string text) => new(true, Encoding.UTF8.GetBytes(text.ReplaceLineEndings(" ")));
 }
 
-/// <summary>CE.ADMIN: what <c>coreengine admin</c> asks a running replica.</summary>
+/// <summary>Handles CE.ADMIN, the requests that <c>coreengine admin</c> sends to a running replica.</summary>
 internal static class AdminCommand
 {
     /// <summary>First word of an error that is a typed refusal of the engine: nothing has happened.</summary>
@@ -73,7 +73,7 @@ internal static class AdminCommand
         }
     }
 
-    /// <summary>A learner first, which becomes a voter by itself when it has caught up.</summary>
+    /// <summary>Adds a learner, which is promoted automatically once it has caught up.</summary>
     private static async ValueTask<AdminReply> AddAsync(ServerState server, string replica, string address)
     {
         if (!TryReplica(replica, out uint added))
@@ -97,7 +97,7 @@ internal static class AdminCommand
                 members => members.Members.Any(member => member.Replica == removed))
             : NoReplica();
 
-    /// <summary>Changes the members of the server's group, then those who have its document.</summary>
+    /// <summary>Changes the members of the server's group, then those of its document.</summary>
     /// <param name="isWanted">Whether a group with these members still needs the change.</param>
     private static async ValueTask<AdminReply> ChangeAsync(
         ServerState server,
@@ -128,8 +128,8 @@ internal static class AdminCommand
                 + Encoding.UTF8.GetString(documents.Text));
     }
 
-    /// <summary>The group of the documents may not have met the replica yet, or still be busy with its last change.
-    /// </summary>
+    /// <summary>Retries a change, because the documents' control group may not know the replica yet or may still be
+    /// busy with its previous change.</summary>
     private static async Task<MembershipOutcome> RepeatAsync(
         Group control, Func<Group, CancellationToken, Task<MembershipOutcome>> change, CancellationToken stop)
     {
@@ -141,7 +141,7 @@ internal static class AdminCommand
             outcome = await change(control, stop);
         }
 
-        // A quorum that stands needs no force.
+        // Forced recovery is unnecessary while a quorum is available.
         return outcome.Refusal.Code == RefusalCode.QuorumStands
             ? new MembershipOutcome(Outcome.Committed, control.Members.Epoch, default)
             : outcome;
@@ -168,7 +168,7 @@ internal static class AdminCommand
         }
     }
 
-    /// <summary>One of the replica asked, whatever its policy says, so that its log may be trimmed.</summary>
+    /// <summary>Takes a snapshot at this replica regardless of its policy, so that its log can be trimmed.</summary>
     private static async ValueTask<AdminReply> SnapshotAsync(Group group)
     {
         using var patience = new CancellationTokenSource(ChangePatience);
@@ -191,7 +191,7 @@ internal static class AdminCommand
         }
     }
 
-    /// <summary>What the server's document holds, who lacks what, and who holds stability back.</summary>
+    /// <summary>Reports the document's contents, each peer's lag, and which peers delay the stable cut.</summary>
     private static async ValueTask<AdminReply> DocumentsAsync(ServedDocument? served)
     {
         if (served?.Document is not { } document)

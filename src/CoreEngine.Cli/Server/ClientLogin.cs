@@ -84,7 +84,7 @@ internal sealed class ClientLogin : IDisposable
         Grant(Access);
     }
 
-    /// <summary>A long name is cut rather than refused, because 0.2.0 accepts any.</summary>
+    /// <summary>A long name is truncated rather than refused, because 0.2.0 accepts any.</summary>
     internal void SetName(ReadOnlySpan<byte> name) =>
         Name = name.IsEmpty ? null : name[..int.Min(name.Length, NameBytesMax)].ToArray();
 

@@ -18,7 +18,7 @@ internal sealed class ClientPipe(Socket socket, ClientLogin login, TransferPermi
     private const int LingerPauseMs = 100;
     private const int LingerTotalMs = 2000;
 
-    /// <summary>A client that is reading makes room sooner, and so costs no memory.</summary>
+    /// <summary>A client that is reading unblocks the send within this time, and so costs no memory.</summary>
     private static readonly TimeSpan ReadAheadDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly PipeReader _input = PipeReader.Create(

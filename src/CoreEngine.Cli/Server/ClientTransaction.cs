@@ -246,7 +246,7 @@ internal sealed class ClientTransaction(Group group, ConnectionState connection,
         Reset();
     }
 
-    /// <summary>On the machine's thread. The default result means that the values are too large.</summary>
+    /// <summary>On the state machine's thread. The default result means that the values are too large.</summary>
     private BlockRead ReadAll(KeyValueStore store, TransferPermit permit, bool mayTick)
     {
         var parts = new KeyValueParts(_entry.WrittenSpan[1..]);

@@ -76,19 +76,19 @@ internal enum CommandCode : byte
     Unwatch,
 }
 
-/// <summary>What a command needs, and so what it may run beside.</summary>
+/// <summary>Classifies commands by what they access, which determines which can run together.</summary>
 internal enum CommandKind : byte
 {
-    /// <summary>Nothing: answered at once.</summary>
+    /// <summary>Needs no state and is answered immediately.</summary>
     Local = 0,
 
     /// <summary>A proposal.</summary>
     Write,
 
-    /// <summary>A read point, then the state.</summary>
+    /// <summary>Waits for a read index, then reads the state.</summary>
     Read,
 
-    /// <summary>The state as it is here.</summary>
+    /// <summary>Reads the local state.</summary>
     Inquiry,
 
     /// <summary>Changes how the connection's later commands run.</summary>
@@ -100,7 +100,7 @@ internal enum CommandKind : byte
     /// <summary>A change of the document that reads it first, and so runs alone.</summary>
     DocumentEdit,
 
-    /// <summary>The document as it is here.</summary>
+    /// <summary>Reads the local copy of the document.</summary>
     DocumentRead,
 
     /// <summary>Starts or ends a transaction.</summary>

@@ -4,7 +4,7 @@ using CoreEngine.Cli.Resp;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>COMMAND: tells clients what there is, as far as stock clients ask.</summary>
+/// <summary>COMMAND: describes the supported commands, as far as standard clients need.</summary>
 internal static class CommandCommand
 {
     internal static void Answer(RespReader reader, RespWriter output)

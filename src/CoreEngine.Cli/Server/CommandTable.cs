@@ -4,16 +4,16 @@ using System.Text;
 namespace CoreEngine.Cli.Server;
 
 /// <summary>One command of the table.</summary>
-/// <param name="Code">Which.</param>
-/// <param name="Kind">What it needs.</param>
-/// <param name="Name">In small letters, as COMMAND shows it.</param>
+/// <param name="Code">The command's code.</param>
+/// <param name="Kind">The command's category.</param>
+/// <param name="Name">The lowercase name, as COMMAND shows it.</param>
 /// <param name="Least">Fewest arguments, the name included.</param>
 /// <param name="Most">Most arguments, the name included; 0 means any number.</param>
 internal sealed record CommandEntry(CommandCode Code, CommandKind Kind, string Name, int Least, int Most)
 {
     internal byte[] NameBytes { get; } = Encoding.ASCII.GetBytes(Name);
 
-    /// <summary>Redis's way to say it: exact, or negative for at least.</summary>
+    /// <summary>The arity as Redis reports it: exact, or negative for a minimum.</summary>
     internal int Arity => Least == Most ? Least : -Least;
 
     /// <summary>Whether the first argument is a key.</summary>
@@ -123,7 +123,7 @@ internal static class CommandTable
 
     internal static ReadOnlySpan<CommandEntry> All => Entries;
 
-    /// <summary>The command of a name in any case; null when there is none.</summary>
+    /// <summary>Finds a command by name, ignoring case; null if there is none.</summary>
     internal static CommandEntry? Find(ReadOnlySpan<byte> name)
     {
         foreach (CommandEntry entry in Entries)

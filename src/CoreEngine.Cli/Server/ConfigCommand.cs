@@ -37,7 +37,7 @@ internal static class ConfigCommand
     /// <summary>Whether a name fits a pattern in which * stands for any letters and ? for one.</summary>
     internal static bool Matches(ReadOnlySpan<byte> pattern, ReadOnlySpan<char> name)
     {
-        // Greedy with one point of return: linear in practice, bounded by pattern x name.
+        // Greedy with one backtrack point: linear in practice, bounded by pattern x name.
         int at = 0;
         int place = 0;
         int star = -1;

@@ -32,7 +32,7 @@ internal static class ConnectionCommands
         }
     }
 
-    /// <summary>Without a word: what is asked for, and what the last read was given. With one: asks for it.</summary>
+    /// <summary>Sets the read level. Without arguments, reports it and the last read's guarantee.</summary>
     /// <returns>The text of the error; null when it was answered.</returns>
     private static string? AnswerLevel(string[] words, ConnectionState connection, RespWriter output)
     {
@@ -175,7 +175,7 @@ internal static class ConnectionCommands
         return null;
     }
 
-    /// <summary>Number and next sequence: by them a client goes on after its connection broke.</summary>
+    /// <summary>Writes the session ID and next sequence, which let a client resume after reconnecting.</summary>
     private static void Show(ConnectionState connection, RespWriter output)
     {
         if (connection.Session is not { } session)

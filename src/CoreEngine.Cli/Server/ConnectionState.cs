@@ -5,12 +5,11 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>What a connection has asked for all its commands: how fresh its reads are, and the session in which it
-/// writes.</summary>
+/// <summary>A connection's settings: its read level and its write session.</summary>
 /// <remarks>For one task at a time.</remarks>
 internal sealed class ConnectionState : IDisposable
 {
-    /// <summary>Writes of a session under way at most: more would push the first of them out of its window.</summary>
+    /// <summary>The limit on a session's writes in flight. More would push the first out of its window.</summary>
     internal const int SessionWritesMax = Limits.SessionWindow / 2;
 
     private Read _level = Read.Linearizable;
@@ -29,11 +28,11 @@ internal sealed class ConnectionState : IDisposable
     /// <summary>Reads are to reflect what this connection has written and seen, at any replica.</summary>
     internal bool IsOwn { get; private set; }
 
-    /// <summary>How the next reads are read. Before the connection has written or seen anything, one that asks for its
-    /// own writes is given more than it asks for.</summary>
+    /// <summary>The level of the next reads. Read-your-writes uses a stronger level until the connection has written or
+    /// read something.</summary>
     internal Read Level => IsOwn && _token.IsValid ? _options.ApplyTo(Read.AtLeast(_token)) : _level;
 
-    /// <summary>What the last read was given; null before the first.</summary>
+    /// <summary>The result of the last read; null before the first.</summary>
     internal ReadResult? Last { get; private set; }
 
     /// <summary>The log index of this connection's last committed write, or 0.</summary>
@@ -48,7 +47,7 @@ internal sealed class ConnectionState : IDisposable
 
     internal void Enter(Session session) => Session = session;
 
-    /// <summary>The session is left.</summary>
+    /// <summary>Removes the session from this connection and returns it.</summary>
     internal Session? Leave()
     {
         Session? left = Session;
@@ -57,17 +56,17 @@ internal sealed class ConnectionState : IDisposable
         return left;
     }
 
-    /// <summary>The next write is one that was sent before, under this sequence.</summary>
+    /// <summary>Marks the next write as a retry of this sequence.</summary>
     internal void Repeat(ulong sequence) => _repeated = sequence;
 
-    /// <summary>A read was answered, or refused.</summary>
+    /// <summary>Records the result of a completed or refused read.</summary>
     internal void Seen(in ReadResult result)
     {
         Last = result;
         Wrote(result.Token);
     }
 
-    /// <summary>A write was committed at this place: later reads do not go back behind it.</summary>
+    /// <summary>Records a committed write's token, so that later reads include the write.</summary>
     internal void Wrote(in SessionToken token)
     {
         if (token.IsValid && (!_token.IsValid || token.Index > _token.Index))
@@ -93,13 +92,13 @@ internal sealed class ConnectionState : IDisposable
         _repeated = 0;
     }
 
-    /// <summary>What a client is told of a write whose fate is open. Allocates: they are rare.</summary>
+    /// <summary>The error text for a write with an unknown outcome. Allocates, because this is rare.</summary>
     internal byte[] TextOfUnknown(in Receipt receipt) => Encoding.ASCII.GetBytes(HasSession
         ? $"UNKNOWN the write timed out and takes effect at most once; to resolve it, send SESSION REPEAT "
             + $"{receipt.Sequence}, then the same command"
         : "UNKNOWN the write timed out; it may or may not take effect");
 
-    /// <summary>As a connection begins: nothing of the one before is left.</summary>
+    /// <summary>Clears all state for a new connection.</summary>
     internal void Reset()
     {
         Dispose();

@@ -8,7 +8,7 @@ using CoreEngine.Recipes.Locks;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>The key-value store as a machine behind a Line history.</summary>
+/// <summary>The key-value store as the state machine of a replicated log.</summary>
 internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
 {
     private readonly byte[] _transactionReply = new byte[KeyValueTransaction.BufferBytes];

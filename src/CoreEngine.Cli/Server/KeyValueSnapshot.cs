@@ -83,7 +83,7 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
 
     /// <summary>Fills an empty store.</summary>
     /// <returns>The index of the snapshot.</returns>
-    /// <exception cref="InvalidDataException">The bytes make no sense, or do not fit.</exception>
+    /// <exception cref="InvalidDataException">The bytes are invalid, or do not fit.</exception>
     internal static async ValueTask<ulong> ReadAsync(
         KeyValueStore store, LockTable locks, PipeReader reader, CancellationToken cancellationToken)
     {
@@ -138,7 +138,7 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
 
     public void Dispose() => view.End();
 
-    /// <summary>Writes the live blocks of a slab until enough is there for a flush.</summary>
+    /// <summary>Writes the live blocks of a slab until there are enough bytes for a flush.</summary>
     private static int WritePart(PipeWriter writer, byte[] slab, int from, int end)
     {
         int at = from;
@@ -158,7 +158,7 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
         return at;
     }
 
-    /// <summary>Takes in whole keys. True when the end was met.</summary>
+    /// <summary>Consumes complete records. Returns true at the end marker.</summary>
     private static bool Take(
         Visitor visitor, IBufferWriter<byte>? locks, ref ReadOnlySequence<byte> rest, ref (ulong, ulong)? head)
     {

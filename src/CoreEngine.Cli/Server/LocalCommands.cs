@@ -5,7 +5,7 @@ using CoreEngine.Cli.Resp;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>Commands that need neither the log nor the state: the courtesies of the protocol.</summary>
+/// <summary>Protocol housekeeping commands, which need neither the log nor the state.</summary>
 internal static class LocalCommands
 {
     /// <summary>Answers one command. False when the connection shall end after the reply.</summary>

@@ -8,8 +8,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>The reads of one connection that share a read point and are answered in order.</summary>
-/// <remarks>Keys are copied here, since the reader's are gone by then. Buffers are used again. For one task at a
+/// <summary>The reads of one connection that share a read index and are answered in order.</summary>
+/// <remarks>Keys are copied, because the reader reuses its buffer. Buffers are reused. For one task at a
 /// time.</remarks>
 internal sealed class PendingReads(Group group, ServerCounters counters, ConnectionState connection)
 {
@@ -31,10 +31,10 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
     private TransferPermit? _permit;
     private bool _isResp3;
 
-    /// <summary>Reads that wait.</summary>
+    /// <summary>The number of pending reads.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>True when the batch must be settled before another read is added.</summary>
+    /// <summary>True when the batch must be completed before another read is added.</summary>
     internal bool IsFull => Count == ServerLimits.PendingMax || _keys.WrittenCount >= ServerLimits.PendingBytesMax;
 
     /// <summary>Adds a read; its keys follow.</summary>
@@ -64,7 +64,7 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
     }
 
     /// <summary>
-    /// Waits for a read point, reads, and writes the replies in order; in several rounds when they are many bytes.
+    /// Waits for a read index, reads, and writes the replies in order. Large replies take several rounds.
     /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     internal async ValueTask SettleAsync(ClientPipe pipe, RespWriter output, TransferPermit permit)
@@ -84,7 +84,7 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
             connection.Seen(result.Point);
             if (!result.Point.IsGranted)
             {
-                // A stale read is checked again after it has run, so there may be replies to take back.
+                // A stale read is checked again after it has run, so there may be replies to discard.
                 _done = answered;
                 _replies.ResetWrittenCount();
                 Refuse(output, result.Point.Refusal);
@@ -131,7 +131,7 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
         }
     }
 
-    /// <summary>On the machine's thread: answers reads until enough bytes are gathered.</summary>
+    /// <summary>On the state machine's thread: answers reads until enough bytes are buffered.</summary>
     /// <returns>False, with nothing answered, if log time should be advanced first.</returns>
     private bool Run(KeyValueStore store)
     {
@@ -235,7 +235,7 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
         return true;
     }
 
-    /// <summary>Counts down by this replica's clock, because log time stands still in an idle group.</summary>
+    /// <summary>Counts down by this replica's clock, because log time does not advance in an idle group.</summary>
     private long TimeToLive(KeyValueStore store, in Entry entry)
     {
         long deadline = store.Deadlines.Of(Key(entry.FirstKey));

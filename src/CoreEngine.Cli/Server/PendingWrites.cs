@@ -22,7 +22,7 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
 
     private ValueTask<Receipt>[] _receipts = new ValueTask<Receipt>[FirstCapacity];
 
-    /// <summary>Room for every write's reply. Replaced only while no write is pending.</summary>
+    /// <summary>Space for every write's reply. Replaced only while no write is pending.</summary>
     private byte[] _replies = new byte[FirstCapacity * KeyValueReply.CommandReplyBytesMax];
     private CommandCode[] _codes = new CommandCode[FirstCapacity];
     private byte[] _command = ArrayPool<byte>.Shared.Rent(1024);
@@ -37,11 +37,11 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
     /// <summary>The writes of the open batch.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>True when the batch must be settled before another write is proposed.</summary>
+    /// <summary>True when the batch must be completed before another write is proposed.</summary>
     internal bool IsFull => Count == _receipts.Length || _bytes >= ServerLimits.PendingBytesMax
         || (connection.HasSession && Count >= ConnectionState.SessionWritesMax);
 
-    /// <summary>Proposes a write in which no problem was found.</summary>
+    /// <summary>Proposes a validated write.</summary>
     [SuppressMessage(
         "Reliability", "CA2012", Justification = "Each one is kept until it is awaited once, in SettleAsync.")]
     internal void Propose(CommandCode code, in ParsedWrite write, RespReader reader)
@@ -210,9 +210,8 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
 /// <summary>A refusal as an error line.</summary>
 internal static class RefusalReply
 {
-    /// <summary>
-    /// NOLEADER is a word of its own, so that a client knows to wait or to go elsewhere. Allocates: refusals are rare.
-    /// </summary>
+    /// <summary>NOLEADER has its own error code, so that a client knows to wait or to try another replica. Allocates:
+    /// refusals are rare.</summary>
     internal static string TextOf(Refusal refusal) => refusal.Code switch
     {
         RefusalCode.NoLeader => $"NOLEADER {refusal.Statement}",

@@ -24,13 +24,13 @@ internal sealed class RespServer : IAsyncDisposable
     /// <summary>Clients never get the highest quarter of the file descriptors, up to this many.</summary>
     private const int ReservedDescriptorsMax = 1024;
 
-    /// <summary>So many clients may use the reserve all the same, so that an operator can always connect.</summary>
+    /// <summary>This many clients may use the reserve all the same, so that an operator can always connect.</summary>
     private const int ConnectionsMin = 4;
 
-    /// <summary>Parts of ended sessions that wait for the next client.</summary>
+    /// <summary>The maximum number of pooled session buffer sets.</summary>
     private const int PartsKeptMax = 64;
 
-    /// <summary>Before the next try when the process has no file descriptor left.</summary>
+    /// <summary>The retry delay when the process has run out of file descriptors.</summary>
     private static readonly TimeSpan FullPause = TimeSpan.FromMilliseconds(100);
 
     private readonly ServerState _state;
@@ -58,12 +58,12 @@ internal sealed class RespServer : IAsyncDisposable
     /// <summary>Where clients connect.</summary>
     internal IPEndPoint Endpoint => _state.Endpoint;
 
-    /// <summary>What sessions hand on to each other; all of it is back when the server has ended.</summary>
+    /// <summary>The pool of session buffers. All have been returned once the server has stopped.</summary>
     internal ColdPool<SessionParts> Parts => _parts;
 
     /// <summary>Begins to listen.</summary>
     /// <param name="endpoint">Port 0 takes a free one.</param>
-    /// <param name="state">What sessions share.</param>
+    /// <param name="state">The state shared by all sessions.</param>
     /// <exception cref="BadInputException">The address cannot be listened on.</exception>
     internal static RespServer Start(IPEndPoint endpoint, ServerState state)
     {
@@ -162,7 +162,7 @@ internal sealed class RespServer : IAsyncDisposable
         }
     }
 
-    /// <summary>The visitor left before he was let in: nothing is wrong with the listener.</summary>
+    /// <summary>Whether the error only means that the client disconnected before it was accepted.</summary>
     private static bool IsPassing(SocketError code) =>
         code is SocketError.ConnectionReset or SocketError.ConnectionAborted
             or SocketError.NetworkReset or SocketError.TimedOut;

@@ -15,10 +15,10 @@ namespace CoreEngine.Cli.Server;
 
 /// <summary>One connection: commands come in, replies leave in the same order.</summary>
 /// <remarks>
-/// One async loop. Consecutive writes are proposed together, consecutive reads share one read point; a read waits until
+/// One async loop. Consecutive writes are proposed together, consecutive reads share one read index; a read waits until
 /// the writes before it are decided, and a write until the reads before it are answered: a connection sees its own
-/// commands in their order. When the input is used up, what is pending is settled and the replies leave in one send.
-/// Only slow writes overlap with further input.
+/// commands in their order. When the input is used up, pending commands are completed and the replies leave in one
+/// send. Only slow writes overlap with further input.
 /// </remarks>
 [SuppressMessage("Usage", "CA2213", Justification = "the parts go back to the pool")]
 internal sealed class RespSession : IDisposable
@@ -59,15 +59,15 @@ internal sealed class RespSession : IDisposable
     /// <summary>If set, the error that every further command gets instead of running.</summary>
     private volatile string? _refusal;
 
-    /// <summary>No more commands are taken: the client said QUIT, or something that is no RESP.</summary>
+    /// <summary>Set after QUIT or a protocol error. No more commands are accepted.</summary>
     private bool _isEnding;
 
     /// <summary>The last batch was slow, and the client sent more without waiting for it.</summary>
     private bool _isStreaming;
 
-    /// <param name="socket">Owned from here on.</param>
-    /// <param name="server">What all share.</param>
-    /// <param name="pool">Where the session's parts come from and go back to.</param>
+    /// <param name="socket">The socket, which the session now owns.</param>
+    /// <param name="server">The state shared by all sessions.</param>
+    /// <param name="pool">The pool of session buffers.</param>
     internal RespSession(Socket socket, ServerState server, ColdPool<SessionParts> pool)
     {
         _socket = socket;
@@ -197,7 +197,7 @@ internal sealed class RespSession : IDisposable
         }
     }
 
-    /// <summary>Settles what is pending, unless further input should join the writes first. Between regions it would
+    /// <summary>Completes pending commands, unless further input should join the writes first. Between regions it would
     /// otherwise wait for up to one more round trip.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<bool> TrySettleAsync()
@@ -220,7 +220,7 @@ internal sealed class RespSession : IDisposable
         return true;
     }
 
-    /// <summary>Answers the command that threw, and ends this connection after refusing the ones behind it.</summary>
+    /// <summary>Answers the command that threw, and ends this connection after refusing the ones after it.</summary>
     private void Fail(Exception error)
     {
         _server.LogFailure("a client command", error);
@@ -229,7 +229,7 @@ internal sealed class RespSession : IDisposable
         _replies.Error("UNKNOWN internal error, see the server log; the command may or may not take effect"u8);
     }
 
-    /// <summary>Takes in what the reader holds; waits for earlier commands where order asks for it.</summary>
+    /// <summary>Handles the parsed command, after waiting for earlier ones if ordering requires it.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     private async ValueTask TakeAsync(RespReadStatus status)
     {
@@ -440,7 +440,7 @@ internal sealed class RespSession : IDisposable
         _replies.Bulk(Encoding.UTF8.GetBytes(text));
     }
 
-    /// <summary>The arguments behind the name, as text.</summary>
+    /// <summary>The arguments after the name, as text.</summary>
     private string[] Words(int bytesMax = ShownBytesMax)
     {
         string[] words = new string[_reader.Count - 1];
@@ -466,7 +466,7 @@ internal sealed class RespSession : IDisposable
         }
     }
 
-    /// <summary>Waits for what is pending and writes its replies.</summary>
+    /// <summary>Waits for pending commands and writes their replies.</summary>
     private ValueTask SettleAsync() =>
         _writes.Count > 0 ? _writes.SettleAsync(_replies)
         : _documents.Count > 0 ? _documents.SettleAsync(_replies)

@@ -2,7 +2,7 @@ using System.Threading;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>What the server has seen since it started. Any thread may add; INFO reads.</summary>
+/// <summary>Server statistics since startup. Any thread may update them; INFO reads them.</summary>
 internal sealed class ServerCounters
 {
     private long _commands;

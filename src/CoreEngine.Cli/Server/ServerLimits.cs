@@ -2,7 +2,7 @@ using System;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>What bounds one connection.</summary>
+/// <summary>Per-connection limits.</summary>
 internal static class ServerLimits
 {
     /// <summary>Commands of one connection that wait for their outcome at a time.</summary>
@@ -15,7 +15,7 @@ internal static class ServerLimits
     /// <summary>Bytes of such commands, so that one connection cannot fill the group's queue alone.</summary>
     internal const int PendingBytesMax = 1024 * 1024;
 
-    /// <summary>Bytes of replies that are gathered before they are sent.</summary>
+    /// <summary>Bytes of replies that are buffered before they are sent.</summary>
     internal const int OutputBytesMax = 128 * 1024;
 
     /// <summary>Bytes of the values of one MGET, which is buffered whole so that it is atomic.</summary>
@@ -27,7 +27,7 @@ internal static class ServerLimits
     /// <summary>A connection needs a <see cref="TransferPermit"/> to buffer more of one command.</summary>
     internal const int LargeCommandBytes = 32 * 1024;
 
-    /// <summary>Buffers larger than this are given back once they are not needed.</summary>
+    /// <summary>Buffers larger than this are released once they are not needed.</summary>
     internal const int KeptBytesMax = 64 * 1024;
 
     /// <summary>How long a client may stall while something that it needs or holds has run out.</summary>

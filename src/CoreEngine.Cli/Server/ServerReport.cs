@@ -163,8 +163,8 @@ internal static class ServerReport
         Add(text, "state_digest", string.Create(CultureInfo.InvariantCulture, $"{store.Digest:x16}"));
     }
 
-    /// <summary>What is reflected and its digest are read together: replicas that reflect the same have equal ones.
-    /// </summary>
+    /// <summary>Reads the document's version and digest together, so that replicas can be compared at equal
+    /// versions.</summary>
     private static async Task AddDocumentAsync(StringBuilder text, ServedDocument? served)
     {
         if (served?.Document is not { } document)

@@ -9,12 +9,12 @@ using CoreEngine.IO.Transport;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>The engine as the server holds it: opened with these options.</summary>
+/// <summary>The server's engine and its options.</summary>
 /// <param name="Host">The engine.</param>
-/// <param name="Options">What it was opened with.</param>
+/// <param name="Options">The options that it was opened with.</param>
 internal sealed record ServedEngine(Engine Host, EngineOptions Options);
 
-/// <summary>What all connections of a server share.</summary>
+/// <summary>The state shared by all connections of a server.</summary>
 internal sealed class ServerState(
     ServedEngine engine, Group group, MemoryBudget memory, int connectionsMax, Action<string> log)
 {
@@ -31,7 +31,7 @@ internal sealed class ServerState(
 
     internal Group Group { get; } = group;
 
-    /// <summary>The free places for change feeds.</summary>
+    /// <summary>The free slots for change feeds.</summary>
     internal SemaphoreSlim Feeds { get; } = new(FeedDownload.ConcurrentMax);
 
     internal KeyValueMachine Machine => (KeyValueMachine)Group.Runtime.Machine;
@@ -46,7 +46,7 @@ internal sealed class ServerState(
 
     internal ServerCounters Counters { get; } = new();
 
-    /// <summary>The server's document; null where it serves none.</summary>
+    /// <summary>The server's document; null if it serves none.</summary>
     internal ServedDocument? Documents { get; init; }
 
     /// <summary>Null if the group is unsigned.</summary>
@@ -60,7 +60,7 @@ internal sealed class ServerState(
     /// <summary>Connections now.</summary>
     internal int Connections => Volatile.Read(ref _connections);
 
-    /// <summary>Takes a place for a connection. False when all are taken.</summary>
+    /// <summary>Takes a slot for a connection. False when all are taken.</summary>
     internal bool TryEnter()
     {
         if (Interlocked.Increment(ref _connections) <= ConnectionsMax)
@@ -91,6 +91,6 @@ internal sealed class ServerState(
         }
     }
 
-    /// <summary>How long the server runs.</summary>
+    /// <summary>The time since the server started.</summary>
     internal TimeSpan Uptime => Stopwatch.GetElapsedTime(StartedAt);
 }

@@ -4,8 +4,7 @@ using CoreEngine.Cli.Resp;
 
 namespace CoreEngine.Cli.Server;
 
-/// <summary>What a session needs and the next one can use: reader, batches and what the client has asked for, with the
-/// buffers that they have grown.</summary>
+/// <summary>The reusable parts of a session: its reader, batches and connection settings, with their buffers.</summary>
 /// <remarks>Belongs to one session at a time.</remarks>
 internal sealed class SessionParts : IDisposable
 {
@@ -28,9 +27,9 @@ internal sealed class SessionParts : IDisposable
 
     internal DocumentSession Documents { get; } = new();
 
-    /// <summary>Forgets the client.</summary>
-    /// <returns>False when something of it is under way still: a reply may yet be written into these buffers, so nobody
-    /// else may have them.</returns>
+    /// <summary>Clears the client's state.</summary>
+    /// <returns>False if an operation is still in flight. Its reply may yet be written to these buffers, so they must
+    /// not be reused.</returns>
     internal bool TryReset()
     {
         Connection.Reset();

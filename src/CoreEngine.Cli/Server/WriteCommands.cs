@@ -46,7 +46,7 @@ internal static class WriteCommands
     internal static int SizeMax(RespReader reader) =>
         reader.ArgumentBytes + (reader.Count * KeyValueParts.LengthBytesMax) + Expiry.Bytes;
 
-    /// <summary>Encodes a write in which no problem was found, and returns its length.</summary>
+    /// <summary>Encodes a validated write, and returns its length.</summary>
     internal static int Encode(in ParsedWrite write, RespReader reader, Span<byte> target)
     {
         scoped var writer = new KeyValueCommandWriter(target, write.Operation);

@@ -22,8 +22,8 @@ internal sealed class BenOrDemonstration : IDemonstration
 
     internal int[] CommonRounds { get; } = new int[Runs];
 
-    /// <summary>Rounds of the deterministic protocol under the same schedule when it was given up; it had not
-    /// decided.</summary>
+    /// <summary>Rounds that the deterministic protocol ran under the same schedule, without deciding, before it was
+    /// stopped.</summary>
     internal int StalledRounds { get; private set; }
 
     /// <summary>Mean rounds by size, under an adversary that sees all coins of the past.</summary>
@@ -96,14 +96,14 @@ internal sealed class BenOrDemonstration : IDemonstration
     }
 
     /// <summary>Repeats the schedule until all have decided.</summary>
-    /// <returns>The round in which they had, or the limit.</returns>
+    /// <returns>The round in which they decided, or the limit.</returns>
     private static int Follow(List<int> cycle, Func<int, byte> coin, int roundsMax)
     {
         var system = new BenOrSystem();
         system.Begin(FlpDemonstration.Mixed);
         for (int i = 0; !system.IsOver && system.Round < roundsMax; i++)
         {
-            // Once the coins fall otherwise a link of the schedule may have nothing to deliver.
+            // Once the coin flips differ, a link in the schedule may have nothing to deliver.
             system.TryDeliver(cycle[i % cycle.Count], coin);
         }
 
@@ -114,8 +114,8 @@ internal sealed class BenOrDemonstration : IDemonstration
         Enumerable.Range(0, Runs).Average(_ => UnderAdversary(size, isCommon, chance));
 
     /// <summary>
-    /// Every process hears a majority of the bits, its own among them. While two bits are held anywhere, the adversary
-    /// shows each process both, so that nobody may propose and all ask the coin.
+    /// Every process receives a majority of the bits, its own among them. While both values exist, the adversary shows
+    /// each process both, so that nobody may propose and all flip the coin.
     /// </summary>
     private static int UnderAdversary(int size, bool isCommon, Prng chance)
     {

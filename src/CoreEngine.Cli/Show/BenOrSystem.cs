@@ -11,8 +11,8 @@ namespace CoreEngine.Cli.Show;
 /// </summary>
 /// <remarks>
 /// Links are first in, first out and hold at most <see cref="LinkMax"/> messages: a process that would send more waits.
-/// A round has two phases. Report: say your bit, hear one other; if both are equal propose the bit, else "unsure".
-/// Proposal: hear one other; two equal proposals decide, one is adopted, none leaves it to the coin.
+/// A round has two phases. Report: send your bit, receive one other; if both are equal propose the bit, else "unsure".
+/// Proposal: receive one other; two equal proposals decide, one is adopted, none leaves it to the coin.
 /// </remarks>
 internal sealed class BenOrSystem
 {
@@ -51,7 +51,7 @@ internal sealed class BenOrSystem
         return values;
     }
 
-    /// <summary>Everybody begins with its bit and has said it.</summary>
+    /// <summary>Starts each process with its input bit, which it broadcasts.</summary>
     internal void Begin(int bits)
     {
         for (int process = 0; process < Processes; process++)
@@ -100,8 +100,8 @@ internal sealed class BenOrSystem
         return true;
     }
 
-    /// <summary>The configuration as a number; equal exactly when nothing tells two apart but the count of
-    /// rounds.</summary>
+    /// <summary>Packs the configuration into an integer. Values are equal exactly if configurations differ only in the
+    /// round count.</summary>
     internal ulong Pack()
     {
         int lowest = int.Min(_phase[0], int.Min(_phase[1], _phase[2])) & ~1;
@@ -121,7 +121,7 @@ internal sealed class BenOrSystem
             ulong cell = (ulong)messages.Count;
             for (int i = 0; i < messages.Count; i++)
             {
-                // What comes too late is not looked at: its content makes no difference.
+                // Late messages are ignored, so their content does not matter.
                 bool isLate = _phase[from] - messages.Count + 1 + i < _phase[to];
                 cell |= (ulong)(isLate ? 0 : messages[i]) << (2 + (2 * i));
             }

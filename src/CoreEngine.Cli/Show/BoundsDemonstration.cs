@@ -10,7 +10,7 @@ using CoreEngine.Simulation;
 
 namespace CoreEngine.Cli.Show;
 
-/// <summary>What a commit must cost at least, in messages and message delays, beside what the engine's costs.</summary>
+/// <summary>Compares the engine's messages and message delays per commit with the lower bounds.</summary>
 internal sealed class BoundsDemonstration : IDemonstration
 {
     internal const string Word = "bounds";
@@ -23,7 +23,7 @@ internal sealed class BoundsDemonstration : IDemonstration
     public bool Holds => Rows.Count > 0 && Rows.All(static row =>
         row.ToCommit >= row.ToCommitBound && row.ToAll >= row.ToAllBound
         && row.DelaysAtLeader >= 2 && row.DelaysAtFollower >= 4
-        // Linear with a stable leader: every follower is told and answers, and hears of the commit.
+        // Linear with a stable leader: each follower gets the entry, replies, and learns of the commit.
         && row.ToCommit <= 2 * (row.Replicas - 1) && row.ToAll <= 4 * (row.Replicas - 1));
 
     internal static BoundsDemonstration Run(ulong seed)
@@ -138,7 +138,7 @@ internal sealed class BoundsDemonstration : IDemonstration
             world.RunFor(5 * DelayNs);
             if (counter.Beats(world) != heartbeats)
             {
-                // A heartbeat fell into it: counted again with the next write.
+                // A heartbeat distorted the count, so measure again with the next write.
                 continue;
             }
 
@@ -156,7 +156,7 @@ internal sealed class BoundsDemonstration : IDemonstration
 
     private readonly record struct Series(double ToCommit, double ToAll, double Delays);
 
-    /// <summary>Counts what replicas send, beside the watcher that was there.</summary>
+    /// <summary>Counts sent frames and forwards them to the existing watcher.</summary>
     private sealed class FrameCounter(IFrameWatcher inner) : IFrameWatcher
     {
         internal long Frames { get; private set; }

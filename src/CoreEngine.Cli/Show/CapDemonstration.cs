@@ -8,8 +8,8 @@ using CoreEngine.Simulation.Histories;
 namespace CoreEngine.Cli.Show;
 
 /// <summary>
-/// Gilbert and Lynch, 2002: no register is available at every replica and linearizable while the network is cut. The
-/// engine under such a cut, and beside it two registers that answer all the same.
+/// Gilbert and Lynch, 2002: no register is available at every replica and linearizable during a partition. Compares the
+/// partitioned engine with two registers that stay available.
 /// </summary>
 internal sealed class CapDemonstration : IDemonstration
 {
@@ -27,21 +27,20 @@ internal sealed class CapDemonstration : IDemonstration
     /// <summary>The calls of the clients.</summary>
     internal IReadOnlyList<ClientOperation> Operations => _clients.Operations;
 
-    /// <summary>Calls made at the cut-off side during the cut, and how many of them were answered with
-    /// success.</summary>
+    /// <summary>Calls on the minority side during the partition, and how many succeeded.</summary>
     internal int MinorityCalls { get; private set; }
 
     internal int MinoritySuccesses { get; private set; }
 
-    /// <summary>The same of the other side.</summary>
+    /// <summary>The corresponding counts for the majority side.</summary>
     internal int MajorityCalls { get; private set; }
 
     internal int MajoritySuccesses { get; private set; }
 
-    /// <summary>After the cut, every replica reads the same value.</summary>
+    /// <summary>After the partition, every replica reads the same value.</summary>
     internal bool AgreeAfterwards { get; private set; }
 
-    /// <summary>Successes while four replicas were cut two by two.</summary>
+    /// <summary>Successful calls while four replicas were partitioned into two pairs.</summary>
     internal int EvenSplitSuccesses { get; private set; }
 
     internal LinearizabilityVerdict Engine { get; private set; } = null!;
@@ -145,7 +144,7 @@ internal sealed class CapDemonstration : IDemonstration
         var clients = new RegisterClients(world);
         Cut(world, [1, 2]);
 
-        // What was under way when the cable was cut is let die before anybody asks.
+        // Let the messages in flight at the start of the partition drain before any call.
         world.RunFor(Second);
         for (uint replica = 1; replica <= 4; replica++)
         {
@@ -209,7 +208,7 @@ internal sealed class CapDemonstration : IDemonstration
         world.StartAll();
         world.RunUntil(() => world.Leader is not null, "a leader");
 
-        // Everybody hears of the leader and of its anchor.
+        // Let all replicas learn of the leader and receive its no-op entry.
         world.RunFor(Second / 2);
         return world;
     }

@@ -6,7 +6,7 @@ namespace CoreEngine.Cli.Show;
 
 /// <summary>
 /// Commit wait (Spanner, 2012): timestamps of clocks with known uncertainty follow real time only when a commit is not
-/// told before its timestamp has surely passed.
+/// reported before its timestamp has surely passed.
 /// </summary>
 internal sealed class CommitWaitDemonstration : IDemonstration
 {
@@ -14,7 +14,7 @@ internal sealed class CommitWaitDemonstration : IDemonstration
     private const int Servers = 5;
     private const int Transactions = 2000;
 
-    // A client that has its answer and asks another server at once.
+    // The gap between a client's reply and its next request to another server.
     private const long GapUs = 100;
 
     private static readonly long[] Uncertainties = [500, 1000, 2000, 4000, 8000];
@@ -85,7 +85,7 @@ internal sealed class CommitWaitDemonstration : IDemonstration
             inversions += stamp <= last ? 1 : 0;
             last = stamp;
 
-            // After: the earliest time that it may be now lies beyond the timestamp.
+            // Wait until the earliest possible current time is after the timestamp.
             long end = waits ? stamp - offset + uncertainty + 1 : now;
             waited += end - now;
             longest = long.Max(longest, end - now);
@@ -96,6 +96,6 @@ internal sealed class CommitWaitDemonstration : IDemonstration
     }
 }
 
-/// <summary>One uncertainty; times in microseconds.</summary>
+/// <summary>The results for one clock uncertainty; times in microseconds.</summary>
 internal sealed record CommitWaitRow(
     long UncertaintyUs, double MeanWaitUs, long LongestWaitUs, int InversionsWithWait, int InversionsWithout);

@@ -12,7 +12,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Cli.Show;
 
 /// <summary>A message that waits for the script to deliver it.</summary>
-/// <param name="Header">Who, to whom, what.</param>
+/// <param name="Header">The sender, receiver and type.</param>
 /// <param name="Body">Fixed part and entries.</param>
 internal sealed record Letter(MessageHeader Header, byte[] Body)
 {
@@ -37,15 +37,13 @@ internal sealed record Letter(MessageHeader Header, byte[] Body)
     }
 }
 
-/// <summary>
-/// Raft cores without a world around them: nothing moves unless the script says so. Writes are durable at once.
-/// </summary>
+/// <summary>Raft cores driven only by a script, without a simulator. Writes are durable immediately.</summary>
 internal sealed class CoreScript
 {
     internal const uint Group = 1;
     private const int RoundsMax = 1000;
 
-    // The first refusal teaches the newest term; after that it is the logs that decide.
+    // The first rejection reveals the newest term. After that, the logs decide the election.
     private const int CampaignsMax = 3;
 
     private readonly ScriptedCore[] _cores;
@@ -70,15 +68,15 @@ internal sealed class CoreScript
 
     internal ScriptedCore this[uint replica] => _cores[replica - 1];
 
-    /// <summary>A replica's election timeout ends; the others have just stopped hearing their leader.</summary>
+    /// <summary>Expires a replica's election timeout, just after the others' leader stickiness has ended.</summary>
     internal void TimeOut(uint replica)
     {
         Array.ForEach(PeersOf(replica), static peer => peer.ForgetLeader());
         this[replica].TimeOut();
     }
 
-    /// <summary>Delivers what the script lets pass, and what that causes, until nothing moves; the rest is
-    /// lost.</summary>
+    /// <summary>Delivers the messages that pass the filter, and any that result, until none remain. The others are
+    /// dropped.</summary>
     internal void Deliver(Func<Letter, bool> passes)
     {
         for (int round = 0; _wire.Count > 0 || TickDue(); round++)
@@ -109,7 +107,7 @@ internal sealed class CoreScript
         return this[replica].State.Role == Role.Leader;
     }
 
-    /// <summary>Links to and from a replica that came back are new: what was in flight is not waited for.</summary>
+    /// <summary>Resets the links of a restarted replica, so that no core waits for lost messages.</summary>
     internal void Restart(uint replica)
     {
         this[replica].Restart();
@@ -118,7 +116,7 @@ internal sealed class CoreScript
 
     private ScriptedCore[] PeersOf(uint replica) => Array.FindAll(_cores, core => core.IsUp && core.Replica != replica);
 
-    /// <summary>Lets a core say what it owes at this very instant.</summary>
+    /// <summary>Ticks the cores that have output due now.</summary>
     private bool TickDue()
     {
         bool any = false;
@@ -131,7 +129,7 @@ internal sealed class CoreScript
     }
 }
 
-/// <summary>One core with its medium.</summary>
+/// <summary>One core with its disk.</summary>
 internal sealed class ScriptedCore
 {
     private readonly List<Letter> _wire;
@@ -158,10 +156,10 @@ internal sealed class ScriptedCore
 
     internal RaftState State => _core.State;
 
-    /// <summary>Terms of the entries on the medium, from index 1.</summary>
+    /// <summary>Terms of the entries on disk, from index 1.</summary>
     internal ulong[] Terms => [.. _records.Select(static record => RecordHeader.Read(record).Term)];
 
-    /// <summary>The command at an index of the medium; null for an anchor or beyond the end.</summary>
+    /// <summary>The command at a log index; null for a no-op entry or beyond the end.</summary>
     internal string? CommandAt(ulong index)
     {
         if (index == 0 || index > (ulong)_records.Count)
@@ -194,7 +192,7 @@ internal sealed class ScriptedCore
         Turn(static (_, _) => { });
     }
 
-    /// <summary>So much time passes that this replica may vote for somebody else.</summary>
+    /// <summary>Advances time until this replica may vote for another candidate.</summary>
     internal void ForgetLeader()
     {
         Turn(static (_, _) => { });
@@ -262,7 +260,7 @@ internal sealed class ScriptedCore
         }
     }
 
-    /// <summary>Does what the core asks for, in the order of <see cref="Outputs"/>.</summary>
+    /// <summary>Executes the core's outputs, in the order of <see cref="Outputs"/>.</summary>
     /// <returns>The newest ticket written; null when nothing was.</returns>
     private ulong? Honour()
     {
@@ -278,7 +276,7 @@ internal sealed class ScriptedCore
             _wire.Add(Gather(message));
         }
 
-        // The medium is quick: what waits for it may leave with it.
+        // Writes are durable immediately, so messages that wait for them can be sent now.
         foreach (ref readonly OutboundMessage message in _outputs.SendAfterDurable)
         {
             _wire.Add(Gather(message));

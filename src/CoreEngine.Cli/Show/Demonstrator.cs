@@ -4,17 +4,17 @@ using System.Linq;
 
 namespace CoreEngine.Cli.Show;
 
-/// <summary>What a demonstrator found out: facts, which tests assert, and their description for a reader.</summary>
+/// <summary>A demonstration's results, which tests assert, and their description.</summary>
 internal interface IDemonstration
 {
-    /// <summary>True when everything came out as the theory says.</summary>
+    /// <summary>Whether the results match the theory.</summary>
     bool Holds { get; }
 
     /// <summary>Writes what was asked, what happened, the verdict, and what it proves.</summary>
     void Describe(Page page);
 }
 
-/// <summary>One known result of the theory, shown by running something.</summary>
+/// <summary>A runnable demonstration of one theoretical result.</summary>
 /// <param name="Word">Its name on the command line.</param>
 /// <param name="Title">What it shows, in one line.</param>
 /// <param name="Run">Runs it; the same seed gives the same facts.</param>
@@ -79,12 +79,12 @@ internal sealed record Demonstrator(string Word, string Title, Func<ulong, IDemo
             PaxosDemonstration.Run),
     ];
 
-    /// <summary>The demonstrator of a word; null when there is none.</summary>
+    /// <summary>The demonstrator with this name; null when there is none.</summary>
     internal static Demonstrator? Find(string word) => All.FirstOrDefault(one => one.Word == word);
 
-    /// <summary>Runs it and describes what came out.</summary>
-    /// <param name="seed">Decides everything that chance decides.</param>
-    /// <param name="holds">True when everything came out as the theory says.</param>
+    /// <summary>Runs the demonstration and describes the results.</summary>
+    /// <param name="seed">The seed for all random choices.</param>
+    /// <param name="holds">Whether the results match the theory.</param>
     internal string Show(ulong seed, out bool holds)
     {
         IDemonstration demonstration = Run(seed);

@@ -13,13 +13,13 @@ internal sealed class ElectionStallDemonstration : IDemonstration
     private const ulong Seeds = 25;
     private const long MillisecondNs = 1_000_000;
 
-    // Beyond the drawn timeout: the two rounds of an election, the anchor, and an election that was split now and then.
+    // Allowance beyond the timeout for two election rounds, the no-op entry and an occasional split vote.
     private const long RoundsMs = 20;
 
     internal List<StallRow> Rows { get; } = [];
 
     public bool Holds =>
-        // A follower hears nothing for at least the shortest timeout, less the heartbeat that came just before.
+        // A follower waits at least the minimum timeout, less the time since the last heartbeat.
         Rows.All(static row => row.MedianMs >= row.ElectionMinMs - row.HeartbeatMs)
         && Rows.All(static row => row.MedianMs <= row.ElectionMaxMs + RoundsMs)
         && Rows.Zip(Rows.Skip(1)).All(static pair => pair.Second.MedianMs > pair.First.MedianMs);
@@ -110,6 +110,6 @@ internal sealed class ElectionStallDemonstration : IDemonstration
     }
 }
 
-/// <summary>One setting and its windows, in milliseconds.</summary>
+/// <summary>One timeout setting and its outage durations, in milliseconds.</summary>
 internal sealed record StallRow(
     int HeartbeatMs, int ElectionMinMs, int ElectionMaxMs, double ShortestMs, double MedianMs, double LongestMs);

@@ -23,10 +23,10 @@ internal sealed class Figure8Demonstration : IDemonstration
     /// <summary>The client's entry was committed by naive counting, and no replica holds it at the end.</summary>
     internal bool NaiveLoses { get; private set; }
 
-    /// <summary>The engine ever said Committed of an entry that changed later.</summary>
+    /// <summary>Whether the engine ever committed an entry that was later overwritten.</summary>
     internal bool EngineLoses { get; private set; }
 
-    /// <summary>Replica 5, with its newer last term, was elected after the anchor was committed.</summary>
+    /// <summary>Replica 5, with its newer last term, was elected after the no-op entry was committed.</summary>
     internal bool OldLogWins { get; private set; }
 
     public bool Holds => NaiveLoses && !EngineLoses && !OldLogWins && Anchored[^1].Engine > CommandIndex;
@@ -40,7 +40,7 @@ internal sealed class Figure8Demonstration : IDemonstration
     }
 
     /// <summary>
-    /// The naive rule: committed is what a majority of logs holds as the leader's does, whatever its term.
+    /// The naive rule: an entry is committed once a majority of logs match the leader's, whatever its term.
     /// </summary>
     /// <param name="leader">Terms of the leader's log.</param>
     /// <param name="logs">Terms of every replica's log, the leader's among them.</param>
@@ -169,10 +169,10 @@ internal sealed class Figure8Demonstration : IDemonstration
         [step.What, step.Leader, step.Term, .. step.Logs.Select(log => string.Join(" ", log)), step.Engine, step.Naive];
 }
 
-/// <summary>Where the cluster stood after a step of the schedule.</summary>
+/// <summary>The cluster's state after a step of the schedule.</summary>
 /// <param name="What">The step.</param>
-/// <param name="Leader">Who leads.</param>
-/// <param name="Term">In which term.</param>
+/// <param name="Leader">The leader's ID.</param>
+/// <param name="Term">The leader's term.</param>
 /// <param name="Logs">Terms of the entries, by replica.</param>
 /// <param name="Engine">The leader's commit index.</param>
 /// <param name="Naive">What naive counting would call committed.</param>

@@ -21,7 +21,7 @@ internal sealed class FloodingDemonstration : IDemonstration
 
     internal static FloodingDemonstration Run(ulong seed)
     {
-        // Every pattern of crashes is tried: there is nothing for chance to decide.
+        // Every pattern of crashes is tried, so the seed is not needed.
         _ = seed;
         var demonstration = new FloodingDemonstration();
         foreach ((int processes, int crashes) in Sizes)
@@ -84,7 +84,7 @@ internal sealed class FloodingSearch(int processes, int crashes, int rounds)
         return new FloodingRow(processes, crashes, rounds, _executions, _disagreements, _counterexample);
     }
 
-    /// <summary>Decides whether, when and how a process crashes, and then of the next one.</summary>
+    /// <summary>Decides whether, when and how a process crashes, then recurses to the next process.</summary>
     private void Choose(int process, int left)
     {
         if (process == processes)

@@ -153,7 +153,7 @@ internal sealed class FlpDemonstration : IDemonstration
         RecoveryNs = last.Result.Outcome == Outcome.Committed ? world.Now - end : 0;
     }
 
-    /// <summary>What travels to a candidate is slow; the rest is quick.</summary>
+    /// <summary>Delays only the messages sent to candidates.</summary>
     private static void DelayVotes(World world)
     {
         world.Network.Delays.Clear();

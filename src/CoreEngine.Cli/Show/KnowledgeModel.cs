@@ -6,7 +6,7 @@ namespace CoreEngine.Cli.Show;
 
 /// <summary>
 /// All runs of all protocols of two generals with a given number of messages, and what each of them knows in each run:
-/// he knows what is true in every run that looks the same to him.
+/// a general knows what is true in every run that looks the same to him.
 /// </summary>
 /// <remarks>
 /// A run is a number: bit 0 is A's decision, bit i + 1 whether message i arrived. A protocol is a number: bit i is the
@@ -47,7 +47,7 @@ internal static class KnowledgeModel
         return new KnowledgeRow(messages, protocols, protocols * runs, deepest, common);
     }
 
-    /// <summary>Runs of the protocol that answers in turn, each looking like the next to one general.</summary>
+    /// <summary>Runs of the alternating protocol, each indistinguishable from the next to one general.</summary>
     internal static List<string> Chain(int messages)
     {
         int protocol = 0;
@@ -73,7 +73,7 @@ internal static class KnowledgeModel
         return lines;
     }
 
-    /// <summary>By general and run: a number for what he has seen, the same exactly when it is the same.</summary>
+    /// <summary>An ID for each general's view of each run. IDs are equal exactly if the views are.</summary>
     private static int[][] Views(int protocol, int messages)
     {
         int runs = 2 << messages;

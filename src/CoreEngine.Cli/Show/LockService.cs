@@ -11,8 +11,8 @@ using CoreEngine.Recipes.Encoding;
 
 namespace CoreEngine.Cli.Show;
 
-/// <summary>One lock with a lease, as a state machine: the only clock is the entries' own stamp.</summary>
-/// <remarks>A command is <c>u32 client | u32 lease in ms</c>, little endian; 0 ms gives the lock back.</remarks>
+/// <summary>One lock with a lease, as a state machine: the only clock is the entries' timestamps.</summary>
+/// <remarks>A command is <c>u32 client | u32 lease in ms</c>, little endian; 0 ms releases the lock.</remarks>
 internal sealed class LockService : IStateMachine
 {
     private readonly Dictionary<ulong, bool> _decisions = [];
@@ -25,7 +25,7 @@ internal sealed class LockService : IStateMachine
     /// <inheritdoc/>
     public ulong StateDigest { get; private set; }
 
-    /// <summary>Asks for the lock.</summary>
+    /// <summary>Encodes a request for the lock.</summary>
     internal static byte[] Acquire(uint client, uint leaseMs)
     {
         byte[] command = new byte[8];
@@ -34,7 +34,7 @@ internal sealed class LockService : IStateMachine
         return command;
     }
 
-    /// <summary>What became of the request at an index: the index is the fence of its grant.</summary>
+    /// <summary>Whether the request at an index was granted. The index is its fencing token.</summary>
     internal bool IsGranted(ulong index) => _decisions[index];
 
     /// <inheritdoc/>
@@ -93,10 +93,10 @@ internal sealed class LockService : IStateMachine
     }
 }
 
-/// <summary>A resource outside of the history that lock holders change: an account's balance.</summary>
+/// <summary>An external resource that lock holders change: an account's balance.</summary>
 internal sealed class LockedAccount(bool isFenced, int balance)
 {
-    /// <summary>The newest fence that was seen. Never falls.</summary>
+    /// <summary>The highest fencing token seen. It never decreases.</summary>
     internal ulong Fence { get; private set; }
 
     internal int Balance { get; private set; } = balance;
@@ -104,7 +104,7 @@ internal sealed class LockedAccount(bool isFenced, int balance)
     internal int Refused { get; private set; }
 
     /// <summary>Writes a balance that the caller computed from what it read before.</summary>
-    /// <param name="fence">Where the caller's grant stands in the history of the lock.</param>
+    /// <param name="fence">The fencing token: the log index of the caller's grant.</param>
     /// <returns>False when a newer grant was seen already.</returns>
     internal bool TryWrite(ulong fence, int written)
     {

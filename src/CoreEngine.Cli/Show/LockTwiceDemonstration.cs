@@ -8,8 +8,8 @@ using CoreEngine.Simulation.Hosting;
 namespace CoreEngine.Cli.Show;
 
 /// <summary>
-/// A lock with a lease is held twice when its holder stops for longer than the lease and does not notice. A fence at
-/// the resource makes that harmless.
+/// A lock with a lease is held twice when its holder pauses for longer than the lease and does not notice. A fencing
+/// token at the resource makes that harmless.
 /// </summary>
 internal sealed class LockTwiceDemonstration : IDemonstration
 {
@@ -26,7 +26,7 @@ internal sealed class LockTwiceDemonstration : IDemonstration
 
     internal LockedAccount Fenced { get; } = new(isFenced: true, Before);
 
-    /// <summary>Where the two grants stand in the history.</summary>
+    /// <summary>The log indexes of the two grants.</summary>
     internal ulong FirstFence { get; private set; }
 
     internal ulong SecondFence { get; private set; }
@@ -87,7 +87,7 @@ internal sealed class LockTwiceDemonstration : IDemonstration
         _start = world.Now;
         FirstFence = Acquire(world, 1) ?? 0;
 
-        // The client counts its lease from before it asked, as it should: it is as careful as a clock lets it be.
+        // The client conservatively counts its lease from before the request.
         long validUntil = _start + (LeaseMs * MillisecondNs);
         int seenBare = Bare.Balance;
         int seenFenced = Fenced.Balance;

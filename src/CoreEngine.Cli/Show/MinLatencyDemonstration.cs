@@ -7,12 +7,12 @@ using CoreEngine.Simulation;
 
 namespace CoreEngine.Cli.Show;
 
-/// <summary>The floor of a commit's latency, calculated, and measured in a world with those delays.</summary>
+/// <summary>Calculates the minimum commit latency and measures it in a simulation with the same delays.</summary>
 internal sealed class MinLatencyDemonstration : IDemonstration
 {
     internal const string Word = "min-latency";
 
-    /// <summary>By how much calculation and measurement may differ: the engine's own step of time.</summary>
+    /// <summary>The tolerance between calculation and measurement: one engine tick.</summary>
     internal const long TickNs = 1_000_000;
     private const long MillisecondNs = 1_000_000;
     private const long WriteNs = 500_000;
@@ -103,7 +103,7 @@ internal sealed class MinLatencyDemonstration : IDemonstration
             placement.Select((to, j) => i == j ? 0 : RegionTenths[from][to] * MillisecondNs / 10).ToArray()),
     ];
 
-    /// <summary>A calm world in which the wanted replica leads: others are tried until it does.</summary>
+    /// <summary>Creates a fault-free simulation, retrying until the wanted replica leads.</summary>
     private static World Led(int replicas, long[][] roundTrips, int leader, ulong seed, SimulationMemory memory)
     {
         for (ulong i = 0; ; i++)
@@ -154,7 +154,7 @@ internal sealed class MinLatencyDemonstration : IDemonstration
             Invariant.Holds(receipt.Result.Outcome == Outcome.Committed);
             best = long.Min(best, world.Now - began);
 
-            // Calm again: nothing of this write is on its way when the next one begins.
+            // Let this write's messages drain before the next write.
             world.RunFor(700 * MillisecondNs);
         }
 
@@ -168,7 +168,7 @@ internal sealed class MinLatencyDemonstration : IDemonstration
     private static string Text(long nanoseconds) => $"{nanoseconds / (double)MillisecondNs:F3}";
 }
 
-/// <summary>One placement, one leader: floors and the best that was measured, in nanoseconds.</summary>
+/// <summary>The lower bounds and best measurements for one placement and leader, in nanoseconds.</summary>
 internal sealed record LatencyRow(
     string Placement,
     string Leader,

@@ -13,7 +13,7 @@ internal sealed class Page
 
     private readonly StringBuilder _text = new();
 
-    /// <summary>The head of the page.</summary>
+    /// <summary>The heading of the page.</summary>
     internal void Title(string name, string sentence)
     {
         _text.AppendLine(name);
@@ -27,7 +27,7 @@ internal sealed class Page
         Say(text);
     }
 
-    /// <summary>The head of a section.</summary>
+    /// <summary>The heading of a section.</summary>
     internal void Section(string head) => _text.AppendLine().AppendLine(head);
 
     /// <summary>A paragraph of the section, wrapped between words.</summary>
@@ -36,10 +36,10 @@ internal sealed class Page
     /// <summary>One line of the section, as it is.</summary>
     internal void Line(string text) => _text.Append(Indent).AppendLine(text);
 
-    /// <summary>Air between two parts of a section.</summary>
+    /// <summary>Adds a blank line.</summary>
     internal void Gap() => _text.AppendLine();
 
-    /// <summary>What a checker said, the operations that it names each on its own line.</summary>
+    /// <summary>Adds a checker's explanation, with each operation on its own line.</summary>
     internal void Explain(string explanation)
     {
         string[] lines = explanation.Split('\n');
@@ -47,7 +47,7 @@ internal sealed class Page
         Array.ForEach(lines[1..], Line);
     }
 
-    /// <summary>A table; columns of which every cell begins with a digit or a sign stand to the right.</summary>
+    /// <summary>Adds a table. Columns whose cells all start with a digit or sign are right-aligned.</summary>
     internal void Table(string[] head, IEnumerable<object[]> rows)
     {
         string[][] cells = [.. rows.Select(static row => Array.ConvertAll(row, static cell => $"{cell}"))];

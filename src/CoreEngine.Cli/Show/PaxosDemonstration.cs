@@ -88,6 +88,6 @@ internal sealed class PaxosDemonstration : IDemonstration
         [row.Name, row.Decided, row.Violations, row.First is null ? "-" : row.FirstSeeds, row.First ?? "nothing found"];
 }
 
-/// <summary>What the seeds of one variant came to.</summary>
+/// <summary>The totals over all seeds of one variant.</summary>
 internal sealed record PaxosRow(
     PaxosGap Gap, string Name, int Decided, int Violations, int FirstSeeds, string? First);

@@ -9,19 +9,19 @@ internal enum PaxosGap
 {
     None,
 
-    /// <summary>An acceptor takes any ballot, whatever it promised.</summary>
+    /// <summary>An acceptor accepts any ballot, whatever it promised.</summary>
     PromiseForgotten,
 
     /// <summary>A proposer proposes its own value, whatever the promises say was accepted before.</summary>
     AcceptedIgnored,
 
-    /// <summary>A proposer goes on after less than a majority of promises.</summary>
+    /// <summary>A proposer proceeds with less than a majority of promises.</summary>
     QuorumTooSmall,
 }
 
 /// <summary>
 /// Single-decree Paxos (Lamport, "Paxos Made Simple", 2.2): proposers and acceptors over a network that loses,
-/// duplicates and reorders, and what watches them.
+/// duplicates and reorders, and safety monitors.
 /// </summary>
 internal sealed class PaxosRun(ulong seed, PaxosGap gap)
 {
@@ -40,19 +40,19 @@ internal sealed class PaxosRun(ulong seed, PaxosGap gap)
     private readonly int[] _acceptedValue = new int[Acceptors];
     private readonly PaxosProposer[] _proposers = new PaxosProposer[Proposers];
 
-    /// <summary>By ballot: its value, and which acceptors took it.</summary>
+    /// <summary>By ballot: its value, and which acceptors accepted it.</summary>
     private readonly Dictionary<int, (int Value, int Takers)> _ballots = [];
 
-    /// <summary>The value that a majority took in one ballot; 0 for none yet.</summary>
+    /// <summary>The value that a majority accepted in one ballot; 0 for none yet.</summary>
     internal int Chosen { get; private set; }
 
-    /// <summary>What a monitor found wrong first; null when all is well.</summary>
+    /// <summary>The first violation found, or null.</summary>
     internal string? Violation { get; private set; }
 
-    /// <summary>Sent until a value was chosen.</summary>
+    /// <summary>Messages sent until a value was chosen.</summary>
     internal int Messages { get; private set; }
 
-    /// <summary>All proposers, at odds with each other, under faults.</summary>
+    /// <summary>Runs competing proposers under faults.</summary>
     internal void Play()
     {
         for (int step = 0; step < StepsMax && Violation is null; step++)
@@ -77,7 +77,7 @@ internal sealed class PaxosRun(ulong seed, PaxosGap gap)
         }
     }
 
-    /// <summary>One proposer alone, nothing lost: what a decision costs.</summary>
+    /// <summary>Runs one proposer without message loss, to measure the cost of a decision.</summary>
     internal void PlayCalm()
     {
         Begin(0);
@@ -89,7 +89,7 @@ internal sealed class PaxosRun(ulong seed, PaxosGap gap)
         }
     }
 
-    /// <summary>Phase 1a: a ballot that nobody else uses, above all of its own.</summary>
+    /// <summary>Phase 1a: starts a unique ballot above all of the proposer's earlier ones.</summary>
     private void Begin(int proposer)
     {
         int ballot = _proposers[proposer].Ballot == 0 ? proposer + 1 : _proposers[proposer].Ballot + Proposers;
@@ -172,7 +172,7 @@ internal sealed class PaxosRun(ulong seed, PaxosGap gap)
         _acceptedBallot[acceptor] = message.Ballot;
         _acceptedValue[acceptor] = message.Value;
 
-        // The acceptor's word to whoever wants to learn: counted, its receiver is the monitor.
+        // Count the acceptor's message to the learner, which here is the monitor.
         Messages += Chosen == 0 ? 1 : 0;
         Watch(message);
     }
@@ -211,7 +211,7 @@ internal sealed class PaxosRun(ulong seed, PaxosGap gap)
     }
 }
 
-/// <summary>What a message is for.</summary>
+/// <summary>The kinds of Paxos message.</summary>
 internal enum PaxosStep
 {
     Prepare,

@@ -22,7 +22,7 @@ internal sealed class QuorumReadsDemonstration : IDemonstration
 
     internal static QuorumReadsDemonstration Run(ulong seed)
     {
-        // Every schedule is tried: there is nothing for chance to decide.
+        // Every schedule is tried, so the seed is not needed.
         _ = seed;
         return new QuorumReadsDemonstration
         {
@@ -116,7 +116,7 @@ internal sealed class QuorumSearch(bool writesBack)
 
     private void TryAll(uint slots, int arrivals)
     {
-        // Writing back may be done in either order: what counts is to whom.
+        // Only the targets of the write-back matter, not their order.
         int backs = writesBack ? Pairs.Length / 2 : 1;
         foreach (int[] order in Orders)
         {
@@ -164,10 +164,10 @@ internal sealed class QuorumSearch(bool writesBack)
 
 /// <summary>One order of arrivals.</summary>
 /// <param name="Slots">Bit i: step i is an arrival of the write; else it is the next step of the reads.</param>
-/// <param name="Arrivals">At how many replicas the write arrives at all.</param>
-/// <param name="Order">At which, in order.</param>
-/// <param name="Asked">Whom each read asks.</param>
-/// <param name="Told">To whom each read writes back.</param>
+/// <param name="Arrivals">How many replicas the write reaches.</param>
+/// <param name="Order">The replicas that it reaches, in order.</param>
+/// <param name="Asked">The replicas that each read queries.</param>
+/// <param name="Told">The replicas that each read writes back to.</param>
 internal readonly record struct QuorumSchedule(uint Slots, int Arrivals, int[] Order, int[][] Asked, int[][] Told);
 
 /// <summary>Plays one schedule and keeps the history that the clients saw.</summary>
@@ -179,7 +179,7 @@ internal sealed class QuorumRun(bool writesBack)
     private readonly int[] _versions = new int[3];
     private readonly List<(int Process, bool IsReturn, int Value)> _events = [];
 
-    /// <summary>The same exactly for equal histories.</summary>
+    /// <summary>A key that uniquely identifies the history.</summary>
     internal string Name => string.Join(';', _events);
 
     internal void Play(in QuorumSchedule schedule, int stepsOfRead, List<string>? steps)

@@ -11,33 +11,33 @@ namespace CoreEngine.Cli.Show;
 /// <summary>One operation of a client, as a row of a timeline.</summary>
 /// <param name="Began">Virtual nanoseconds.</param>
 /// <param name="Ended">Virtual nanoseconds; -1 while it is open.</param>
-/// <param name="Replica">Whom it asked.</param>
+/// <param name="Replica">The replica that was called.</param>
 /// <param name="What">The call.</param>
-/// <param name="Answer">What came back.</param>
-/// <param name="Type">What the answer says.</param>
+/// <param name="Answer">The reply.</param>
+/// <param name="Type">The outcome.</param>
 internal sealed record ClientOperation(
     long Began, long Ended, uint Replica, string What, string Answer, HistoryEventType Type);
 
 /// <summary>
 /// Clients that use the journal of a world as one register: its last entry is the value. Every call is a process of its
-/// own, and the history that they saw is what the checkers judge.
+/// own, and the history that they saw is what the checkers check.
 /// </summary>
 internal sealed class RegisterClients(World world)
 {
     private const string Key = "x";
 
-    /// <summary>Calls without an answer yet: each ends itself when there is one.</summary>
+    /// <summary>Pending calls. Each function records its call's completion once there is a reply.</summary>
     private readonly List<Func<bool>> _open = [];
     private int _nextProcess;
 
     /// <summary>What the clients saw, in order.</summary>
     internal List<HistoryEvent> Events { get; } = [];
 
-    /// <summary>The same, one row for each call, in the order of the calls.</summary>
+    /// <summary>One row for each call, in invocation order.</summary>
     internal List<ClientOperation> Operations { get; } = [];
 
     /// <summary>Writes a new value at a replica.</summary>
-    /// <returns>The call: a place in <see cref="Operations"/>.</returns>
+    /// <returns>The call's index in <see cref="Operations"/>.</returns>
     internal int Write(uint replica)
     {
         ulong value = world.NextValue();
@@ -49,7 +49,7 @@ internal sealed class RegisterClients(World world)
     }
 
     /// <summary>Reads linearizably at a replica.</summary>
-    /// <returns>The call: a place in <see cref="Operations"/>.</returns>
+    /// <returns>The call's index in <see cref="Operations"/>.</returns>
     internal int Read(uint replica)
     {
         int process = Begin(replica, HistoryFunction.Read, null);
@@ -58,7 +58,7 @@ internal sealed class RegisterClients(World world)
         return process;
     }
 
-    /// <summary>Time passes, and every answer is noted at the instant at which it comes.</summary>
+    /// <summary>Advances time and records each reply when it arrives.</summary>
     internal void RunFor(long nanoseconds)
     {
         long end = world.Now + nanoseconds;
@@ -81,7 +81,7 @@ internal sealed class RegisterClients(World world)
     /// <summary>Runs until a call is answered.</summary>
     internal void Await(int process) => RunUntil(() => Operations[process].Ended >= 0, "a client's answer");
 
-    /// <summary>Runs until nobody waits any more.</summary>
+    /// <summary>Runs until all calls have completed.</summary>
     internal void AwaitAll() => RunUntil(() => _open.Count == 0, "every client's answer");
 
     private void Listen() => _open.RemoveAll(static hasEnded => hasEnded());
@@ -118,7 +118,7 @@ internal sealed class RegisterClients(World world)
             return true;
         }
 
-        // The journal only grows: what was the last of so many entries is still at its place.
+        // The journal is append-only, so the entry that was last at the time of the read has not moved.
         ulong? value = result.Value == 0 ? null : world[replica].Machine.Entries[result.Value - 1].Value;
         string? text = value?.ToString(CultureInfo.InvariantCulture);
         End(process, HistoryEventType.Ok, HistoryFunction.Read, text, $"x = {text ?? "nothing"}");

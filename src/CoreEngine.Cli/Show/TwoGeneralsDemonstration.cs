@@ -22,10 +22,10 @@ internal sealed class TwoGeneralsDemonstration : IDemonstration
     /// <summary>Commit certificates shown to clients on a lossy network.</summary>
     internal int Certificates { get; private set; }
 
-    /// <summary>Of those, how many had the entry on the media of a majority at that instant.</summary>
+    /// <summary>Of those, how many had the entry on the disks of a majority at that instant.</summary>
     internal int KnownByQuorum { get; private set; }
 
-    /// <summary>Of those, how many had a voter named whose medium did not hold the entry.</summary>
+    /// <summary>Of those, how many had a voter named whose disk did not hold the entry.</summary>
     internal int FalseVoters { get; private set; }
 
     /// <summary>Of those, how many were known to be committed by a majority at that instant.</summary>
@@ -129,7 +129,7 @@ internal sealed class TwoGeneralsDemonstration : IDemonstration
     }
 }
 
-/// <summary>What all protocols of so many messages came to.</summary>
+/// <summary>The results over all protocols with a given number of messages.</summary>
 /// <param name="Messages">Messages sent.</param>
 /// <param name="Protocols">Orders of senders.</param>
 /// <param name="Runs">Patterns of losses over all of them, for both decisions.</param>

@@ -24,7 +24,7 @@ internal sealed class ValenceGraph
 
     internal int Configurations => _states.Count;
 
-    /// <summary>Steps between them.</summary>
+    /// <summary>The number of transitions between configurations.</summary>
     internal int Deliveries { get; private set; }
 
     /// <summary>Configurations in which two processes have decided differently.</summary>
@@ -33,7 +33,7 @@ internal sealed class ValenceGraph
     /// <summary>How many configurations have a valence: bit 0 set when 0 can be decided, bit 1 when 1 can.</summary>
     internal int Count(int valence) => _valence.Count(one => one == valence);
 
-    /// <summary>Of the initial configuration in which process i has bit i of <paramref name="bits"/>.</summary>
+    /// <summary>The initial valence if process i has bit i of <paramref name="bits"/>.</summary>
     internal int InitialValence(int bits) => _valence[_roots[bits]];
 
     /// <summary>

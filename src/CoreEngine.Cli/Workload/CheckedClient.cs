@@ -14,7 +14,7 @@ internal sealed class CheckedClient(
     WorkloadOptions options, OperationMix mix, ReplicaDialer dialer, ProcessIds ids, HistoryWriter? history,
     Tally tally)
 {
-    /// <summary>After a refusal: the group has no leader at the moment, asking at once again helps nobody.</summary>
+    /// <summary>The pause after a refusal. The group has no leader, so an immediate retry would fail.</summary>
     private static readonly TimeSpan RefusalPause = TimeSpan.FromMilliseconds(10);
 
     private int _process = ids.Next();
@@ -46,7 +46,7 @@ internal sealed class CheckedClient(
         }
         catch (IOException)
         {
-            // The operation was on its way when the connection broke: it may take effect, or not.
+            // The operation was in flight when the connection broke: it may take effect, or not.
             dialer.DropConnection();
         }
 
@@ -79,7 +79,7 @@ internal sealed class CheckedClient(
                 mix.Forget();
                 break;
             default:
-                // A process whose last operation may take effect at any time does nothing more: a new one goes on.
+                // The operation may still take effect at any time, so continue under a new process ID.
                 tally.AddUnknown();
                 mix.Forget();
                 _process = ids.Next();

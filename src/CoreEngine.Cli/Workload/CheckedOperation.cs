@@ -2,9 +2,9 @@ using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Cli.Workload;
 
-/// <summary>One operation of a checked client, as history and wire need it.</summary>
-/// <param name="Function">What it does.</param>
-/// <param name="Key">On which key.</param>
+/// <summary>One operation of a checked client, for both the history and the request.</summary>
+/// <param name="Function">The kind of operation.</param>
+/// <param name="Key">The key.</param>
 /// <param name="Value">The argument of write and append, the new value of cas; else null.</param>
 /// <param name="Expected">The expected value of cas; else null.</param>
 internal readonly record struct CheckedOperation(

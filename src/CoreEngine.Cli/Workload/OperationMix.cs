@@ -8,8 +8,7 @@ namespace CoreEngine.Cli.Workload;
 /// <summary>Draws a checked client's operations from a seed.</summary>
 /// <remarks>
 /// Every fourth key takes appends, the others cas: a key with both would make nearly every cas miss. A cas follows its
-/// own client's
-/// look at the key, so that most of them match.
+/// own client's access to the key, so that most of them match.
 /// </remarks>
 internal sealed class OperationMix(WorkloadOptions options, Prng prng)
 {

@@ -6,7 +6,7 @@ using System.Text.Json.Nodes;
 namespace CoreEngine.Cli.Workload;
 
 /// <summary>
-/// What a client process tells its parent: one JSON object to a line, with what happened since the line before.
+/// A client process's report to its parent: one JSON object per line, covering the time since the previous line.
 /// </summary>
 internal sealed class ProgressLine
 {

@@ -12,7 +12,7 @@ namespace CoreEngine.Cli.Workload;
 internal sealed class ReplicaDialer(
     IReadOnlyList<IPEndPoint> endpoints, int preferred, TimeSpan patience, Func<Socket>? open = null)
 {
-    /// <summary>Between two rounds over all replicas.</summary>
+    /// <summary>The pause between two rounds over all replicas.</summary>
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
 
     private RespConnection? _connection;
@@ -21,7 +21,7 @@ internal sealed class ReplicaDialer(
     /// <summary>Where the last connection went, or the next attempt will go.</summary>
     internal IPEndPoint Current => endpoints[_at];
 
-    /// <summary>The replica at hand broke: begin with the next.</summary>
+    /// <summary>Moves on to the next replica after a failure.</summary>
     internal void Rotate() => _at = (_at + 1) % endpoints.Count;
 
     /// <summary>Repeats a step until stopped, and connects when needed. The step in flight is finished first.</summary>
@@ -64,7 +64,7 @@ internal sealed class ReplicaDialer(
             }
             catch (IOException)
             {
-                // A dead replica is what this client is made for: the next one may live.
+                // Replica failures are expected. Try the next one.
                 Rotate();
             }
 

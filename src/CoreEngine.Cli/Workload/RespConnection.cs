@@ -13,7 +13,7 @@ using CoreEngine.Cli.Resp;
 namespace CoreEngine.Cli.Workload;
 
 /// <summary>
-/// A client's end of a RESP2 connection: commands are gathered, sent in one write, replies read in order.
+/// A client's end of a RESP2 connection: commands are buffered, sent in one write, replies read in order.
 /// </summary>
 /// <remarks>
 /// Use either the asynchronous methods, from one task at a time, or the blocking ones, with which one thread may send
@@ -48,7 +48,7 @@ internal sealed class RespConnection : IDisposable
     /// <param name="timeout">Bounds the connecting and each wait for a reply.</param>
     /// <param name="stop">Stops the connecting.</param>
     /// <param name="open">Makes the TCP socket; null makes one in the network of this process.</param>
-    /// <exception cref="IOException">Nobody answers there.</exception>
+    /// <exception cref="IOException">The server is unreachable.</exception>
     internal static async Task<RespConnection> ConnectAsync(
         IPEndPoint endpoint, TimeSpan timeout, CancellationToken stop, Func<Socket>? open = null)
     {
@@ -157,7 +157,7 @@ internal sealed class RespConnection : IDisposable
     /// <summary>Closes the sending direction. Replies can still be read.</summary>
     internal void Shutdown() => _socket.Shutdown(SocketShutdown.Send);
 
-    /// <summary>Begins a command of so many parts.</summary>
+    /// <summary>Begins a command of this many parts.</summary>
     internal void Begin(int parts) => new RespWriter(_output).Array(parts);
 
     /// <summary>Adds a part of the command.</summary>
@@ -184,7 +184,7 @@ internal sealed class RespConnection : IDisposable
         return await ReadAsync();
     }
 
-    /// <summary>Sends everything gathered so far.</summary>
+    /// <summary>Sends everything buffered so far.</summary>
     internal async ValueTask FlushAsync()
     {
         try
@@ -257,7 +257,7 @@ internal sealed class RespConnection : IDisposable
         _end += received > 0 ? received : throw new IOException("the server closed the connection");
     }
 
-    /// <summary>A timer is used again until it fires: then the connection is lost anyway.</summary>
+    /// <summary>Reuses one timer until it fires, at which point the connection is unusable anyway.</summary>
     private CancellationToken StartTimer()
     {
         if (!_timer.TryReset())

@@ -13,7 +13,7 @@ internal enum RespReplyType : byte
     Bulk,
     Nil,
 
-    /// <summary>So many replies follow as its integer says, each to be read on its own.</summary>
+    /// <summary>An array header. Its integer is the number of replies that follow, each read separately.</summary>
     Array,
 }
 

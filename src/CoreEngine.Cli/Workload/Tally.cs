@@ -2,7 +2,7 @@ using System.Threading;
 
 namespace CoreEngine.Cli.Workload;
 
-/// <summary>What a client process has counted since it reported last.</summary>
+/// <summary>A client process's counts since its last report.</summary>
 internal sealed class Tally
 {
     private readonly Lock _lock = new();
@@ -34,7 +34,7 @@ internal sealed class Tally
         }
     }
 
-    /// <summary>Counts a checked operation whose outcome nobody knows.</summary>
+    /// <summary>Counts a checked operation whose outcome is unknown.</summary>
     internal void AddUnknown()
     {
         lock (_lock)

@@ -5,13 +5,13 @@ using System.Net.Sockets;
 
 namespace CoreEngine.Cli.Workload;
 
-/// <summary>What one client process does.</summary>
+/// <summary>The options of one client process.</summary>
 internal sealed record WorkloadOptions
 {
     /// <summary>Replicas to talk to. Client n begins with the n-th; when one breaks, the next is taken.</summary>
     internal required IReadOnlyList<IPEndPoint> Endpoints { get; init; }
 
-    /// <summary>How long; zero means until the standard input closes.</summary>
+    /// <summary>The run time; zero means until the standard input closes.</summary>
     internal TimeSpan Duration { get; init; }
 
     /// <summary>Checked clients: one operation at a time, all recorded.</summary>
@@ -20,7 +20,7 @@ internal sealed record WorkloadOptions
     /// <summary>Keys of the checked clients.</summary>
     internal int Keys { get; init; } = 32;
 
-    /// <summary>Reads among a hundred operations.</summary>
+    /// <summary>The percentage of operations that are reads.</summary>
     internal int ReadPercent { get; init; } = 50;
 
     internal ulong Seed { get; init; } = 1;
@@ -38,7 +38,7 @@ internal sealed record WorkloadOptions
     internal string Prefix { get; init; } = "checked:";
 
     /// <summary>
-    /// Pause of a checked client after each operation, so that the history stays short enough to judge quickly.
+    /// Pause of a checked client after each operation, so that the history stays short enough to check quickly.
     /// </summary>
     internal TimeSpan Think { get; init; }
 
@@ -51,7 +51,7 @@ internal sealed record WorkloadOptions
     /// <summary>Bytes of a load client's values.</summary>
     internal int ValueBytes { get; init; } = 16;
 
-    /// <summary>How long a client waits for a reply before it gives the connection up.</summary>
+    /// <summary>How long a client waits for a reply before it drops the connection.</summary>
     internal TimeSpan Patience { get; init; } = TimeSpan.FromSeconds(15);
 
     /// <summary>Makes the clients' TCP sockets; null makes them in the network of this process.</summary>

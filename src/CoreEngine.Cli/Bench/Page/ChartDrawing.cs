@@ -94,7 +94,7 @@ internal sealed class ChartDrawing
         {
             double x = _x.PlaceOf(mark.X);
 
-            // Words that would stand on the last ones go one line down.
+            // A label that would overlap the previous one moves down a line.
             line = x < lastEnd ? line + LabelGap : Top + 14;
             lastEnd = x + (mark.Text.Length * 7);
             string at = Number(x);

@@ -5,25 +5,25 @@ using System.Linq;
 
 namespace CoreEngine.Cli.Bench.Page;
 
-/// <summary>Where the values of an axis stand, and which of them are written beside it.</summary>
-/// <param name="axis">What it counts.</param>
+/// <summary>Maps axis values to pixels and chooses the ticks.</summary>
+/// <param name="axis">The axis.</param>
 /// <param name="least">The least value, above 0 where the axis is logarithmic.</param>
 /// <param name="most">The greatest value.</param>
-/// <param name="start">Place of the low end, in pixels.</param>
-/// <param name="end">Place of the high end.</param>
+/// <param name="start">Position of the low end, in pixels.</param>
+/// <param name="end">Position of the high end.</param>
 internal sealed class ChartScale(ChartAxis axis, double least, double most, double start, double end)
 {
     private const int LinearTicks = 6;
     private const double FewDecades = 2.2;
 
-    /// <summary>Numbers of things under way are told by these factors, as they are measured.</summary>
+    /// <summary>The ratio between ticks on a concurrency axis, matching the measured values.</summary>
     private const int CountFactor = 4;
 
     private readonly double _low = axis.IsLog ? Math.Log10(least) - 0.06 : 0;
     private readonly double _high = axis.IsLog ? Math.Log10(double.Max(most, least * 1.5)) + 0.06
         : most > 0 ? most * 1.04 : 1;
 
-    /// <summary>The values that are written beside the axis.</summary>
+    /// <summary>The tick values.</summary>
     internal IEnumerable<double> Ticks => (axis.IsLog, axis.Unit) switch
     {
         (true, AxisUnit.Count) => CountTicks(),
@@ -31,7 +31,7 @@ internal sealed class ChartScale(ChartAxis axis, double least, double most, doub
         _ => EvenTicks(),
     };
 
-    /// <summary>Where a value stands.</summary>
+    /// <summary>The pixel position of a value.</summary>
     internal double PlaceOf(double value)
     {
         double at = axis.IsLog ? Math.Log10(double.Max(value, double.Epsilon)) : value;
@@ -39,7 +39,7 @@ internal sealed class ChartScale(ChartAxis axis, double least, double most, doub
         return start + (share * (end - start));
     }
 
-    /// <summary>A value as it is written beside an axis.</summary>
+    /// <summary>Formats a tick label.</summary>
     internal static string Text(AxisUnit unit, double value) => unit switch
     {
         AxisUnit.Rate => Scaled(value, "", " k", " M"),

@@ -2,7 +2,7 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Cli.Bench.Page;
 
-/// <summary>What an axis counts; decides how its numbers are written.</summary>
+/// <summary>The unit of an axis, which determines its number format.</summary>
 internal enum AxisUnit
 {
     /// <summary>A plain number.</summary>
@@ -18,31 +18,31 @@ internal enum AxisUnit
     Seconds,
 }
 
-/// <param name="Title">For people, with the unit.</param>
-/// <param name="Unit">Of the values.</param>
-/// <param name="IsLog">Every factor of ten takes the same room.</param>
+/// <param name="Title">The label, including the unit.</param>
+/// <param name="Unit">The unit of the values.</param>
+/// <param name="IsLog">Whether the scale is logarithmic.</param>
 internal sealed record ChartAxis(string Title, AxisUnit Unit, bool IsLog);
 
-/// <param name="X">Along.</param>
-/// <param name="Y">Up.</param>
-/// <param name="Low">The least of the repetitions; null without.</param>
-/// <param name="High">The greatest; null without.</param>
-/// <param name="Doubt">Why it is to be doubted; empty when it is not. Such a point is drawn hollow.</param>
+/// <param name="X">The horizontal value.</param>
+/// <param name="Y">The vertical value.</param>
+/// <param name="Low">The minimum over repetitions, or null.</param>
+/// <param name="High">The maximum over repetitions, or null.</param>
+/// <param name="Doubt">Why the point is unreliable, or empty. Unreliable points are drawn hollow.</param>
 internal sealed record ChartPoint(double X, double Y, double? Low = null, double? High = null, string Doubt = "");
 
-/// <param name="Name">Stands at its end.</param>
+/// <param name="Name">The label at the end of the line.</param>
 /// <param name="Color">From 0 to 7; the same number is the same colour in every chart.</param>
-/// <param name="IsDashed">For twins.</param>
+/// <param name="IsDashed">Whether the line is dashed, to distinguish paired series.</param>
 /// <param name="Points">From left to right.</param>
 internal sealed record ChartSeries(string Name, int Color, bool IsDashed, IReadOnlyList<ChartPoint> Points);
 
-/// <summary>A moment, or a limit: a line across the chart with a few words.</summary>
+/// <summary>A labelled line across the chart that marks a time or limit.</summary>
 internal sealed record ChartMark(double X, string Text);
 
-/// <param name="Title">What the chart answers.</param>
-/// <param name="Text">How to read it, and what to doubt.</param>
-/// <param name="X">Along.</param>
-/// <param name="Y">Up.</param>
+/// <param name="Title">The heading.</param>
+/// <param name="Text">How to read the chart, and its caveats.</param>
+/// <param name="X">The horizontal axis.</param>
+/// <param name="Y">The vertical axis.</param>
 /// <param name="Series">In the order of the legend.</param>
 internal sealed record Chart(string Title, string Text, ChartAxis X, ChartAxis Y, IReadOnlyList<ChartSeries> Series)
 {
@@ -52,7 +52,7 @@ internal sealed record Chart(string Title, string Text, ChartAxis X, ChartAxis Y
     internal bool IsStepped { get; init; }
 }
 
-/// <param name="Title">What it lists.</param>
+/// <param name="Title">The heading.</param>
 /// <param name="Columns">The first is text, the others are numbers or text.</param>
 /// <param name="Rows">Cells as they are shown.</param>
 internal sealed record PageTable(
@@ -69,7 +69,7 @@ internal sealed record PageModel
     /// <summary>Machine, kernel, versions, durability class, commit: name and value.</summary>
     internal required IReadOnlyList<(string Name, string Value)> Facts { get; init; }
 
-    /// <summary>What makes the whole run doubtful.</summary>
+    /// <summary>Warnings that apply to the whole run.</summary>
     internal IReadOnlyList<string> Warnings { get; init; } = [];
 
     internal required IReadOnlyList<Chart> Charts { get; init; }

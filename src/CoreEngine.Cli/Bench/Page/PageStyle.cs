@@ -1,9 +1,9 @@
 namespace CoreEngine.Cli.Bench.Page;
 
-/// <summary>How a page looks. The eight colours differ in lightness too, for those who see them alike.</summary>
+/// <summary>The page's style. The eight colours also differ in lightness, for colour-blind readers.</summary>
 internal static class PageStyle
 {
-    /// <summary>So many colours there are.</summary>
+    /// <summary>The number of colours.</summary>
     internal const int Colors = 8;
 
     internal const string Css = """

@@ -6,8 +6,8 @@ using System.Net;
 
 namespace CoreEngine.Cli.Bench.Page;
 
-/// <summary>Writes a page that stands by itself: no network, no scripts, light and dark as the reader's system
-/// says.</summary>
+/// <summary>Writes a self-contained page without network access or scripts. It follows the system's light or dark
+/// theme.</summary>
 internal static class PageWriter
 {
     internal static void Write(string path, PageModel page) => File.WriteAllText(path, Html(page));

@@ -28,14 +28,14 @@ internal sealed class DocumentCaller : IDisposable
     internal static async Task<DocumentCaller> ConnectAsync(ServerProcess replica, CancellationToken stop) =>
         new(replica.Replica, await RespConnection.ConnectAsync(replica.Client, Patience, stop));
 
-    /// <summary>One command that must succeed, and answers a number.</summary>
+    /// <summary>Runs a command that must succeed, and returns its integer reply.</summary>
     internal async Task<long> NumberAsync(params string[] command)
     {
         RespReply reply = await _connection.CallAsync(command);
         return reply.Type == RespReplyType.Integer ? reply.Integer : throw Unexpected(command, reply);
     }
 
-    /// <summary>One command that must succeed, and answers text.</summary>
+    /// <summary>Runs a command that must succeed, and returns its text reply.</summary>
     internal async Task<string> TextAsync(params string[] command)
     {
         RespReply reply = await _connection.CallAsync(command);
@@ -107,7 +107,7 @@ internal sealed record DocumentView
 {
     internal required uint Replica { get; init; }
 
-    /// <summary>The number under which it writes.</summary>
+    /// <summary>The replica's actor ID.</summary>
     internal required long Actor { get; init; }
 
     internal required long Entries { get; init; }

@@ -6,36 +6,36 @@ using static CoreEngine.Cli.Demo.DemoReport;
 
 namespace CoreEngine.Cli.Demo.Documents;
 
-/// <summary>What the demonstration of documents has seen.</summary>
+/// <summary>The results of the document demo.</summary>
 internal sealed class MergeResults
 {
-    /// <summary>How a write that needs a majority ended at the replica that was cut off; null: committed.</summary>
+    /// <summary>The error of a majority write at the partitioned replica; null if it committed.</summary>
     internal string? OrderedWrite { get; set; }
 
-    /// <summary>Pieces that each replica sold during the cut.</summary>
+    /// <summary>Items that each replica sold during the partition.</summary>
     internal IReadOnlyList<int> Sold { get; set; } = [];
 
-    /// <summary>The replicas at the end of the cut.</summary>
+    /// <summary>The replicas at the end of the partition.</summary>
     internal IReadOnlyList<DocumentView> Apart { get; set; } = [];
 
     /// <summary>The replicas once they were equal again.</summary>
     internal IReadOnlyList<DocumentView> Merged { get; set; } = [];
 
-    /// <summary>From the healing until then.</summary>
+    /// <summary>Time from healing the partition to convergence.</summary>
     internal TimeSpan MergeTime { get; set; }
 
-    /// <summary>Bytes that all replicas together sent for it.</summary>
+    /// <summary>Total bytes that the replicas sent to converge.</summary>
     internal long MergeBytes { get; set; }
 
-    /// <summary>What a client of the replica that was away was answered elsewhere.</summary>
+    /// <summary>The reply that a client of the partitioned replica got from another replica.</summary>
     internal string TokenReply { get; set; } = string.Empty;
 }
 
-/// <summary>Judges it.</summary>
+/// <summary>Checks and reports the results of the document demo.</summary>
 internal static class MergeReport
 {
     /// <summary>Writes the report.</summary>
-    /// <returns>What failed, in words; nothing when all is well.</returns>
+    /// <returns>Descriptions of the failed checks; empty if all passed.</returns>
     internal static IReadOnlyList<string> Write(TextWriter output, MergeResults results)
     {
         DocumentView merged = results.Merged[0];

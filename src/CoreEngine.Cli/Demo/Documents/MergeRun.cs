@@ -8,17 +8,17 @@ using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Cli.Demo.Documents;
 
-/// <summary>Three replicas, one of them cut off; all change one document, and it merges.</summary>
+/// <summary>Three replicas change one document while one is partitioned, and then merge.</summary>
 internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : IDisposable
 {
     internal const string Cart = "cart";
     internal const string Visits = "visits";
     internal const string Stock = "stock";
 
-    /// <summary>Pieces in stock before the cut.</summary>
+    /// <summary>Items in stock before the partition.</summary>
     internal const int Pieces = 100;
 
-    /// <summary>Customers who want more pieces than a replica holds the rights for.</summary>
+    /// <summary>Customers who want more items than a replica holds the rights for.</summary>
     internal const int TooMany = 3;
 
     /// <summary>Visits at all replicas together.</summary>
@@ -71,7 +71,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
         _cluster?.Dispose();
     }
 
-    /// <summary>A state worth its name, and rights to take from the stock at every replica.</summary>
+    /// <summary>Creates a sizeable initial state and gives every replica rights to part of the stock.</summary>
     private async Task PrepareAsync(CancellationToken stop)
     {
         IReadOnlyList<DocumentView> views = await WaitAsync(
@@ -106,7 +106,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
         screen.Note("replica 3 is partitioned from the others in both directions");
     }
 
-    /// <summary>All go on; what needs an order is refused where there is no majority, what merges is not.</summary>
+    /// <summary>Edits during the partition. Only ordered writes are refused on the minority side.</summary>
     private async Task EditAsync(CancellationToken stop)
     {
         using DocumentCaller buyer = await DocumentCaller.ConnectAsync(Cluster.Replicas[^1], stop);
@@ -124,9 +124,9 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
         screen.Note(MergeScreen.Summary(_results.Apart));
     }
 
-    /// <summary>Customers of one replica: each visits and puts something into the cart, and all pieces that it may sell
-    /// are sold.</summary>
-    /// <returns>Pieces sold.</returns>
+    /// <summary>Simulates one replica's customers. Each counts a visit and adds to the cart, and the replica sells all
+    /// the items that it has rights to.</summary>
+    /// <returns>The number of items sold.</returns>
     private static async Task<int> SellAsync(DocumentCaller at, CancellationToken stop)
     {
         // Bread is taken out on both sides; milk is taken out on one while it is put in again on the other.
@@ -172,7 +172,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
         _results.MergeBytes =
             _results.Merged.Sum(static view => view.BytesSent) - _results.Apart.Sum(static view => view.BytesSent);
 
-        // A client of the replica that was away goes on at another one, and sees what it did.
+        // A client of the partitioned replica moves to another one and reads its own writes.
         _results.TokenReply = await _editors[0].TextAsync("C.WAIT", token);
         screen.Note($"all converged {_results.MergeTime.TotalMilliseconds:0} ms later");
         screen.Note(MergeScreen.Summary(_results.Merged));
@@ -181,7 +181,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
     private static bool AreEqual(IReadOnlyList<DocumentView> views) => views.Count == DemoCluster.ReplicaCount
         && views.All(view => view.Digest == views[0].Digest && view.Reflects == views[0].Reflects);
 
-    /// <summary>Looks at all replicas until they are as wanted, and shows them meanwhile.</summary>
+    /// <summary>Polls and displays all replicas until a condition holds.</summary>
     private async Task<IReadOnlyList<DocumentView>> WaitAsync(
         Predicate<IReadOnlyList<DocumentView>> wanted, string otherwise, CancellationToken stop)
     {

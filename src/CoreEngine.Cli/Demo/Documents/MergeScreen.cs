@@ -14,7 +14,7 @@ internal sealed class MergeScreen
     private readonly long _start = Stopwatch.GetTimestamp();
     private readonly bool _isLive = !Console.IsOutputRedirected && AnsiConsole.Profile.Capabilities.Interactive;
 
-    /// <summary>Says that something happened; the table, where there is one, stays below.</summary>
+    /// <summary>Prints an event above the table, if there is one.</summary>
     internal void Note(string text)
     {
         string line = $"{Stopwatch.GetElapsedTime(_start).TotalSeconds,6:0.0} s  {text}";
@@ -28,10 +28,10 @@ internal sealed class MergeScreen
         }
     }
 
-    /// <summary>Looks again and again until what is looked for is there, and shows what is seen.</summary>
-    /// <param name="look">Gives the replicas, and whether that is all.</param>
-    /// <param name="every">Between two looks.</param>
-    /// <param name="stop">Ends it.</param>
+    /// <summary>Polls and displays the replicas until a condition holds.</summary>
+    /// <param name="look">Returns the replicas' states and whether to stop.</param>
+    /// <param name="every">The polling interval.</param>
+    /// <param name="stop">Cancels the polling.</param>
     internal async Task ShowAsync(
         Func<Task<(IReadOnlyList<DocumentView> Views, bool IsLast)>> look, TimeSpan every, CancellationToken stop)
     {

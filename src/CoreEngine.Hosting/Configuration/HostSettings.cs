@@ -177,7 +177,7 @@ internal sealed class HostSettings
                 nameof(Engine.TransportSecurity),
                 "is required for HotStuff, or one member could pose as the others");
             HotStuffOptions others = hotStuff with { AllowUnauthenticatedPeers = true };
-            _binder.Validate(section, () => HotStuffFactory.Validate(Engine, options, others));
+            _binder.Validate(section, () => options.Factory.Validate(Engine, options with { Byzantine = others }));
         }
 
         return options;

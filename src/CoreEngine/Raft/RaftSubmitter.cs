@@ -14,7 +14,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
 
     private EarlyAcknowledger Early => RaftDriver.Of(group).Early;
 
-    /// <inheritdoc cref="Releases.IGroupDriver.Submit"/>
+    /// <inheritdoc cref="IGroupDriver.Submit"/>
     internal int Submit(Span<byte> batch, out Refusal refusal)
     {
         ProposeResult result = core.Propose(new ProposalReader(batch), group.Outputs);

@@ -52,7 +52,7 @@ internal sealed class CommandRunner : IDisposable
     /// <summary>The settings with which each command starts.</summary>
     internal string[] Settings { get; set; }
 
-    /// <inheritdoc cref="Typed.ApplyRules.KeepsOldSql"/>
+    /// <inheritdoc cref="ApplyRules.KeepsOldSql"/>
     internal bool KeepsOldSql { get; set; }
 
     /// <summary>Whether other connections, and so a restart, no longer see what this one writes.</summary>

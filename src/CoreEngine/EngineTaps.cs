@@ -3,7 +3,7 @@ using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
 using CoreEngine.Raft;
 
-namespace CoreEngine.Diagnostics;
+namespace CoreEngine;
 
 /// <summary>Decorators for protocol tracing, used by the shard's thread and the thread that opens a group.</summary>
 /// <param name="Core">Wraps a group's protocol core.</param>

@@ -32,7 +32,9 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
     {
         // A leader whose disk cannot keep up with a quorum's is right to hand over. Equal disks vary by a tenth.
         double[] rates = [.. cluster.Ids.Select(physics.DiskRate).Order()];
-        int handovers = cluster.Log.Count(line => line.Text.Contains("seconds behind", StringComparison.Ordinal)
+        int handovers = cluster.Log.Count(line =>
+            (line.Text.Contains("seconds behind", StringComparison.Ordinal)
+                || line.Text.Contains("much longer to fsync", StringComparison.Ordinal))
             && physics.DiskRate(line.Replica) < 0.9 * rates[rates.Length / 2]);
         Check("stable leader", Terms - termsBefore, handovers, "elections without a fault");
         List<Call> failed = callers.All.FindAll(call => !call.IsDone && !(isOverloaded

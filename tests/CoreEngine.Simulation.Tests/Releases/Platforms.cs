@@ -189,7 +189,17 @@ internal sealed class HotStuffPlatform : IPlatform
         });
     }
 
-    public void Heal() => _faults.Heal();
+    /// <summary>A corrupt member and a diverged one are more faults than four members tolerate. The rebuild then needs
+    /// the corrupt one's signature, and so the operator must give it space.</summary>
+    public void Heal()
+    {
+        foreach (ByzantineReplica replica in _world.Replicas)
+        {
+            replica.Disk.CapacityBytes = replica.Disk.Faults.IsHarmed ? null : replica.Disk.CapacityBytes;
+        }
+
+        _faults.Heal();
+    }
 
     public void Dispose() => _world.Dispose();
 }

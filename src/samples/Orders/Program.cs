@@ -34,7 +34,7 @@ app.MapGet("/orders", async (CancellationToken aborted) =>
 app.MapGet("/status", () => orders.Group.Status);
 app.MapCoreEngineHealthChecks();
 
-var admin = app.MapGroup("/admin").RequireAuthorization();
+var admin = app.MapGroup("/admin").RequireAuthorization(policy => policy.RequireUserName("admin"));
 admin.MapGet("/backup", (Engine engine) => Results.Stream(async body => await engine.BackupAsync(body)));
 admin.MapCoreEngineDashboard("/dashboard");
 admin.MapCoreEngineAdmin("/engine");

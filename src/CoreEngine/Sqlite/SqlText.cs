@@ -17,29 +17,30 @@ internal static partial class SqlText
     internal static IEnumerable<string> StoredExpressions(string sql) =>
         Stored().Matches(Normalize(sql)).Select(static match => match.Value);
 
-    /// <summary>The calls of some functions in <see cref="StoredExpressions"/>, as they were written.</summary>
-    internal static IEnumerable<(string Function, string Text)> StoredCalls(string sql, Func<string, bool> isWanted)
+    /// <summary>Expressions that evaluate for a row what a CREATE INDEX or CREATE TABLE does, under the same
+    /// conditions, each with the wanted functions that it calls.</summary>
+    internal static IEnumerable<(string Text, string[] Functions)> Probes(string sql, Func<string, bool> isWanted)
     {
-        List<string> stored = [.. StoredExpressions(sql)];
         Match[] tokens = [.. Tokens().Matches(sql).Where(static token => token.Groups[1].Success)];
-        Stack<int> open = [];
-        for (int i = 2; i < tokens.Length; i++)
+        string[] words = [.. tokens.Select(static token => token.Value.ToUpperInvariant()), ""];
+        string Name(int at) => tokens[at].Value.Trim('"', '`', '[', ']');
+        bool IsCall(int at) => words[at + 1] == "(" && isWanted(Name(at));
+        string[] Calls(int start, int end) => [.. Enumerable.Range(start, end - start).Where(IsCall).Select(Name)];
+        string Text(int start, int end) => string.Concat(Enumerable.Range(start, end - start).Select(at =>
+            (tokens[at].Index > tokens[at - 1].Index + tokens[at - 1].Length ? " " : "")
+            + (Rewrite(words, at, IsCall(at - 1)) ?? tokens[at].Value)));
+
+        if (words[1] is "INDEX" or "UNIQUE")
         {
-            if (tokens[i].Value == "(")
-            {
-                open.Push(i - 1);
-            }
-            else if (tokens[i].Value == ")" && open.TryPop(out int at))
-            {
-                string name = tokens[at].Value.Trim('"', '`', '[', ']');
-                string call = sql[tokens[at].Index..(tokens[i].Index + 1)];
-                if (isWanted(name) && !tokens[at - 1].Value.Equals("ON", StringComparison.OrdinalIgnoreCase)
-                    && stored.Exists(part => part.Contains($" {Normalize(call)}", StringComparison.Ordinal)))
-                {
-                    yield return (name, call);
-                }
-            }
+            // char() takes any number of arguments, and evaluates them all.
+            int open = Array.IndexOf(words, "("), end = EndOfGroup(words, open);
+            string condition = words[end] == "WHERE" ? Text(end + 1, tokens.Length) : "1";
+            return [($"CASE WHEN {condition} THEN char{Text(open, end)} END", Calls(open, tokens.Length))];
         }
+
+        return from open in Enumerable.Range(1, tokens.Length)
+               where (words[1], words[open - 1], words[open]) is ("TABLE", "AS", "(")
+               select (Text(open, EndOfGroup(words, open)), Calls(open, EndOfGroup(words, open)));
     }
 
     /// <summary>Whether _rowid_ is sure to name the rowid of the table that this SQL creates.</summary>
@@ -47,6 +48,28 @@ internal static partial class SqlText
         && !Normalize(sql).Contains("WITHOUT ROWID", StringComparison.OrdinalIgnoreCase);
 
     internal static string Quote(string name) => $"\"{name.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
+
+    /// <summary>Drops sort orders. A unary plus changes no argument, but keeps SQLite from taking the call's result
+    /// from an index.</summary>
+    private static string? Rewrite(string[] words, int at, bool opensCall) =>
+        opensCall && words[at + 1] is not (")" or "*" or "ALL" or "DISTINCT") ? "(+"
+        : words[at] is "ASC" or "DESC" && !Operator().IsMatch(words[at - 1]) ? ""
+        : null;
+
+    private static int EndOfGroup(string[] words, int open)
+    {
+        int end = open + 1;
+        for (int depth = 1; depth > 0; end++)
+        {
+            depth += words[end] switch { "(" => 1, ")" => -1, _ => 0 };
+        }
+
+        return end;
+    }
+
+    /// <summary>After one of these, ASC or DESC is the name of a column.</summary>
+    [GeneratedRegex(@"^([^\w)]|AND|OR|NOT|IS|FROM|LIKE|GLOB|REGEXP|ESCAPE|BETWEEN|CASE|WHEN|THEN|ELSE|WHERE)$")]
+    private static partial Regex Operator();
 
     [GeneratedRegex("""--[^\n]*|/\*[\s\S]*?(?:\*/|\z)|((?:'[^']*')+|(?:"[^"]*")+|`[^`]*`|\[[^\]]*\]|\w+|[^\s;])""")]
     private static partial Regex Tokens();

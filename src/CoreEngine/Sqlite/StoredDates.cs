@@ -8,8 +8,8 @@ using System.Text;
 namespace CoreEngine.Sqlite;
 
 /// <summary>Finds rows for which an index or generated column reads the clock or the time zone.</summary>
-/// <remarks>A replaced date function cannot tell who calls it. So if a command has called one in that way, the calls
-/// in the schema are evaluated again, alone, on the rows that the command wrote.</remarks>
+/// <remarks>A replaced date function cannot tell who calls it. So if a command has called one in that way, the
+/// schema's expressions are evaluated again, alone, on the rows that the command wrote.</remarks>
 internal sealed class StoredDates(SqlFunctions functions)
 {
     /// <summary>A command that writes this many rows of a table has the whole table checked.</summary>
@@ -39,10 +39,9 @@ internal sealed class StoredDates(SqlFunctions functions)
             : FindViolation(connection, mayHaveNewSchema ? Read(connection) : _calls);
 
     private string? FindViolation(DbConnection connection, List<Call> calls) =>
-        calls.FindAll(call => functions.Impure.Contains(call.Function)).Find(call => IsImpure(connection, call))
-            is { } impure
-            ? $"non-deterministic use of {impure.Function}(): a value that an index or generated column uses cannot "
-                + "be 'now', 'localtime' or 'utc'"
+        calls.FindAll(call => functions.Impure.Overlaps(call.Functions)).Exists(call => IsImpure(connection, call))
+            ? $"non-deterministic use of {functions.Impure.Min(StringComparer.Ordinal)}(): a value that an index or "
+                + "generated column uses cannot be 'now', 'localtime' or 'utc'"
             : null;
 
     private static List<Call> Read(DbConnection connection) =>
@@ -53,11 +52,12 @@ internal sealed class StoredDates(SqlFunctions functions)
             WHERE s.type IN ('table', 'index') AND t.type = 'table' AND s.sql NOT NULL ORDER BY s.name
             """,
             static row => (Table: row.GetString(0), Sql: row.GetString(1), TableSql: row.GetString(2)))
-           from call in SqlText.StoredCalls(item.Sql, SqlFunctions.IsReplaced)
+           from call in SqlText.Probes(item.Sql, SqlFunctions.IsReplaced)
+           where call.Functions is not []
            select new Call(
                Encoding.UTF8.GetBytes(item.Table),
-               call.Function,
-               $"SELECT count({call.Text}) FROM (SELECT * FROM main.{SqlText.Quote(item.Table)}",
+               call.Functions,
+               $"SELECT count({call.Text}) FROM main.{SqlText.Quote(item.Table)} NOT INDEXED",
                SqlText.HasRowids(item.TableSql)),
     ];
 
@@ -68,14 +68,11 @@ internal sealed class StoredDates(SqlFunctions functions)
             ? $" WHERE _rowid_ IN ({string.Join(',', rows.Select(id => id.ToString(CultureInfo.InvariantCulture)))})"
             : "";
         functions.Impure.Clear();
-
-        // OFFSET keeps the subquery apart. SQLite would otherwise take the call's result from the index.
-        _ = connection.Column<long>(
-            $"{call.Probe}{filter} LIMIT -1 OFFSET 0) AS {SqlText.Quote(Encoding.UTF8.GetString(call.Table))}");
+        _ = connection.Column<long>(call.Probe + filter);
         return functions.Impure.Count > 0;
     }
 
-    private sealed record Call(byte[] Table, string Function, string Probe, bool HasRowids)
+    private sealed record Call(byte[] Table, string[] Functions, string Probe, bool HasRowids)
     {
         internal List<long> Rows { get; } = [];
     }

@@ -108,6 +108,8 @@ public sealed class SqlDeterminismTests : IDisposable
     [InlineData("(a, b); CREATE INDEX i ON t (date(a || '') DESC)", "now")]
     [InlineData("(a, b); CREATE INDEX i ON t (b) WHERE DATE(a) > '2000'", "subsec")]
     [InlineData("(a, b); CREATE INDEX i ON t (date(b, a))", "localtime")]
+    [InlineData("(a, b); CREATE INDEX i ON t (b) WHERE rowid > 0 AND date(main.t.a) > '2000' -- end", "now")]
+    [InlineData("(a, b); CREATE UNIQUE INDEX i ON t (b ASC, \"date\" /* ( */ (a) COLLATE NOCASE DESC) WHERE b", "now")]
     [InlineData("(a, b, c AS (strftime('%Y', a)) STORED)", "NOW")]
     [InlineData("(a PRIMARY KEY, b) WITHOUT ROWID; CREATE INDEX i ON t (date(a))", "now")]
     public async Task A_computed_value_cannot_put_the_clock_or_zone_in_an_index(string table, string word)
@@ -121,6 +123,19 @@ public sealed class SqlDeterminismTests : IDisposable
 
         Assert.All(replies[1..], reply => Assert.StartsWith("!non-deterministic", reply, StringComparison.Ordinal));
         Assert.Equal("2020-01-01,2001-09-09", replica.Rows("SELECT a, b FROM t"));
+    }
+
+    [Theory]
+    [InlineData("(a, b); CREATE INDEX i ON t (date(a ->> 'due')) WHERE json_valid(a)")]
+    [InlineData("(a, b); CREATE INDEX i ON t (b) WHERE length(a) = 10 AND date(a) > '2000'")]
+    [InlineData("(a, b); CREATE INDEX i ON t (iif(length(a) = 10, date(a), 0))")]
+    [InlineData("(a, b, c AS (CASE WHEN json_valid(a) THEN date(a ->> 'due') END))")]
+    [InlineData("(a, desc); CREATE INDEX i ON t (desc DESC, date(desc)) WHERE desc > 0.5e-1")]
+    [InlineData("(a, b, c AS (CAST(a AS DATE(10))))")]
+    public async Task A_date_function_that_the_schema_skips_for_a_row_rejects_nothing(string table)
+    {
+        SqlReplica replica = await _replicas.OpenAsync($"CREATE TABLE t {table}");
+        Assert.Equal("now", await replica.SendAsync("INSERT INTO t VALUES ('now', date('now')) RETURNING a"));
     }
 
     [Fact]

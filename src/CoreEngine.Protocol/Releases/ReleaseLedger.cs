@@ -100,6 +100,12 @@ internal sealed class ReleaseLedger
 
     internal LedgerMember? Find(uint replica) => PositionOf(replica) is >= 0 and int at ? _members[at] : null;
 
+    /// <summary>A replica that ran 0.3.0, if all current members have announced a later engine.</summary>
+    internal LedgerMember? FindOldFormerMember(uint[] current) =>
+        IsStrict && current is not [] && Array.TrueForAll(current, replica => Find(replica)?.Release.IsTagged == true)
+            ? _members.Find(static member => !member.Release.IsTagged)
+            : null;
+
     /// <summary>The next step that could make differing snapshots equal, or null if none is left.</summary>
     /// <param name="isDeploying">Members run different releases, so their replies are the likelier cause.</param>
     internal ReleaseAction? SnapshotRemedy(bool isDeploying) =>

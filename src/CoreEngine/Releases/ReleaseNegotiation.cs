@@ -38,6 +38,9 @@ internal sealed class ReleaseNegotiation(
     /// <summary>Every other member has announced itself after <see cref="_confirmAfter"/>.</summary>
     private bool _areOthersRunning;
 
+    /// <summary>A removed replica that ran 0.3.0, once no member does. HotStuff lets no member speak for it.</summary>
+    private LedgerMember? _former;
+
     /// <summary>The replica has applied an announcement of its current start, and so all earlier entries.</summary>
     internal bool IsCaughtUp { get; private set; }
 
@@ -78,7 +81,7 @@ internal sealed class ReleaseNegotiation(
             Announce(ledger, _announceAfter);
         }
 
-        bool isSettled = IsAnnounced && Advance(ledger, hasData);
+        bool isSettled = IsAnnounced && !RetireFormer() && Advance(ledger, hasData);
         if (gate.IsOpen)
         {
             return;
@@ -133,6 +136,7 @@ internal sealed class ReleaseNegotiation(
             ? known.Min(static member => member.Release.Version)
             : -1;
         TrackStarts(known);
+        _former = group.Options.Byzantine is null ? ledger.FindOldFormerMember(Members) : null;
         IsMixed = known.Any(member => member.Release.Build != _own.Build);
         gate.SetReaders(
             new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]),
@@ -156,6 +160,19 @@ internal sealed class ReleaseNegotiation(
         {
             outbox.Propose(new(ReleaseAction.Announce, _shard.Replica) { Release = _own });
         }
+    }
+
+    /// <summary>Announces this engine in the former member's name, which all releases record alike. If it returns, it
+    /// finds another boot ID there and announces itself again.</summary>
+    private bool RetireFormer()
+    {
+        if (_former is { Release: var old } && outbox.IsDue(ReleaseAction.Announce, ~_former.Index))
+        {
+            Release tagged = old with { BootId = ~old.BootId, Build = Release.Tag(old.Build) };
+            outbox.Propose(new(ReleaseAction.Announce, _former.Replica) { Release = tagged });
+        }
+
+        return _former is not null;
     }
 
     /// <summary>Every member is ready for a step that has not been applied yet.</summary>

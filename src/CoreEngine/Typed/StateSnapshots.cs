@@ -5,6 +5,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.IO.Pipelines;
 using System.Linq;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Threading;
@@ -16,11 +17,13 @@ namespace CoreEngine.Typed;
 
 /// <summary>Captures and restores an in-memory state.</summary>
 /// <remarks>A snapshot is a tag, the state's length, the rejection digest and the state. TSM2 has the number of
-/// migrations, the shape's length and the shape before the state.</remarks>
+/// migrations, the shape's length and the shape before the state. If there are <see cref="StateLinks"/>, the tag TSML,
+/// their length and their text follow, which older releases do not read. A tab ends those of each JSON value.</remarks>
 internal sealed class StateSnapshots<TState>
 {
     private const int HeaderBytes = 16;
     private const int ExtensionBytes = 8;
+    private const int LinksHeaderBytes = 8;
     private const int ChunkBytes = 64 * 1024;
 
     private readonly ISerializer<TState> _serializer;
@@ -81,9 +84,32 @@ internal sealed class StateSnapshots<TState>
 
         byte[] shape = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(more.AsSpan(4))).ConfigureAwait(false);
         byte[] state = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(4))).ConfigureAwait(false);
+        byte[] text = await NextAsync(await ReadLinksLengthAsync(reader, cancellationToken).ConfigureAwait(false))
+            .ConfigureAwait(false);
+        Func<string> links = Split(text);
         ISerializer<TState> serializer = _format?.With(
-            (_, _) => { }, json => _json!.Restore(json, shape, [.. migrations.Skip(done)])) ?? _serializer;
+            (_, _) => { },
+            json => _json!.Links.Restore(_json.Restore(json, shape, [.. migrations.Skip(done)]), links()))
+            ?? _serializer;
         return (serializer.Deserialize(state), BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(8)));
+    }
+
+    /// <summary>Leaves other bytes unread: a state machine that wraps this one may have appended them.</summary>
+    private static async Task<int> ReadLinksLengthAsync(PipeReader reader, CancellationToken cancellationToken)
+    {
+        ReadOnlySequence<byte> rest =
+            (await reader.ReadAtLeastAsync(LinksHeaderBytes, cancellationToken).ConfigureAwait(false)).Buffer;
+        byte[] header = rest.Length < LinksHeaderBytes ? [] : rest.Slice(0, LinksHeaderBytes).ToArray();
+        bool hasLinks = header.AsSpan().StartsWith("TSML"u8);
+        reader.AdvanceTo(rest.GetPosition(hasLinks ? LinksHeaderBytes : 0));
+        return hasLinks ? BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(4)) : 0;
+    }
+
+    /// <summary>The result gives the links of the next JSON value. An outer format may have several.</summary>
+    private static Func<string> Split(byte[] links)
+    {
+        Queue<string> rest = new(Encoding.UTF8.GetString(links).Split('\t'));
+        return () => rest.TryDequeue(out string? next) ? next : "";
     }
 
     private View Serialize(TState state, ulong digest, ApplyRules rules, int migrations)
@@ -92,17 +118,20 @@ internal sealed class StateSnapshots<TState>
         bool isOld = migrations == 0 && (!rules.IsStrict || _json is null);
         var bytes = new ArrayBufferWriter<byte>((int)long.Min(_lastBytes * 9L / 8 + 256, Array.MaxLength));
         string? loss = null;
+        List<string> links = [];
         void Write(object? value, IBufferWriter<byte> writer)
         {
             JsonContract contract = _json!.Contract;
             string? found = JsonOutput.WriteAndInspect(
                 writer, value, isOld ? contract.Original : contract.Writing, contract);
             loss ??= found;
+            links.Add(loss is null ? _json.Links.Find(value) : "");
         }
 
         (_format?.With(Write, _ => null) ?? _serializer).Serialize(state, bytes);
         _lastBytes = bytes.WrittenCount;
-        return new View(this, bytes.WrittenMemory, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
+        byte[] text = Encoding.UTF8.GetBytes(string.Join('\t', links).TrimEnd());
+        return new View(this, bytes.WrittenMemory, text, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
     }
 
     private sealed class DeferredView(Func<View> serialize) : IComparableState
@@ -115,8 +144,8 @@ internal sealed class StateSnapshots<TState>
 
     /// <param name="loss">What the inspection found. It fails the snapshot, but not a comparison.</param>
     private sealed class View(
-        StateSnapshots<TState> owner, ReadOnlyMemory<byte> state, ulong digest, int migrations, bool isOld,
-        bool needsEqualBytes, string? loss) : IComparableState
+        StateSnapshots<TState> owner, ReadOnlyMemory<byte> state, byte[] links, ulong digest, int migrations,
+        bool isOld, bool needsEqualBytes, string? loss) : IComparableState
     {
         public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
         {
@@ -133,6 +162,13 @@ internal sealed class StateSnapshots<TState>
                 int length = int.Min(rest.Length, ChunkBytes);
                 _ = await writer.WriteAsync(rest[..length], cancellationToken).ConfigureAwait(false);
                 rest = rest[length..];
+            }
+
+            if (links is not [])
+            {
+                byte[] trailer = [.. "TSML"u8, 0, 0, 0, 0, .. links];
+                BinaryPrimitives.WriteInt32LittleEndian(trailer.AsSpan(4), links.Length);
+                _ = await writer.WriteAsync(trailer, cancellationToken).ConfigureAwait(false);
             }
         }
 
@@ -163,8 +199,9 @@ internal sealed class StateSnapshots<TState>
         /// </summary>
         private ReadOnlyMemory<byte> ReadBack()
         {
+            Func<string> next = Split(links);
             ISerializer<TState> serializer =
-                owner._format?.With(owner._json!.WriteSorted, json => owner._json!.ReadBack(json, isOld))
+                owner._format?.With(owner._json!.WriteSorted, json => owner._json!.ReadBack(json, next(), isOld))
                 ?? owner._serializer;
             TState copy = serializer.Deserialize(state.Span);
             if (owner._json is not null && (isOld || !needsEqualBytes))

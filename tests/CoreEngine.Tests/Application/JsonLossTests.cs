@@ -50,17 +50,17 @@ public sealed partial class JsonLossTests
     }
 
     [Fact]
-    public async Task State_that_a_getter_hides_or_that_shares_bytes_is_refused()
+    public async Task State_that_a_getter_hides_is_refused()
     {
         static async Task AssertLostAsync<T>(T state, string text) => Assert.Contains(
             text,
             (await Assert.ThrowsAsync<InvalidDataException>(() => RestoreAsync(state))).Message,
             StringComparison.Ordinal);
-        byte[] page = [1];
 
         await AssertLostAsync(new Box<Rounded>(new(0.004m)), "Value.Amount does not return");
         await AssertLostAsync(new Views { Positive = [1, -1] }, "Views.Positive does not return");
-        await AssertLostAsync<Box<byte[]>[]>([new(page), new(page)], "Value holds an array");
+        await AssertLostAsync(new RoundedAccount { Balance = 0.004m }, "Balance does not return");
+        await AssertLostAsync(new Views { Names = [null] }, "Views.Names does not return");
     }
 
     [Fact]
@@ -109,6 +109,18 @@ public sealed partial class JsonLossTests
 
         Assert.Equal(CommandStatus.ReplyLost, result.Status);
         Assert.Contains("Ledger.Total", result.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Signed_replies_sort_only_hash_tables_whatever_their_declared_type()
+    {
+        SortedDictionary<int, int> prices = new() { [9] = 0, [20] = 0, [100] = 0 };
+        Box<IReadOnlyDictionary<int, int>[]> reply = new([prices, prices.AsReadOnly(), prices.ToDictionary()]);
+        static T Send<T>(T value) =>
+            Copy(Format<T>().ForReplies(() => new(true, 0, false) { SortsReplies = true }), value);
+
+        Assert.Equal(["9,20,100", "9,20,100", "100,20,9"], Send(reply).Value.Select(map => string.Join(',', map.Keys)));
+        Assert.Equal("9,20", string.Join(',', Send<ISet<int>>(new SortedSet<int> { 20, 9 })));
     }
 
     [Fact]
@@ -215,6 +227,16 @@ public sealed partial class JsonLossTests
         public decimal Amount => Math.Round(_amount, 2);
     }
 
+    internal class Account
+    {
+        public virtual decimal Balance { get; set; }
+    }
+
+    internal sealed class RoundedAccount : Account
+    {
+        public override decimal Balance { get => Math.Round(base.Balance, 2); set => base.Balance = value; }
+    }
+
     internal sealed class Views
     {
         [JsonIgnore]
@@ -227,6 +249,8 @@ public sealed partial class JsonLossTests
         public Views() => _size = new(() => Positive.Count);
 
         public List<int> Positive { get => field.FindAll(static each => each > 0); set; } = [];
+
+        public List<string?> Names { get => [.. field.Select(static each => each ?? "")]; set; } = [];
 
         public List<int> Unused { get => field ?? []; set; }
 
@@ -258,8 +282,10 @@ public sealed partial class JsonLossTests
     }
 
     [JsonSerializable(typeof(Views))]
+    [JsonSerializable(typeof(ISet<int>))]
+    [JsonSerializable(typeof(Box<IReadOnlyDictionary<int, int>[]>))]
     [JsonSerializable(typeof(Box<Rounded>))]
-    [JsonSerializable(typeof(Box<byte[]>[]))]
+    [JsonSerializable(typeof(RoundedAccount))]
     [JsonSerializable(typeof(Ledger))]
     [JsonSerializable(typeof(Summed))]
     [JsonSerializable(typeof(Counted))]

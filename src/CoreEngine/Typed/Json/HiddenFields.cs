@@ -42,7 +42,8 @@ internal static class HiddenFields
         return null;
     }
 
-    private static bool ShowsAll(object? shown, object? held) => Equals(shown, held)
+    /// <summary><see cref="StateLinks"/> carries a field that is null.</summary>
+    private static bool ShowsAll(object? shown, object? held) => held is null || Equals(shown, held)
         || (shown is IEnumerable view && held is IEnumerable items and not ValueType
             && view.Cast<object>().SequenceEqual(items.Cast<object>()));
 
@@ -53,12 +54,12 @@ internal static class HiddenFields
             return Describe(member.HiddenField!.GetValue(owner), contract.Original.Options, DepthMax);
         });
 
-    /// <summary>Equal data gives equal text. A collection that was never created equals an empty one.</summary>
+    /// <summary>Equal data gives equal text.</summary>
     private static string Describe(object? value, JsonSerializerOptions options, int depth)
     {
         if (value is null or string || depth == 0)
         {
-            return value as string ?? "";
+            return value is string content ? $"'{content}" : "null";
         }
 
         Type type = value.GetType();

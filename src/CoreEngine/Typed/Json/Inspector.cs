@@ -13,9 +13,6 @@ namespace CoreEngine.Typed.Json;
 internal struct Inspector(
     JsonContract contract, bool checksText, Dictionary<(Type, string), KeyComparer>? comparers = null)
 {
-    private const string NeverShared = " holds an array or JSON node that another member holds too, and JSON would "
-        + "make two of it. Store a copy or an ID, or use a read-only type such as ReadOnlyMemory<byte>.";
-
     /// <summary>The objects seen so far, and whether each can be changed through the member that held it.</summary>
     private Dictionary<object, bool>? _seen;
     private (object? Value, bool IsMutable) _first;
@@ -45,7 +42,7 @@ internal struct Inspector(
 
         if (shape.Kind != Shape.Object && !shape.IsCollection)
         {
-            return shape.IsMutable && IsSeenAgain(value, shape) ? NeverShared : VisitScalar(value, shape);
+            return VisitScalar(value, shape);
         }
 
         RuntimeHelpers.EnsureSufficientExecutionStack();
@@ -57,18 +54,13 @@ internal struct Inspector(
 
         if (!isRoot && IsSeenAgain(value, actual))
         {
-            return VisitShared(value);
+            return contract.KeepsReferences || IsReply ? null
+                : " holds a mutable object that another member holds too, and JSON would make two of it. Store a copy "
+                + "or an ID, use read-only types, or set ReferenceHandler to Preserve in the JSON context.";
         }
 
         return VisitParts(value, actual);
     }
-
-    /// <summary>ReferenceHandler.Preserve does not cover arrays.</summary>
-    private readonly string? VisitShared(object value) =>
-        value is Array && contract.Use == JsonUse.State ? NeverShared
-        : contract.KeepsReferences || IsReply ? null
-        : " holds a mutable object that another member holds too, and JSON would make two of it. Store a copy "
-            + "or an ID, use read-only types, or set ReferenceHandler to Preserve in the JSON context.";
 
     /// <summary>The generated code writes deeper than it reads.</summary>
     private string? VisitParts(object value, Shape shape)

@@ -31,7 +31,7 @@ internal sealed class JsonMember
         {
             FindStorage();
             HiddenField = property.AttributeProvider is PropertyInfo { GetMethod: { } getter } source
-                && !getter.IsDefined(typeof(CompilerGeneratedAttribute)) ? FieldOf(source) : null;
+                && !getter.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) ? NearestField(source) : null;
             IsPlain &= !MayTransform(samples);
         }
     }
@@ -47,6 +47,9 @@ internal sealed class JsonMember
 
     /// <summary>The field of its name, if the application's own getter stands between that field and JSON.</summary>
     internal FieldInfo? HiddenField { get; private set; }
+
+    internal bool MayHideNull =>
+        HiddenField?.FieldType is { } type && (!type.IsValueType || Nullable.GetUnderlyingType(type) is not null);
 
     internal bool IsComputed { get; private set; }
 
@@ -84,6 +87,26 @@ internal sealed class JsonMember
             is not null);
 
     internal void Assign(object owner, object? value) => Set!(owner, Comparer?.Apply(value) ?? value);
+
+    /// <summary>The field's value if it fits the property, since a getter may return a copy or a default.</summary>
+    internal object? Held(object owner)
+    {
+        object? shown = Get!(owner), held = HiddenField is null ? shown : HiddenField.GetValue(owner);
+        return held is null || Property.PropertyType.IsInstanceOfType(held) ? held : shown;
+    }
+
+    /// <summary>Bypasses the setter if it can, since that may copy the value or count the change.</summary>
+    internal void Hold(object owner, object? value)
+    {
+        if (NearestField(Property.AttributeProvider as PropertyInfo) is { } it && it.FieldType.IsInstanceOfType(value))
+        {
+            it.SetValue(owner, value);
+        }
+        else if (Get!(owner) != value)
+        {
+            Set?.Invoke(owner, value);
+        }
+    }
 
     private static JsonSerializerOptions OptionsFor(
         JsonPropertyInfo property, JsonTypeInfo owner, JsonSerializerOptions options)
@@ -180,9 +203,14 @@ internal sealed class JsonMember
         }
     }
 
-    private static FieldInfo? FieldOf(PropertyInfo? property) => property?.DeclaringType!
+    /// <summary>An override may keep its value in a base class.</summary>
+    private static FieldInfo? NearestField(PropertyInfo? property, Type? owner = null) => FieldOf(property, owner)
+        ?? ((owner ?? property?.DeclaringType)?.BaseType is { } parent ? NearestField(property, parent) : null);
+
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "without the field, the value is read back")]
+    private static FieldInfo? FieldOf(PropertyInfo? property, Type? owner = null) => (owner ?? property?.DeclaringType)?
         .GetFields(BindingFlags.Instance | BindingFlags.NonPublic | BindingFlags.DeclaredOnly)
-        .FirstOrDefault(field => Stores(field, property) && !field.IsDefined(typeof(JsonIgnoreAttribute)));
+        .FirstOrDefault(field => Stores(field, property!) && !field.IsDefined(typeof(JsonIgnoreAttribute)));
 
     internal static string NameOf(FieldInfo field) => field.Name.Split('>')[0].TrimStart('<');
 

@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Text.Json;
-using System.Text.Json.Nodes;
 
 namespace CoreEngine.Typed.Json;
 
@@ -51,10 +50,6 @@ internal sealed class Shape(string kind, Type? declared = null)
 
     internal bool IsCollection => kind is Map or List or Set;
 
-    /// <summary>Its order of enumeration is no part of its value.</summary>
-    internal bool HasHashOrder => kind is Map or Set && Type?.Name is { } name
-        && !name.Contains("Sorted", StringComparison.Ordinal) && !name.Contains("Ordered", StringComparison.Ordinal);
-
     internal bool HasHiddenFields { get; private set; }
 
     internal bool IsMutable { get; private set; }
@@ -67,9 +62,6 @@ internal sealed class Shape(string kind, Type? declared = null)
 
     internal static bool HasKeys(Type type) =>
         IsSet(type) || type.Name is "SortedList`2" || type.Name.EndsWith("Dictionary`2", StringComparison.Ordinal);
-
-    internal bool ContainsHashOrder(HashSet<Shape> seen) => HasHashOrder || (seen.Add(this)
-        && Members.Values.Select(ValueOf).Concat(Cases.Values).Append(Item).Any(part => part.ContainsHashOrder(seen)));
 
     internal static Shape OfEnum(Type declared, Func<object, string?> render)
     {
@@ -149,6 +141,8 @@ internal sealed class Shape(string kind, Type? declared = null)
             ? Cases.GetValueOrDefault(name.ToString())
             : this;
 
+    internal Shape CaseOf(object? value) => Cases.Values.FirstOrDefault(each => each.Type == value?.GetType()) ?? this;
+
     /// <summary>The shape of a member's value, or of a dictionary's.</summary>
     internal Shape ValueOf(ShapeMember? member) => member?.Shape ?? Item;
 
@@ -174,12 +168,11 @@ internal sealed class Shape(string kind, Type? declared = null)
         }
     }
 
-    /// <summary>Later commands also depend on a state's fields, and on which of its objects are shared.</summary>
+    /// <summary>Later commands also depend on a state's fields.</summary>
     private void SealAsState()
     {
         HasHiddenFields = Members.Values.Any(static member => member.Source!.HiddenField is not null);
-        IsMutable |= Type == typeof(byte[]) || Type == typeof(JsonObject) || Type == typeof(JsonArray);
-        IsSafe &= !IsMutable && !HasHiddenFields;
+        IsSafe &= !HasHiddenFields;
     }
 
     private void WriteParts(BinaryWriter writer, OrderedDictionary<Shape, int> all)

@@ -27,6 +27,7 @@ internal sealed class StateJson
         });
         _initial = json is null ? default : JsonElement.Parse(json, JsonTree.Deep);
         Contract = _comparers.Count == 0 ? Contract : new(type, JsonUse.State, _comparers);
+        Links = new(Contract);
         ShapeBytes = Contract.Shape.ToBytes();
         Defaults = HashInitialNames(_initial, Contract.Shape);
         foreach ((string name, ShapeMember member) in
@@ -39,6 +40,8 @@ internal sealed class StateJson
     }
 
     internal JsonContract Contract { get; }
+
+    internal StateLinks Links { get; }
 
     internal byte[] ShapeBytes { get; }
 
@@ -53,13 +56,6 @@ internal sealed class StateJson
         return Encoding.UTF8.GetString(text.WrittenSpan);
     }
 
-    /// <summary>Sorts only hash tables, so a client that serializes what it received gets the same bytes.</summary>
-    internal static void WriteSortedReply(ReadOnlyMemory<byte> json, Shape shape, IBufferWriter<byte> output)
-    {
-        using var document = JsonDocument.Parse(json, JsonTree.Deep);
-        JsonOutput.Write(output, document.RootElement, (writer, root) => WriteSorted(writer, root, shape, true));
-    }
-
     internal void WriteSorted(object? state, IBufferWriter<byte> output)
     {
         var json = new ArrayBufferWriter<byte>();
@@ -69,11 +65,12 @@ internal sealed class StateJson
     }
 
     /// <param name="isOld">It must also survive on a replica that runs 0.2.0.</param>
-    internal object? ReadBack(ReadOnlySpan<byte> json, bool isOld)
+    internal object? ReadBack(ReadOnlySpan<byte> json, string links, bool isOld)
     {
         object? copy = isOld ? JsonSerializer.Deserialize(json, Contract.Original) : Contract.Read<object?>(json);
+        copy = Links.Restore(copy, links);
         string? loss = JsonTree.FindLoss(json, copy, Contract, isOld)
-            ?? (isOld ? null : Inspector.FindLoss(copy, Contract, []));
+            ?? (isOld ? null : Inspector.FindLoss(copy, Contract, [])) ?? Links.FindLoss(copy, links);
         return loss is null ? copy : throw new InvalidDataException(loss);
     }
 
@@ -114,21 +111,20 @@ internal sealed class StateJson
             .Aggregate(0UL, (hash, member) => hash ^ JsonTree.Mix(JsonTree.Hash(member.Name), HashInitialNames(
                 member.Value, shape.Members.GetValueOrDefault(member.Name)?.Shape ?? Shape.Any)));
 
-    private static void WriteSorted(Utf8JsonWriter writer, JsonElement value, Shape shape, bool isReply = false)
+    private static void WriteSorted(Utf8JsonWriter writer, JsonElement value, Shape shape)
     {
         if (value.ValueKind == JsonValueKind.Object && shape.Kind != Shape.Opaque)
         {
             (string tag, shape) = (shape.Discriminator, shape.CaseOf(value) ?? Shape.Any);
-            bool keepsOrder = isReply ? !shape.HasHashOrder : shape.Type?.Name == typeof(OrderedDictionary<,>).Name;
+            bool keepsOrder = shape.Type?.Name == typeof(OrderedDictionary<,>).Name;
             writer.WriteStartObject();
             foreach (JsonProperty property in value.EnumerateObject()
                 .OrderBy(each => keepsOrder || each.NameEquals(tag) ? "" : each.Name, StringComparer.Ordinal))
             {
-                ShapeMember? member = shape.Members.GetValueOrDefault(property.Name);
-                if (isReply || member is not { IsComputed: true })
+                if (shape.Members.GetValueOrDefault(property.Name) is var member and not { IsComputed: true })
                 {
                     writer.WritePropertyName(property.Name);
-                    WriteSorted(writer, property.Value, shape.ValueOf(member), isReply);
+                    WriteSorted(writer, property.Value, shape.ValueOf(member));
                 }
             }
 
@@ -136,27 +132,21 @@ internal sealed class StateJson
         }
         else if (value.ValueKind == JsonValueKind.Array && shape.IsCollection)
         {
-            WriteSortedItems(writer, value.EnumerateArray(), shape, isReply);
+            writer.WriteStartArray();
+            IEnumerable<JsonElement> items = value.EnumerateArray();
+            foreach (JsonElement item in shape.Kind == Shape.List ? items : items.OrderBy(
+                each => JsonTree.IsComposite(each) ? SortedText(each, shape.Item) : each.GetRawText(),
+                StringComparer.Ordinal))
+            {
+                WriteSorted(writer, item, shape.Item);
+            }
+
+            writer.WriteEndArray();
         }
         else
         {
             writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
         }
-    }
-
-    private static void WriteSortedItems(
-        Utf8JsonWriter writer, IEnumerable<JsonElement> items, Shape shape, bool isReply)
-    {
-        writer.WriteStartArray();
-        bool keepsOrder = isReply ? !shape.HasHashOrder : shape.Kind == Shape.List;
-        foreach (JsonElement item in keepsOrder ? items : items.OrderBy(
-            each => JsonTree.IsComposite(each) ? SortedText(each, shape.Item) : each.GetRawText(),
-            StringComparer.Ordinal))
-        {
-            WriteSorted(writer, item, shape.Item, isReply);
-        }
-
-        writer.WriteEndArray();
     }
 
     /// <summary>Drops the unknown members that hold no data, and takes missing ones from the initial state.</summary>

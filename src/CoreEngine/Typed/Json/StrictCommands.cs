@@ -83,7 +83,7 @@ internal sealed class StrictCommands<T> : ISerializer<T>
 /// <param name="rules">Only under strict ones may a reply that would lose data fail: that changes the cache.</param>
 internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> rules) : ISerializer<T>
 {
-    private readonly bool _hasHashOrder = !contract.KeepsReferences && contract.Shape.ContainsHashOrder([]);
+    private readonly bool _hasKeys = contract.Shape.Reachable().Keys.Any(part => part.Kind is Shape.Map or Shape.Set);
 
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
@@ -93,7 +93,7 @@ internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> ru
             return;
         }
 
-        bool sorts = _hasHashOrder && rules().SortsReplies;
+        bool sorts = _hasKeys && rules().SortsReplies;
         ArrayBufferWriter<byte>? json = sorts || contract.NeedsReadBack ? new() : null;
         string? loss = JsonOutput.WriteAndInspect(json ?? writer, value, contract.Writing, contract);
         loss ??= contract.NeedsReadBack
@@ -101,7 +101,7 @@ internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> ru
             : null;
         if (sorts)
         {
-            StateJson.WriteSortedReply(json!.WrittenMemory, contract.Shape, writer);
+            SortedReply.Write(json!.WrittenMemory, value, contract.Shape, writer);
         }
         else if (json is not null)
         {

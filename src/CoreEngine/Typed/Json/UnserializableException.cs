@@ -34,7 +34,7 @@ internal sealed class UnserializableException(string message, Exception? cause =
             return TooDeep;
         }
 
-        shape = shape.Cases.Values.FirstOrDefault(derived => derived.Type == value?.GetType()) ?? shape;
+        shape = shape.CaseOf(value);
         foreach ((string name, ShapeMember member) in shape.Members)
         {
             if (JsonContract.Attempt(() => new[] { member.Source!.Get?.Invoke(value!) }) is not [var part])

@@ -35,7 +35,7 @@ public static class YjsExtensions
         ArgumentNullException.ThrowIfNull(endpoints);
         options ??= new();
         options.Validate();
-        if (RoutePatternFactory.Parse(pattern).GetParameter("room") is null)
+        if (RoutePatternFactory.Parse(pattern).GetParameter("room") is not { } parameter)
         {
             throw new ArgumentException("The route needs a room parameter, as in /yjs/{room}.", nameof(pattern));
         }
@@ -43,8 +43,10 @@ public static class YjsExtensions
         IServiceProvider services = endpoints.ServiceProvider;
         Engine engine = services.GetService<Engine>() ?? throw new InvalidOperationException(
             "MapYjs needs an engine. Call services.AddCoreEngine, or register an open Engine as a singleton.");
-        var server = new RoomServer(engine, options, services);
-        _ = services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(server.Dispose);
+        var server = new RoomServer(engine, options, services) { AllowsSlashes = parameter.IsCatchAll };
+        CancellationToken stopping = services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
+        _ = stopping.Register(server.Dispose);
+        _ = Task.Run(() => server.Sweeper.RunAsync(stopping));
         IApplicationBuilder pipeline = endpoints.CreateApplicationBuilder().UseWebSockets();
         pipeline.Run(new Admission(server, options).ServeAsync);
         return endpoints.Map(pattern, pipeline.Build()).WithDisplayName("Yjs");
@@ -94,7 +96,8 @@ public static class YjsExtensions
         RoomServer server = ServerFor(engine, room);
         byte[] copy = server.CopyValid(update.Span);
         Document? found = await FindAsync(engine, room, cancellationToken).ConfigureAwait(false);
-        string name = found?.Name[DocumentPrefix.Length..] ?? room;
+        string name = found?.Name[DocumentPrefix.Length..]
+            ?? (server.AllowsSlashes ? room : Checked(room.Replace("/", "%2F", StringComparison.Ordinal)));
         await server.ApplyAsync(name, copy, user).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -119,10 +122,12 @@ public static class YjsExtensions
     private static RoomServer ServerFor(Engine engine, string? room)
     {
         ArgumentNullException.ThrowIfNull(engine);
-        return room is not null && Admission.CheckName(room) is { } error
-            ? throw new ArgumentException(error, nameof(room))
-            : RoomServer.Of(engine);
+        _ = room is null ? null : Checked(room);
+        return RoomServer.Of(engine);
     }
+
+    private static string Checked(string room) =>
+        Admission.CheckName(room) is { } error ? throw new ArgumentException(error, nameof(room)) : room;
 
     /// <summary>The document of a room, or null. A slash that the client encoded stays encoded.</summary>
     private static async Task<Document?> FindAsync(Engine engine, string room, CancellationToken token)

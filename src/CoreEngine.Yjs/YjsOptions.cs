@@ -27,7 +27,7 @@ public sealed class YjsChange(string room, ReadOnlyMemory<byte> update, string? 
     /// <summary>The room's name.</summary>
     public string Room => room;
 
-    /// <summary>One or more edits, for <c>Y.applyUpdate</c>. The receiver may keep the bytes.</summary>
+    /// <summary>One or more edits that were new, for <c>Y.applyUpdate</c>. The receiver may keep the bytes.</summary>
     public ReadOnlyMemory<byte> Update => update;
 
     /// <summary>The user who sent the update, or null if there is none.</summary>

@@ -29,6 +29,22 @@ internal sealed class ClientHistory(bool keepsDeleted)
     internal bool IsDeleted(int start, int end) =>
         Deleted.TryGetValue((start, start), out (int Start, int End) range) && end <= range.End;
 
+    /// <summary>Lists the parts of a range that are not deleted.</summary>
+    internal IEnumerable<(int Start, int End)> Undeleted(int start, int end)
+    {
+        while (start < end)
+        {
+            (int Start, int End) next = Deleted.GetViewBetween((start + 1, start + 1), (end, end)).Min;
+            next = next == default ? (end, end) : next;
+            if (start < next.Start)
+            {
+                yield return (start, next.Start);
+            }
+
+            start = next.End;
+        }
+    }
+
     /// <summary>Returns true if part of the range was not yet deleted.</summary>
     internal bool Delete(int start, int end)
     {

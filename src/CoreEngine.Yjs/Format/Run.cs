@@ -39,6 +39,9 @@ internal sealed record Run(long Client, int Start, int End, Kind Kind)
 
     internal ReadOnlySpan<char> Characters => Text.AsSpan(Offset, Length);
 
+    /// <summary>Yjs replaces the halves of a surrogate pair that it splits, so true copies can differ.</summary>
+    internal bool HasSplitPair => Kind == Kind.String && Characters.Contains('\uFFFD');
+
     /// <summary>The item that holds the parent type. None for a root type, or if an origin implies it.</summary>
     internal (long Client, int Clock) ParentItem()
     {

@@ -47,29 +47,46 @@ internal sealed class UpdateSet(bool keepsDeleted = false)
     internal byte[]? WithoutRewrites(ReadOnlySpan<byte> update)
     {
         List<Run> runs = [];
+        _ = YjsUpdate.Read(update, runs, null);
+        List<(Run Piece, Run? Held)> rewrites = [.. runs.SelectMany(Align)
+            .Where(static it => it.Piece.Rewrites(it.Held) || it.Held?.Rewrites(it.Piece) == true)];
+        IEnumerable<long> reused = rewrites.Where(static it => !it.Piece.HasSplitPair && !it.Held!.HasSplitPair)
+            .Select(static it => it.Piece.Client);
+        return rewrites.Count == 0 ? null : NewIn(update, [.. reused]);
+    }
+
+    /// <summary>Returns the clocks and deletions of a valid update that this set lacks.</summary>
+    /// <param name="update">The update.</param>
+    /// <param name="reused">Clients whose known clocks mean other content in the update, and are not deleted.</param>
+    internal byte[] NewIn(ReadOnlySpan<byte> update, HashSet<long> reused)
+    {
+        List<Run> runs = [];
         List<(long, int, int)> deletions = [];
         _ = YjsUpdate.Read(update, runs, deletions);
-        if (!runs.SelectMany(Align)
-            .Any(static it => it.Piece.Rewrites(it.Held) || it.Held?.Rewrites(it.Piece) == true))
-        {
-            return null;
-        }
-
         UpdateSet rest = new(keepsDeleted);
-        foreach ((Run piece, _) in runs.SelectMany(Align).Where(static it => it.Held is null))
+        foreach ((Run piece, Run? held) in runs.SelectMany(Align))
         {
-            rest.HistoryOf(piece.Client, create: true)!.Merge(piece, apply: true);
+            if (held is null)
+            {
+                rest.HistoryOf(piece.Client, create: true)!.Merge(piece, apply: true);
+            }
+            else if (piece.Kind <= Kind.Deleted)
+            {
+                deletions.Add((piece.Client, piece.Start, piece.End));
+            }
         }
 
         foreach ((long client, int start, int end) in deletions)
         {
-            rest.HistoryOf(client, create: true)!.Delete(start, end);
+            ClientHistory history = HistoryOf(client, create: false) ?? new(keepsDeleted);
+            int first = reused.Contains(client) ? int.Max(start, history.Clock) : start;
+            foreach ((int from, int to) in history.Undeleted(first, end))
+            {
+                rest.HistoryOf(client, create: true)!.Delete(from, to);
+            }
         }
 
         return rest.Encode();
-
-        IEnumerable<(Run Piece, Run? Held)> Align(Run run) =>
-            HistoryOf(run.Client, create: false)?.Align(run) ?? [(run, null)];
     }
 
     /// <summary>Forgets the items of deleted types, as a Yjs client does when it loads them.</summary>
@@ -134,6 +151,9 @@ internal sealed class UpdateSet(bool keepsDeleted = false)
         update = reader.Finish() ? Encode(known) : [];
         return reader.Error is null;
     }
+
+    private IEnumerable<(Run Piece, Run? Held)> Align(Run run) =>
+        HistoryOf(run.Client, create: false)?.Align(run) ?? [(run, null)];
 
     private bool HasDeletedParent(Run run) => run.Kind == Kind.Collected
         || (run.ParentItem() is (long client, < int.MaxValue and int clock)

@@ -14,10 +14,14 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
 {
     private const int RenewalMs = 30_000;
     private const int BrokenSlots = 1024;
+    private const int ServedSlots = 1 << 14;
 
     /// <summary>Requests whose connection broke, as by <c>Abort</c> when a token expired. If they are denied, their
     /// pages keep retrying for a while, because pages renew a token without calling <c>connect</c>.</summary>
     private readonly Broken?[] _broken = new Broken?[BrokenSlots];
+
+    /// <summary>Rooms that had connections here, by hash. One that is missing now was deleted.</summary>
+    private readonly string?[] _served = new string?[ServedSlots];
 
     internal static string? CheckName(string name) =>
         Encoding.UTF8.GetByteCount(name) is 0 or > RoomServer.NameBytesMax || !IsPrintable(name)
@@ -104,14 +108,24 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
             return await DenyAsync(context, hash, $"Access to room '{name}' is denied.").ConfigureAwait(false);
         }
 
+        int slot = name.GetHashCode(StringComparison.Ordinal) & (ServedSlots - 1);
+        bool existed = _served[slot] == name;
         if (await server.OpenAsync(name, access, context.RequestAborted).ConfigureAwait(false) is not { } store)
         {
-            return (404, $"Room '{name}' does not exist, and a read-only client cannot create it.");
+            if (!existed)
+            {
+                return (404, $"Room '{name}' does not exist, and a read-only client cannot create it.");
+            }
+
+            server.Telemetry.Rejected(404, $"Room '{name}' was deleted.");
+            return await CloseAsync(context, CloseReason.RoomDeleted, "The room was deleted.").ConfigureAwait(false);
         }
 
+        _served[slot] = name;
         string? user = options.IdentifyUser(context);
         using var outbox = new SendQueue(options.MaxQueuedBytes, options.Timeouts.Close) { User = user };
         Room room = server.Join(name, store, outbox, authorized);
+        room.HadConnection = true;
         try
         {
             using WebSocket socket = await AcceptAsync(context).ConfigureAwait(false);
@@ -131,7 +145,6 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
         }
     }
 
-    /// <summary>Accepts only to send a close code, because a browser hides the status of a failed handshake.</summary>
     private async Task<(int, string)?> DenyAsync(HttpContext context, int hash, string detail)
     {
         if (_broken[hash % BrokenSlots] is { } last && last.Hash == hash && Environment.TickCount64 < last.UntilMs)
@@ -140,9 +153,15 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
         }
 
         server.Telemetry.Rejected(403, detail);
+        return await CloseAsync(context, CloseReason.Denied, "Access is denied.").ConfigureAwait(false);
+    }
+
+    /// <summary>Accepts only to send a close code, because a browser hides the status of a failed handshake.</summary>
+    private async Task<(int, string)?> CloseAsync(HttpContext context, CloseReason reason, string text)
+    {
         using WebSocket socket = await AcceptAsync(context).ConfigureAwait(false);
         using var timeout = new CancellationTokenSource(options.Timeouts.Close);
-        await socket.CloseAsync((WebSocketCloseStatus)CloseReason.Denied, "Access is denied.", timeout.Token)
+        await socket.CloseAsync((WebSocketCloseStatus)reason, text, timeout.Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return null;
     }

@@ -20,9 +20,11 @@ internal sealed class Room
     private readonly CancellationTokenSource _closed = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile ImmutableList<SendQueue> _clients;
+
+    /// <summary>The latest compaction. They never overlap, or each would write a copy of the room.</summary>
     private Task _compaction = Task.CompletedTask;
 
-    internal Room(RoomServer server, string name, RoomStore store, SendQueue first)
+    internal Room(RoomServer server, string name, RoomStore store, SendQueue first, Task previous)
     {
         Server = server;
         Name = name;
@@ -30,8 +32,12 @@ internal sealed class Room
         Store = store;
         Presence = new Presence(Broadcast, server.Options.Timeouts.Renewal);
         Exchange = new PresenceExchange(server.Engine, name, Presence, server.Options.Timeouts.Peer);
-        _ = Task.Run(() => RunAsync(FollowAsync));
-        _ = Task.Run(() => RunAsync(MaintainAsync));
+        _ = Task.Run(() => RunAsync(() => FollowAsync(previous)));
+        Finished = Task.Run(async () =>
+        {
+            await Task.WhenAll(previous, RunAsync(MaintainAsync)).ConfigureAwait(false);
+            server.Forget(this);
+        });
     }
 
     internal RoomServer Server { get; }
@@ -49,6 +55,12 @@ internal sealed class Room
     /// <summary>Completes when the stored updates have been read, or the room has closed.</summary>
     internal Task Loaded => _loaded.Task;
 
+    /// <summary>Completes after the last compaction.</summary>
+    internal Task Finished { get; }
+
+    /// <summary>Whether to drop all deleted content on closing. That costs too much for each server update.</summary>
+    internal bool HadConnection { get; set; }
+
     internal bool TryAdd(SendQueue client)
     {
         lock (_gate)
@@ -63,8 +75,8 @@ internal sealed class Room
         }
     }
 
-    /// <summary>Returns how many clients remain. The room closes with the last.</summary>
-    internal int Remove(SendQueue client)
+    /// <summary>The room closes with its last client.</summary>
+    internal void Remove(SendQueue client)
     {
         lock (_gate)
         {
@@ -73,8 +85,6 @@ internal sealed class Room
             {
                 _ = _closed.CancelAsync();
             }
-
-            return _clients.Count;
         }
     }
 
@@ -98,7 +108,8 @@ internal sealed class Room
         Task notified = Task.CompletedTask;
         try
         {
-            await Store.AddAsync(update, Server.Options, stored => notified = NotifyAsync(stored, user))
+            Action<byte[]> notify = added => notified = NotifyAsync(added, user);
+            await Store.AddAsync(update, Server.Options, Server.Options.OnChange is null ? null : notify)
                 .ConfigureAwait(false);
         }
         finally
@@ -107,11 +118,13 @@ internal sealed class Room
         }
     }
 
+    internal Task PurgeAsync() => CompactNextAsync(purges: true);
+
     private async Task NotifyAsync(byte[] update, string? user)
     {
         try
         {
-            if (Server.Options.OnChange is { } onChange)
+            if (Server.Options.OnChange is { } onChange && update is not [0, 0])
             {
                 await onChange(new(Name, update, user)).AsTask().WaitAsync(Server.Options.Timeouts.Callback)
                     .ConfigureAwait(false);
@@ -124,8 +137,11 @@ internal sealed class Room
         }
     }
 
-    private async Task FollowAsync()
+    private async Task FollowAsync(Task previous)
     {
+        // The room's last compaction may still run. It can wait for a replica that is down.
+        await previous.WaitAsync(Server.Options.Timeouts.Peer).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Server.LoadAsync(Store, _closed.Token).ConfigureAwait(false);
         if (Server.Options.Seed is not null)
         {
             await Store.SeedAsync(CreateSeedAsync, _closed.Token).ConfigureAwait(false);
@@ -183,8 +199,7 @@ internal sealed class Room
             Exchange.Tick();
             if (_compaction.IsCompleted && !_closed.IsCancellationRequested)
             {
-                bool purges = tick % PurgeTicks == 0;
-                _compaction = RunAsync(() => CompactAsync(purges));
+                _ = CompactNextAsync(purges: tick % PurgeTicks == 0);
             }
 
             if (tick % KeepAliveTicks == 0)
@@ -193,8 +208,20 @@ internal sealed class Room
             }
         }
 
-        await _compaction.ConfigureAwait(false);
-        await CompactAsync(purges: true).ConfigureAwait(false);
+        // A room that memory had no space for must not load now.
+        if (Store.StoredBytes > 0)
+        {
+            await CompactNextAsync(purges: HadConnection).ConfigureAwait(false);
+        }
+    }
+
+    private Task CompactNextAsync(bool purges)
+    {
+        lock (_gate)
+        {
+            return _compaction =
+                _compaction.ContinueWith(_ => RunAsync(() => CompactAsync(purges)), TaskScheduler.Default).Unwrap();
+        }
     }
 
     private async Task CompactAsync(bool purges)
@@ -204,14 +231,15 @@ internal sealed class Room
             // The watch ends with the last connection, and may not have reported the latest changes.
             if (_closed.IsCancellationRequested)
             {
-                _ = await Store.LoadAsync(default, default).ConfigureAwait(false);
+                await Server.LoadAsync(Store, default).ConfigureAwait(false);
             }
 
-            await Store.CompactAsync(purges).ConfigureAwait(false);
+            await Store.CompactAsync(purges, () => Server.WantsHistory(Name)).ConfigureAwait(false);
         }
         catch (CloseException error) when (error.Reason == CloseReason.Unavailable)
         {
             Server.Telemetry.CompactionFailed(Name, error.Message);
+            Server.Sweeper.Add(Name);
             await Task.Delay(TimeSpan.FromMinutes(1), _closed.Token).ConfigureAwait(false);
         }
     }

@@ -22,9 +22,21 @@ internal sealed class RoomServer : IDisposable
     private const int RevocationSlots = 1024;
     private const string CloseHandler = "coreengine.yjs.close";
 
+    /// <summary>Writes stop at 100% of the memory budget. The rest lets clients read and delete.</summary>
+    private const int LoadingPercentMax = 110;
+
+    /// <summary>While the loaded rooms are smaller than this, one more loads however full memory is.</summary>
+    private const int LoadedBytesMin = 1 << 20;
+
     private static readonly ConditionalWeakTable<Engine, RoomServer> Servers = [];
 
     private readonly Lock _gate = new();
+
+    /// <summary>Keeps a burst of connections from passing the memory check all at once.</summary>
+    [System.Diagnostics.CodeAnalysis.SuppressMessage("Usage", "CA2213", Justification = "it has no wait handle")]
+    private readonly SemaphoreSlim _loading = new(2);
+
+    /// <summary>Includes closed rooms until they have finished.</summary>
     private readonly Dictionary<string, Room> _rooms = [];
     private readonly IDisposable _handler;
     private readonly IDisposable _closeHandler;
@@ -50,14 +62,18 @@ internal sealed class RoomServer : IDisposable
         }
 
         Telemetry = new(
-            services.GetRequiredService<ILoggerFactory>(), engine.Replica, () => _rooms.Count, () => _connections);
+            services.GetRequiredService<ILoggerFactory>(),
+            engine.Replica,
+            () => (int)SumOfRooms(static room => room.Clients.IsEmpty ? 0 : 1),
+            () => _connections);
+        Sweeper = new(this);
         Servers.AddOrUpdate(engine, this);
-
-        // The cluster's first document needs every member to join, including those that no client has reached.
-        // Joining continues after this call times out, and a lasting failure is reported to each request.
-        _ = engine.Documents.ExistsAsync(YjsExtensions.DocumentPrefix).AsTask()
-            .ContinueWith(static joining => joining.Exception, TaskScheduler.Default);
     }
+
+    /// <summary>Whether the route lets pages send a slash without encoding it.</summary>
+    internal bool AllowsSlashes { get; init; }
+
+    internal RoomSweeper Sweeper { get; }
 
     internal Engine Engine { get; }
 
@@ -112,21 +128,59 @@ internal sealed class RoomServer : IDisposable
     }
 
     /// <summary>Writes as a client does, so that the same seed, limits and compaction apply.</summary>
-    internal async Task ApplyAsync(string name, byte[] update, string? user)
+    internal Task ApplyAsync(string name, byte[] update, string? user) =>
+        VisitAsync(name, YjsAccess.ReadWrite, room => room.AddAsync(update, user));
+
+    /// <summary>Keeps a room loaded during some work, unless a reader would have to create it.</summary>
+    internal async Task VisitAsync(string name, YjsAccess access, Func<Room, Task> work)
     {
+        if (await OpenAsync(name, access, default).ConfigureAwait(false) is not { } store)
+        {
+            return;
+        }
+
         using var outbox = new SendQueue(Options.MaxQueuedBytes, Options.Timeouts.Close);
-        RoomStore? store = await OpenAsync(name, YjsAccess.ReadWrite, default).ConfigureAwait(false);
-        Room room = Join(name, store!, outbox, long.MaxValue);
+        Room room = Join(name, store, outbox, long.MaxValue);
         try
         {
             await room.Loaded.ConfigureAwait(false);
-            await room.AddAsync(outbox.Closure is null ? update : throw outbox.Closure, user).ConfigureAwait(false);
+            await work(outbox.Closure is null ? room : throw outbox.Closure).ConfigureAwait(false);
         }
         finally
         {
             Leave(room, outbox);
+            if (access == YjsAccess.ReadWrite)
+            {
+                Sweeper.Add(name);
+            }
         }
     }
+
+    /// <summary>Reads a room's entries. The first time, memory must have space for another decoded room.</summary>
+    internal async Task LoadAsync(RoomStore store, CancellationToken token)
+    {
+        await _loading.WaitAsync(token).ConfigureAwait(false);
+        try
+        {
+            if (store.StoredBytes == 0 && store.Control.CheckMemory(LoadedBytesMin) is var full
+                && full.First == Engine.Replica && full.Second >= LoadingPercentMax
+                && SumOfRooms(static room => room.Store.StoredBytes) >= LoadedBytesMin)
+            {
+                throw new CloseException(
+                    CloseReason.Unavailable,
+                    "The replica has no memory for another room. Try again, or raise the heap limit or "
+                    + "MemoryBudgetBytes.");
+            }
+
+            _ = await store.LoadAsync(default, token).ConfigureAwait(false);
+        }
+        finally
+        {
+            _ = _loading.Release();
+        }
+    }
+
+    internal bool WantsHistory(string name) => Options.KeepDeleted?.Invoke(name) == true;
 
     /// <summary>Opens a room's document with what reachable peers have. Null if a reader would create it.</summary>
     internal async Task<RoomStore?> OpenAsync(string name, YjsAccess access, CancellationToken token)
@@ -143,8 +197,7 @@ internal sealed class RoomServer : IDisposable
             return null;
         }
 
-        bool keeps = await RoomStore.KeepsDeletedAsync(document, Options.KeepDeleted?.Invoke(name) == true, token)
-            .ConfigureAwait(false);
+        bool keeps = await RoomStore.KeepsDeletedAsync(document, WantsHistory(name), token).ConfigureAwait(false);
         return new RoomStore(document, () => Telemetry.RewriteDropped(name), keeps);
 
         async Task<Document?> TryOpenAsync() => access == YjsAccess.ReadWrite
@@ -169,9 +222,14 @@ internal sealed class RoomServer : IDisposable
                 throw new CloseException(CloseReason.Unavailable, "Access changed during the request. Connect again.");
             }
 
-            if (!_rooms.TryGetValue(name, out Room? room) || !room.TryAdd(outbox))
+            if (_rooms.TryGetValue(name, out Room? room) && store.KeepsDeleted && !room.Store.KeepsDeleted)
             {
-                room = new Room(this, name, store, outbox);
+                room.Close(CloseReason.Unavailable, RoomStore.HistoryBegan);
+            }
+
+            if (room is null || !room.TryAdd(outbox))
+            {
+                room = new Room(this, name, store, outbox, room?.Finished ?? Task.CompletedTask);
                 _rooms[name] = room;
             }
 
@@ -185,8 +243,15 @@ internal sealed class RoomServer : IDisposable
         lock (_gate)
         {
             _connections--;
-            int remaining = room.Remove(outbox);
-            if (remaining == 0 && _rooms.GetValueOrDefault(room.Name) == room)
+            room.Remove(outbox);
+        }
+    }
+
+    internal void Forget(Room room)
+    {
+        lock (_gate)
+        {
+            if (_rooms.GetValueOrDefault(room.Name) == room)
             {
                 _ = _rooms.Remove(room.Name);
             }
@@ -201,6 +266,14 @@ internal sealed class RoomServer : IDisposable
         client.User is { } user ? [TargetOf(null, user), TargetOf(room, user)] : [];
 
     private static int SlotOf(string target) => target.GetHashCode(StringComparison.Ordinal) & (RevocationSlots - 1);
+
+    private long SumOfRooms(Func<Room, long> measure)
+    {
+        lock (_gate)
+        {
+            return _rooms.Values.Sum(measure);
+        }
+    }
 
     private async Task CatchUpAsync(Document document, CancellationToken token)
     {

@@ -16,6 +16,9 @@ namespace CoreEngine.Yjs.Rooms;
 /// <summary>A room's updates in its document, and their union in memory (docs/internals/yjs.md). Thread-safe.</summary>
 internal sealed class RoomStore(Document document, Action? onConflict = null, bool keepsDeleted = false)
 {
+    internal const string HistoryBegan = "The room now keeps deleted content. Connect again.";
+
+    private const string FieldsName = "updates";
     private const int PartBytes = 192 << 10;
     private const int RemovalsMax = 1024;
     private const int EntryOverheadBytes = 96;
@@ -33,7 +36,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
     private const int AbandonedSeconds = 600;
 
     private readonly Lock _gate = new();
-    private readonly DocumentFields _fields = document.Fields("updates");
+    private readonly DocumentFields _fields = document.Fields(FieldsName);
 
     /// <summary>Holds only what is stored: an update that it contains need not be stored again.</summary>
     private UpdateSet _content = new(keepsDeleted);
@@ -55,9 +58,16 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
 
     internal bool KeepsDeleted => keepsDeleted;
 
+    internal long StoredBytes => Volatile.Read(ref _storedBytes);
+
+    internal Group Control => document.Control;
+
     private static long Now => DateTimeOffset.UtcNow.ToUnixTimeSeconds();
 
-    private int MemberCount => document.Control.Members.Members.Count;
+    private int MemberCount => Control.Members.Members.Count;
+
+    /// <summary>Follows the hash of an update with deletions, whose content this replica has yet to drop.</summary>
+    private string DeletionMark => FormattableString.Invariant($"~{Control.Replica}");
 
     private bool IsWasteful => _hasConflict || _storedBytes > (_encoded.Size * 3 / 2) + (2 * EntryOverheadBytes);
 
@@ -94,13 +104,18 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         return rest;
     }
 
-    /// <summary>Adds all stored entries.</summary>
+    internal async Task<bool> HasOwnDeletionsAsync() => Granted(await _fields.ReadAsync().ConfigureAwait(false))!.Keys
+        .Any(key => key.Split('.')[0].EndsWith(DeletionMark, StringComparison.Ordinal));
+
+    /// <summary>Adds all stored entries, and forgets those that were removed.</summary>
     internal async Task<IReadOnlyDictionary<string, byte[]>> LoadAsync(DocumentRead read, CancellationToken token)
     {
+        string[] known = Read(_ => _entries.Keys.Concat(_parts.Values.SelectMany(static it => it.Keys)).ToArray());
         IReadOnlyDictionary<string, byte[]> all = Granted(await _fields.ReadAsync(read, token).ConfigureAwait(false))!;
         lock (_gate)
         {
             ApplyInOrder(all);
+            Array.ForEach(known, old => Apply(old, all.GetValueOrDefault(old)));
             return all;
         }
     }
@@ -108,20 +123,15 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
     /// <summary>Loads the room, and then relays each update that brings something new. Always throws.</summary>
     internal async Task FollowAsync(TaskCompletionSource loaded, Action<byte[]> relay, CancellationToken token)
     {
-        IAsyncEnumerable<DocumentNotice> notices = document.WatchAsync(_fields, token);
-        _ = await LoadAsync(default, token).ConfigureAwait(false);
+        IAsyncEnumerable<DocumentNotice> notices = document.WatchAsync(null, token);
+        await RefreshAsync().ConfigureAwait(false);
         _relay = relay;
         _ = loaded.TrySetResult();
-        await foreach ((_, string key, bool isMissed) in notices.ConfigureAwait(false))
+        await foreach ((string target, string key, bool isMissed) in notices.ConfigureAwait(false))
         {
-            if (isMissed)
+            if (isMissed || target != FieldsName)
             {
-                string[] known = Read(_ => _entries.Keys.Concat(_parts.Values.SelectMany(it => it.Keys)).ToArray());
-                IReadOnlyDictionary<string, byte[]> all = await LoadAsync(default, token).ConfigureAwait(false);
-                foreach (string old in known)
-                {
-                    Apply(old, all.GetValueOrDefault(old));
-                }
+                await RefreshAsync().ConfigureAwait(false);
             }
             else
             {
@@ -136,6 +146,15 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
 
         _ = Granted(await _fields.CountAsync(default, token).ConfigureAwait(false));
         throw new CloseException(CloseReason.Stopping, "The replica is stopping or has left the cluster.");
+
+        async Task RefreshAsync()
+        {
+            _ = await LoadAsync(default, token).ConfigureAwait(false);
+            if (await LacksHistoryAsync(null).ConfigureAwait(false))
+            {
+                throw new CloseException(CloseReason.Unavailable, HistoryBegan);
+            }
+        }
     }
 
     /// <summary>Stores the first content of an empty room, unless another replica does so first.</summary>
@@ -144,11 +163,12 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         _ = await LoadAsync(default, token).ConfigureAwait(false);
         if (Read(_ => _entries.Count) == 0 && await create().ConfigureAwait(false) is { } seed)
         {
-            await WriteAsync(SeedKind + Hash(seed), seed, copies: 1).ConfigureAwait(false);
+            // Equal seeds need different keys, because the loser removes its parts.
+            await WriteAsync(SeedKind + Hash(Guid.NewGuid().ToByteArray()), seed, copies: 1).ConfigureAwait(false);
         }
     }
 
-    /// <summary>Stores a valid update unless it brings nothing new, and reports what it has stored.</summary>
+    /// <summary>Stores a valid update unless it brings nothing new, and reports its new part.</summary>
     internal async Task AddAsync(byte[] update, YjsOptions options, Action<byte[]>? onStored = null)
     {
         int copies = int.Min(options.Copies, MemberCount);
@@ -176,24 +196,28 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
             }
         }
 
+        // An update without deletions ends with zero.
+        string mark = update[^1] == 0 || keepsDeleted ? "" : DeletionMark;
+        byte[] added = onStored is null ? [] : Read(content => content.NewIn(update, []));
         try
         {
-            await WriteAsync(UpdateKind + Hash(update), update, copies).ConfigureAwait(false);
-            onStored?.Invoke(update);
+            await WriteAsync(UpdateKind + Hash(update) + mark, update, copies).ConfigureAwait(false);
+            onStored?.Invoke(added);
         }
         catch (CloseException failure) when (failure.IsStored)
         {
-            onStored?.Invoke(update);
+            onStored?.Invoke(added);
             throw;
         }
     }
 
     /// <summary>Replaces the entries by their union if that saves a third, and removes abandoned parts.</summary>
     /// <param name="isLast">Whether to drop all deleted content now, however little that saves.</param>
-    internal async Task CompactAsync(bool isLast)
+    /// <param name="wantsHistory">Whether the application now wants deleted content kept.</param>
+    internal async Task CompactAsync(bool isLast, Func<bool>? wantsHistory = null)
     {
         (byte[]? union, string[] replaced) = PlanCompaction(isLast);
-        if (union is not null)
+        if (union is not null && !await LacksHistoryAsync(wantsHistory).ConfigureAwait(false))
         {
             // The key depends on those that it replaces, so concurrent compactions never replace each other's result.
             byte[] keys = Encoding.UTF8.GetBytes(string.Concat(replaced.Order(StringComparer.Ordinal)));
@@ -234,6 +258,10 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         RefusalCode.TooFewCopies => new(CloseReason.Unavailable, outcome!) { IsStored = true },
         _ => new(CloseReason.Unavailable, outcome ?? refusal.ToString()),
     };
+
+    /// <summary>Whether the room began to keep deleted content after this store was opened.</summary>
+    private async Task<bool> LacksHistoryAsync(Func<bool>? turnsOn) =>
+        !keepsDeleted && await KeepsDeletedAsync(document, turnsOn?.Invoke() == true, default).ConfigureAwait(false);
 
     /// <summary>Returns the union and the keys that it replaces, or null if compaction would save too little.</summary>
     private (byte[]? Union, string[] Replaced) PlanCompaction(bool isLast)
@@ -302,7 +330,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
             _ = change.Set(_fields, key, part);
             if (id[0] == SeedKind && index == count - 1)
             {
-                await CompleteSeedAsync(change).ConfigureAwait(false);
+                await CompleteSeedAsync(key.Split('/')[0], change).ConfigureAwait(false);
                 return;
             }
 
@@ -317,13 +345,18 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
     }
 
     /// <summary>Only a seed's last part is ordered, because the others do not count without it.</summary>
-    private async Task CompleteSeedAsync(DocumentChange last)
+    private async Task CompleteSeedAsync(string id, DocumentChange last)
     {
         DocumentFlag seeded = document.Flag("seeded");
         DocumentReceipt receipt = await document.CommitInOrderAsync(
             last.Set(seeded, true),
             view => !view.Read(seeded) && view.Keys(_fields).All(static key => key[0] == SeedKind))
             .ConfigureAwait(false);
+        if (receipt.Outcome == Outcome.Refused)
+        {
+            await RemoveAsync(Read(_ => _parts.GetValueOrDefault(id)?.Keys.ToArray()) ?? []).ConfigureAwait(false);
+        }
+
         if (receipt.Refusal.Code != RefusalCode.ConditionFailed)
         {
             Require(receipt);

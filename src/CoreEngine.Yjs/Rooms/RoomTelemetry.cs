@@ -59,7 +59,7 @@ internal sealed partial class RoomTelemetry : IDisposable
         }
     }
 
-    [LoggerMessage(5202, LogLevel.Warning, "Cannot compact room '{Room}', and will retry in a minute: {Detail}")]
+    [LoggerMessage(5202, LogLevel.Warning, "Cannot compact room '{Room}', and will retry: {Detail}")]
     internal partial void CompactionFailed(string room, string detail);
 
     [LoggerMessage(5203, LogLevel.Error, "Room '{Room}' cannot be opened, read or written.")]

@@ -15,6 +15,9 @@ internal sealed record Timeouts(TimeSpan Close, TimeSpan Peer, TimeSpan Renewal)
     /// <summary>For what reachable peers have of a room.</summary>
     internal TimeSpan CatchUp { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>Before dropping what the server has deleted in rooms without clients.</summary>
+    internal TimeSpan Sweep { get; init; } = TimeSpan.FromMinutes(10);
+
     /// <summary>For the application's Seed and OnChange.</summary>
     internal TimeSpan Callback { get; init; } = TimeSpan.FromSeconds(30);
 }

@@ -232,6 +232,34 @@ public sealed class GuardTests
     }
 
     [Fact]
+    public async Task While_memory_is_full_large_rooms_load_one_at_a_time()
+    {
+        await using Site site = await Site.StartAsync(1);
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Typing(new string('x', 1 << 20)));
+        await site.Engine(1).ApplyYjsUpdateAsync("other", Typing("x"));
+        await site.StopAsync(1);
+        site.Options = static options => options with { MemoryBudgetBytes = 1 };
+        await site.StartAsync(1u);
+
+        Client[] clients = [await site.JoinAsync(1), await site.JoinAsync(1)];
+        Task DeleteAsync() => site.Engine(1).ApplyYjsUpdateAsync("other", Deleting(1, 0, 1));
+        Assert.Contains("memory", (await Record.ExceptionAsync(DeleteAsync))?.Message, StringComparison.Ordinal);
+        Assert.Equal(1013, await (await site.ConnectAsync(1, "other")).ReadUntilClosedAsync());
+        await Task.WhenAll(clients.Select(static client => client.LeaveAsync()));
+        await UntilAsync(async () => await Record.ExceptionAsync(DeleteAsync) is null);
+    }
+
+    [Fact]
+    public async Task A_reader_that_returns_to_a_deleted_room_is_told()
+    {
+        await using Site site = await Site.StartAsync(1, ByQuery);
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Typing("x"));
+        await (await site.JoinAsync(1, "room?as=ReadOnly")).LeaveAsync();
+        await site.Engine(1).Documents.DeleteAsync("yjs/room");
+        Assert.Equal(4404, await (await site.ConnectAsync(1, "room?as=ReadOnly")).ReadUntilClosedAsync());
+    }
+
+    [Fact]
     public async Task A_slow_reader_is_disconnected_and_a_room_above_its_limit_still_loads()
     {
         await using Site site = await Site.StartAsync(1, new() { MaxQueuedBytes = 1 << 20 });

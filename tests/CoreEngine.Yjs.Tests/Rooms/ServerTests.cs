@@ -36,6 +36,7 @@ public sealed class ServerTests
         int winner = Assert.Single([1, 2, 3], id => clients.Any(client => client.Has(Typing(text, id))));
         Assert.All(clients, client => Assert.True(client.Has(Typing(text, winner))));
 
+        await UntilAsync(async () => (await site.EntriesAsync(1)).Values.Sum(static it => it.Length) < length + 100);
         await clients[0].UpdateAsync(Deleting(winner, 0, length));
         await Task.WhenAll(clients.Select(static client => client.LeaveAsync()));
         await site.JoinAsync(1);
@@ -75,6 +76,79 @@ public sealed class ServerTests
         Assert.Equal(["a%2Fb ann", "a%2Fb job"], changes.Select(static it => $"{it.Room} {it.User}"));
         Assert.Equal(Typing("page"), changes.First().Update.ToArray());
         Assert.Equal(2, site.Lines.Count(static line => line.StartsWith("Error 5206", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public async Task A_report_leaves_out_what_the_room_already_had()
+    {
+        ConcurrentQueue<byte[]> changes = [];
+        await using Site site = await Site.StartAsync(1, new()
+        {
+            OnChange = change =>
+            {
+                changes.Enqueue(change.Update.ToArray());
+                return default;
+            },
+        });
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Typing("hello"));
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Deleting(1, 1, 2));
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Updates.Merge(Typing("hello!"), Deleting(1, 0, 4)).Encode());
+        Assert.Equal(Updates.Merge(Typing("!", 1, 5), Deleting(1, 0, 1), Deleting(1, 3, 1)).Encode(), changes.Last());
+    }
+
+    [Theory]
+    [InlineData("/yjs/{room}", "a%2Fb")]
+    [InlineData("/yjs/{*room}", "a/b")]
+    public async Task The_server_creates_a_room_under_the_name_that_pages_reach(string route, string path)
+    {
+        await using var site = new Site(1) { Route = route };
+        await site.StartAsync(1u);
+        await site.Engine(1).ApplyYjsUpdateAsync("a/b", Typing("plan"));
+        Assert.True((await site.JoinAsync(1, path)).Has(Typing("plan")));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Open_rooms_start_to_keep_deleted_content(bool isJoined)
+    {
+        bool keeps = false;
+        string text = new('x', 1000);
+        await using Site site = await Site.StartAsync(2, new() { KeepDeleted = _ => Volatile.Read(ref keeps) });
+        (Client near, Client far) = (await site.JoinAsync(1), await site.JoinAsync(2));
+        Volatile.Write(ref keeps, true);
+        Client author = isJoined ? await site.JoinAsync(1) : near;
+        await author.UpdateAsync(Typing(text));
+        await author.SyncAsync();
+        await author.UpdateAsync(Deleting(1, 0, 1000));
+        Assert.Equal((1013, 1013), (await near.ClosedAsync(), await far.ClosedAsync()));
+        byte[] expected = [.. Typing(text)[..^1], .. Deleting(1, 0, 1000)[1..]];
+        await UntilAsync(async () => (await site.Engine(2).ReadYjsRoomAsync("room"))!.SequenceEqual(expected));
+    }
+
+    [Fact]
+    public async Task Small_deletions_by_the_server_do_not_rewrite_the_room_until_a_restart()
+    {
+        await using Site site = await Site.StartAsync(1);
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Typing("secret" + new string('x', 9000)));
+        for (int clock = 0; clock < 10; clock++)
+        {
+            await site.Engine(1).ApplyYjsUpdateAsync("room", Deleting(1, clock, 1));
+        }
+
+        Assert.Equal(11, (await site.EntriesAsync(1)).Keys.Count(static key => key[0] == 'u'));
+        await site.StopAsync(1);
+        await site.StartAsync(1u);
+        await UntilPurgedAsync(site);
+    }
+
+    [Fact]
+    public async Task What_the_server_deletes_leaves_the_room_with_the_next_sweep()
+    {
+        await using Site site = await Site.StartAsync(1, null, Site.Patient with { Sweep = TimeSpan.FromSeconds(0.1) });
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Typing("secret" + new string('x', 9000)));
+        await site.Engine(1).ApplyYjsUpdateAsync("room", Deleting(1, 0, 6));
+        await UntilPurgedAsync(site);
     }
 
     [Fact]
@@ -141,4 +215,7 @@ public sealed class ServerTests
         byte[] expected = [.. Typing("price 100")[..^1], .. Deleting(1, 6, 3)[1..]];
         Assert.Equal(expected, await site.Engine(1).ReadYjsRoomAsync("room"));
     }
+
+    private static Task UntilPurgedAsync(Site site) => UntilAsync(
+        async () => (await site.EntriesAsync(1)).Values.All(static entry => entry.AsSpan().IndexOf("secret"u8) < 0));
 }

@@ -30,6 +30,8 @@ internal sealed class Site(int size, YjsOptions? options = null) : DiskCluster(s
 
     internal Action<IEndpointConventionBuilder>? ConfigureEndpoint { get; init; }
 
+    internal string Route { get; init; } = "/yjs/{*room}";
+
     internal Timeouts Timeouts { get; init; } = Patient;
 
     internal static async Task<Site> StartAsync(int size = 3, YjsOptions? options = null, Timeouts? timeouts = null)
@@ -75,7 +77,7 @@ internal sealed class Site(int size, YjsOptions? options = null) : DiskCluster(s
         WebApplication app = _apps[replica] = builder.Build();
         app.Urls.Add($"http://{Host(replica)}");
         YjsOptions settings = (options ?? new()) with { Timeouts = Timeouts };
-        IEndpointConventionBuilder endpoint = app.MapYjs("/yjs/{*room}", settings);
+        IEndpointConventionBuilder endpoint = app.MapYjs(Route, settings);
         ConfigureEndpoint?.Invoke(endpoint);
         await app.StartAsync();
     }

@@ -8,6 +8,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Tests.Support;
 using CoreEngine.Yjs.Rooms;
+using CoreEngine.Yjs.Tests.Format;
 using Xunit;
 using static CoreEngine.Yjs.Tests.Rooms.Client;
 
@@ -27,6 +28,17 @@ public sealed class StorageTests
         await client.UpdateAsync(Typing(second));
         await client.SyncAsync();
         Assert.Equal(Typing(expected), await site.Engine(1).ReadYjsRoomAsync("room"));
+    }
+
+    [Theory]
+    [InlineData("Meeting notes", "My Agenda", false)]
+    [InlineData("My \U0001F600", "My \uFFFD\uFFFD", true)]
+    public void Deletions_in_a_second_version_spare_the_first(string first, string second, bool isSameText)
+    {
+        byte[] update = Updates.Merge(Typing(second), Deleting(1, 0, 3), Deleting(2, 0, 1)).Encode();
+        Assert.Equal(
+            Updates.Merge(Deleting(2, 0, 1), isSameText ? Deleting(1, 0, 3) : [0, 0]).Encode(),
+            Updates.Merge(Typing(first)).WithoutRewrites(update));
     }
 
     [Theory]

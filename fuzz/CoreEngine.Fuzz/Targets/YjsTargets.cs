@@ -40,8 +40,11 @@ internal static class YjsTargets
         bool agrees = merged.AsSpan().SequenceEqual(Merge(bytes, Stored).Encode());
         forward.Collect();
         UpdateSet history = Merge(Stored, bytes, keepsDeleted: true);
+        UpdateSet room = Merge(Stored, Kinds);
+        byte[][] results =
+            [merged, forward.Encode(), history.Encode(), room.WithoutRewrites(bytes) ?? room.NewIn(bytes, [])];
         return contains && agrees && forward.Contains(bytes) && history.Contains(bytes)
-            && Array.TrueForAll([merged, forward.Encode(), history.Encode()], it => YjsUpdate.TryValidate(it, out _))
+            && Array.TrueForAll(results, it => YjsUpdate.TryValidate(it, out _))
             ? true
             : throw new InvalidDataException("the merged update is incomplete, invalid or depends on the order");
     }

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.Feed;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.Recipes;
@@ -51,8 +52,9 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
                 && rollout.Excuse(it.Owner) is { } why ? new(it.Owner, true, $"{it.Cause} ({why})") : it);
         }
 
-        var memory = new Finding("", true, engine.Host.Options.Budget!.Problem);
-        return Summarize(engine, [.. findings, memory, .. CheckIdentity(engine, findings.Any(static it => it.Serves))]);
+        HeapBudget budget = engine.Host.Options.Budget!;
+        Finding[] all = [.. findings, new("", true, budget.Problem), new("", true, budget.EvictionProblem)];
+        return Summarize(engine, [.. all, .. CheckIdentity(engine, findings.Any(static it => it.Serves))]);
     }
 
     internal static string MapOf(ShardedStore store) => $"{store.Name}@map";

@@ -35,11 +35,24 @@ public sealed partial class Group
 
     /// <summary>Checks the <see cref="EngineOptions.MemoryBudgetBytes"/> of this replica and, with Raft, of the other
     /// members. Call it before proposing a command that enlarges an in-memory state, and never in Apply.</summary>
+    /// <remarks>If the <see cref="IStateMachine.MemoryBytes"/> are unknown, this replica's whole heap counts as data
+    /// from then on.</remarks>
     /// <param name="bytes">Roughly what the command adds. It paces the measurements; nothing is reserved.</param>
     /// <returns><see cref="RefusalCode.MemoryFull"/> for the fullest replica, or <c>default</c>.</returns>
     public Refusal CheckMemory(int bytes)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(bytes);
+        if (_runtime.Context.EngineOptions.Budget is { CountsWholeHeap: false } budget
+            && _runtime.Machine.MemoryBytes is null)
+        {
+            budget.CountsWholeHeap = true;
+        }
+
+        return ChargeMemory(bytes);
+    }
+
+    private Refusal ChargeMemory(int bytes)
+    {
         HeapBudget? budget = _runtime.Context.EngineOptions.Budget;
         (uint fullest, int most) = (Replica, budget?.Charge(bytes) ?? 0);
 

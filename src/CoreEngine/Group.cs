@@ -439,7 +439,7 @@ public sealed partial class Group
     private Refusal CheckKeyMemory(int bytes)
     {
         if (_runtime.Sessions.Keys is not { IsLarge: true } || _runtime.Machine is Documents.ControlMachine
-            || CheckMemory(bytes) is not { Code: RefusalCode.MemoryFull } full)
+            || ChargeMemory(bytes) is not { Code: RefusalCode.MemoryFull } full)
         {
             return default;
         }

@@ -27,6 +27,10 @@ public interface IStateMachine
     /// it: <see cref="Apply"/>, <see cref="Capture"/> or <see cref="RestoreAsync"/>.</remarks>
     ulong StateDigest { get; }
 
+    /// <summary>Roughly how much of the managed heap the state takes, for <see cref="Group.CheckMemory"/>. The default,
+    /// null, means unknown. Any thread may read it, also during another call, so it must not block or throw.</summary>
+    long? MemoryBytes => null;
+
     /// <summary>Applies committed commands in order. After a restart, those after the snapshot are replayed.</summary>
     /// <param name="batch">Valid during the call only.</param>
     /// <param name="replies">Receives the replies. A command's reply is empty by default.</param>

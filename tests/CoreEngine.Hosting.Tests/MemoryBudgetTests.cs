@@ -70,6 +70,43 @@ public sealed class MemoryBudgetTests
         DocumentCatalog Catalog() => cluster[1].GetRequiredService<Engine>().Documents;
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_full_replica_accepts_a_removal_unless_it_only_adds_a_tombstone(bool isFromClient)
+    {
+        await using var cluster = new HostCluster(1, static _ => { });
+        await cluster.StartAllAsync();
+        Document document = await cluster[1].GetRequiredService<Engine>().Documents.OpenAsync("notes");
+        var node = ItemId.New();
+        _ = await document.CommitAsync(new DocumentChange()
+            .Add(document.Set("set", DocumentSetKind.RemovalWins), "present")
+            .Insert(document.Tree("tree"), node, ItemPosition.Last(), "node"));
+        await RestartAsync(cluster, 1, budget: "1");
+        document = await cluster[1].GetRequiredService<Engine>().Documents.OpenAsync("notes");
+        var client = new LocalDocument("notes");
+        DocumentSet set = isFromClient
+            ? client.Set("set", DocumentSetKind.RemovalWins)
+            : document.Set("set", DocumentSetKind.RemovalWins);
+        DocumentTree tree = isFromClient ? client.Tree("tree") : document.Tree("tree");
+
+        Assert.Equal(Outcome.Acknowledged, (await CommitAsync(new DocumentChange().Remove(tree, node))).Outcome);
+        Assert.Equal(Outcome.Acknowledged, (await CommitAsync(new DocumentChange().Remove(set, "present"))).Outcome);
+        Assert.Equal(RefusalCode.MemoryFull, (await CommitAsync(new DocumentChange().Remove(set, "x"))).Refusal.Code);
+
+        async Task<DocumentReceipt> CommitAsync(DocumentChange change)
+        {
+            if (!isFromClient)
+            {
+                return await document.CommitAsync(change);
+            }
+
+            Assert.True(client.Import((await document.ExportAsync(client.Version())).Value).IsApplied);
+            _ = client.Commit(change);
+            return await document.ImportAsync(client.ExportPending());
+        }
+    }
+
     [Fact]
     public async Task Far_beyond_the_budget_deletions_wait_until_tombstones_are_collected()
     {
@@ -88,7 +125,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task A_cache_evicts_instead_of_growing()
+    public async Task A_cache_evicts_instead_of_growing_and_reports_it()
     {
         var options = new CacheOptions { Timeout = TimeSpan.FromMinutes(1) };
         await using var cluster = new HostCluster(1, builder => builder.AddDistributedCache(options: options));
@@ -102,6 +139,7 @@ public sealed class MemoryBudgetTests
 
         Assert.Null(await cache.GetAsync("0"));
         Assert.NotNull(await cache.GetAsync("9"));
+        Assert.Contains("evicts", (await cluster.CheckAsync(1, "ready")).Description, StringComparison.Ordinal);
     }
 
     [Fact]

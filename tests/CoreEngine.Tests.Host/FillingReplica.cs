@@ -17,6 +17,9 @@ internal sealed class FillingReplica(Engine engine, ShardedStore store, Document
     /// <summary>The values of one write.</summary>
     private readonly int _batch = int.Min(2048, (128 << 10) / value.Length);
 
+    /// <summary>The application's own objects.</summary>
+    private byte[][] _own = [];
+
     internal static async Task RunAsync(string directory, string replica, string valueBytes, string[] addresses)
     {
         Peer[] all = [.. addresses.Select(static (address, i) => Peer.Parse((uint)i + 1, address))];
@@ -55,8 +58,27 @@ internal sealed class FillingReplica(Engine engine, ShardedStore store, Document
             "set" => await ChangeAsync(keys, (change, key) => change.Set(fields, key, value)),
             "remove" => await ChangeAsync(keys, (change, key) => change.Remove(fields, key)),
             "read" => $"{(await fields.ReadAsync(keys[0])).Value?.Length}",
+            "export" => $"{(await document.ExportAsync([])).Refusal.Code}",
+            "scan" => $"{(await fields.ReadAsync()).Refusal.Code}",
+            "append" => await ChangeAsync(
+                keys, (change, _) => change.Insert(document.List("list"), ItemId.New(), ItemPosition.Last(), value)),
+            "list" => $"{(await document.List("list").ReadAsync()).Refusal.Code}",
+            "hold" => Hold(batch),
+            "check" => await CheckOwnMachineAsync(),
             _ => await SnapshotAsync(),
         };
+    }
+
+    private string Hold(int mebibytes)
+    {
+        _own = [.. _own, .. Enumerable.Range(0, 64 * mebibytes).Select(static _ => new byte[16 << 10])];
+        return "ok";
+    }
+
+    private async Task<string> CheckOwnMachineAsync()
+    {
+        Group group = await engine.OpenGroupAsync("own", new Program.CountingMachine(), new GroupOptions { Group = 7 });
+        return $"{group.CheckMemory(1 << 20).Code}";
     }
 
     private async Task<string> SnapshotAsync()

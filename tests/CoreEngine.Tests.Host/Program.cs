@@ -105,7 +105,7 @@ internal static class Program
     }
 
     /// <summary>Knows the highest number it has seen.</summary>
-    private sealed class CountingMachine : IStateMachine
+    internal sealed class CountingMachine : IStateMachine
     {
         public bool InlineSafe => true;
 

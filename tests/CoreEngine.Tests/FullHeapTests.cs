@@ -8,27 +8,22 @@ using Xunit;
 
 namespace CoreEngine.Tests;
 
-/// <summary>Three processes with default options, each under a heap limit of 256 MiB.</summary>
+/// <summary>Processes with default options, each under a heap limit of 256 MiB.</summary>
 [Trait("Category", "Long")]
 public sealed class FullHeapTests : IDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
 
     private readonly ScratchDirectory _root = new();
-    private readonly string[] _addresses = [.. FreePorts.Addresses(3).Select(static address => $"{address}")];
     private readonly List<ChildProcess> _replicas = [];
+    private string[] _addresses = [];
 
     [Theory]
     [InlineData(16 << 10, true)]
     [InlineData(8, false)]
     public async Task Full_replicas_refuse_restart_delete_and_write_again(int valueBytes, bool alternates)
     {
-        for (uint id = 1; id <= 3; id++)
-        {
-            Engine.Format(_root.Sub($"{id}"), new(5, 5), id, 1024 * 1024);
-        }
-
-        await RestartAsync(valueBytes);
+        await StartAsync(3, valueBytes);
         int both = 0;
         while (alternates && await AddAsync("put", both) && await AddAsync("set", both))
         {
@@ -64,6 +59,44 @@ public sealed class FullHeapTests : IDisposable
         }
     }
 
+    [Theory]
+    [InlineData("set", "export 0")]
+    [InlineData("set", "scan 0")]
+    [InlineData("append", "list 0")]
+    public async Task A_read_whose_result_does_not_fit_is_refused(string write, string read)
+    {
+        await StartAsync(1, 16 << 10);
+        for (int batch = 0; batch < 200; batch++)
+        {
+            Assert.True(await AddAsync(write, batch));
+        }
+
+        Assert.Equal("None", await AskAsync(_replicas[0], read));
+        _ = await FillAsync(write, 200);
+        Assert.Equal("MemoryFull", await AskAsync(_replicas[0], read));
+        Assert.Equal("ok", await AskAsync(_replicas[0], "remove 0"));
+    }
+
+    [Theory]
+    [InlineData("put")]
+    [InlineData("set")]
+    public async Task A_large_application_heap_leaves_the_data_an_eighth_of_the_budget(string write)
+    {
+        await StartAsync(1, 16 << 10);
+        _ = await AskAsync(_replicas[0], "hold 160");
+
+        // 160 batches are 20 MiB.
+        Assert.InRange(await FillAsync(write, 0), 100, 200);
+    }
+
+    [Fact]
+    public async Task A_machine_of_unknown_size_is_checked_against_the_whole_heap()
+    {
+        await StartAsync(1, 16 << 10);
+        _ = await AskAsync(_replicas[0], "hold 170");
+        Assert.Equal("MemoryFull", await AskAsync(_replicas[0], "check 0"));
+    }
+
     public void Dispose()
     {
         _replicas.ForEach(static replica => replica.Dispose());
@@ -79,7 +112,7 @@ public sealed class FullHeapTests : IDisposable
 
     private async Task<bool> AddAsync(string command, int batch)
     {
-        string reply = await AskAsync(_replicas[batch % 3], $"{command} {batch}");
+        string reply = await AskAsync(_replicas[batch % _replicas.Count], $"{command} {batch}");
         Assert.True(reply is "ok" or "full", $"{command} {batch}: {reply}");
         return reply == "ok";
     }
@@ -94,6 +127,17 @@ public sealed class FullHeapTests : IDisposable
         return batch;
     }
 
+    private Task StartAsync(int replicas, int valueBytes)
+    {
+        _addresses = [.. FreePorts.Addresses(replicas).Select(static address => $"{address}")];
+        for (uint id = 1; id <= replicas; id++)
+        {
+            Engine.Format(_root.Sub($"{id}"), new(5, 5), id, 1024 * 1024);
+        }
+
+        return RestartAsync(valueBytes);
+    }
+
     private async Task RestartAsync(int valueBytes)
     {
         foreach (ChildProcess replica in _replicas)
@@ -105,7 +149,7 @@ public sealed class FullHeapTests : IDisposable
         }
 
         _replicas.Clear();
-        _replicas.AddRange(Enumerable.Range(1, 3).Select(id => ChildProcess.Spawn(
+        _replicas.AddRange(Enumerable.Range(1, _addresses.Length).Select(id => ChildProcess.Spawn(
             HostProcess.Command(["fill", _root.Sub($"{id}"), $"{id}", $"{valueBytes}", .. _addresses]),
             new() { Environment = { ["DOTNET_GCHeapHardLimit"] = "0x10000000" } })));
     }

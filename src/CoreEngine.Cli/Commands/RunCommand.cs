@@ -121,10 +121,11 @@ internal static class RunCommand
         };
         Group group = await engine.OpenGroupAsync(GroupName, machine, protocol with { Snapshots = snapshots }, stop);
         long heapBytes = HeapLimit.Bytes;
+        engine.Host.Options.Budget!.CountsWholeHeap = true;
         var memory = new MemoryBudget(
             machine.Store, heapBytes, config.MaxMemoryBytes, config.Peers.Count * config.Shards)
         {
-            HeapInUse = engine.Host.Options.Budget!.Measure,
+            HeapInUse = engine.Host.Options.Budget.Measure,
         };
 
         // Documents tolerate only crashes, so a Byzantine engine has none.

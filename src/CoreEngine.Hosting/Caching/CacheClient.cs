@@ -102,7 +102,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
         call.Token.ThrowIfCancellationRequested();
         call = call.IsRead ? call : Begin(call);
         Writer writer = _idleWriters.TryDequeue(out Writer? idle) ? idle : new Writer();
-        command = command with { Writer = writer.Id, SizeLimit = SizeLimitFor((int)value.Length) };
+        command = command with { Writer = writer.Id, SizeLimit = SizeLimitFor(command, (int)value.Length) };
         try
         {
             if (value.Length > CacheCommand.PartBytes)
@@ -167,12 +167,20 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
 
     /// <summary>The cache stops growing before other data is refused. The command carries the limit, so all replicas
     /// evict the same entries.</summary>
-    private long SizeLimitFor(int bytes)
+    private long SizeLimitFor(in CacheCommand command, int bytes)
     {
         HeapBudget budget = group.Runtime.Context.EngineOptions.Budget!;
         bool mayGrow = group.CheckMemory(bytes).Code == RefusalCode.None && budget.Charge(0) < HeapBudget.AmplePercent;
         long least = long.Max(budget.Bytes / 16, ShortSizeLimitMin);
-        return mayGrow ? options.SizeLimit : long.Min(options.SizeLimit, long.Max(machine.Table.Size, least));
+        long size = machine.Table.Size;
+        long limit = mayGrow ? options.SizeLimit : long.Min(options.SizeLimit, long.Max(size, least));
+        long wanted = size + CacheEntry.SizeOf(command.Key, bytes);
+        if (command.Operation == CacheOperation.Set && wanted > limit && wanted <= options.SizeLimit)
+        {
+            budget.RecordEviction();
+        }
+
+        return limit;
     }
 
     private CacheCall Begin(CacheCall call) =>

@@ -60,7 +60,9 @@ internal sealed record CacheEntry(CacheKey Key, byte[] Value, long Absolute, lon
     /// <summary>Its place in the <see cref="DeadlineHeap"/>, for the heap alone.</summary>
     internal int HeapIndex { get; set; }
 
-    internal long Size => OverheadBytes + (Key.Text.Length * sizeof(char)) + Value.Length;
+    internal long Size => SizeOf(Key.Text, Value.Length);
+
+    internal static long SizeOf(string key, int valueBytes) => OverheadBytes + (key.Length * sizeof(char)) + valueBytes;
 
     /// <summary>Grants a tenth more than the sliding expiration, so that reads in that time need no write.</summary>
     internal static long DeadlineAt(long now, long absolute, long sliding) =>

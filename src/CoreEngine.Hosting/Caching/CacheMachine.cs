@@ -29,6 +29,8 @@ internal sealed class CacheMachine : IStateMachine, IDeadlineMachine
 
     public bool InlineSafe => true;
 
+    public long? MemoryBytes => Table.Size;
+
     public ulong StateDigest => Table.Digest + (ulong)_now + (ulong)_writers.Count;
 
     internal CacheTable Table { get; private set; } = new();

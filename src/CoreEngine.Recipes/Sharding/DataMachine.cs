@@ -31,6 +31,8 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
 
     public bool InlineSafe => false;
 
+    public long? MemoryBytes => Store.LiveBytes + Store.State.Versions.OldBytes;
+
     /// <summary>A backup is streamed, so it cannot state the digest of what follows.</summary>
     public ulong StateDigest => IsUnplaced ? 0 : Store.Digest ^ _stateDigest;
 

@@ -19,12 +19,19 @@ internal sealed class HeapBudget(long? configuredBytes)
     private const long SampleBytes = 256 * 1024;
     private const int WriteOverheadBytes = 128;
     private const int ForecastMs = 30_000;
+    private const int EvictionWarningMs = 60_000;
+
+    /// <summary>The data may use one such part of the default budget, however large the application's heap.</summary>
+    private const int DataParts = 8;
 
     /// <summary>A small heap could fill during a background collection; a large one would pause for too long.</summary>
     private const long BlockingBytesMax = 256 * MiB;
 
     /// <summary>While memory is short, a collection looks for deleted data: once a second for each 64 MiB.</summary>
     private const long CollectedBytesPerMs = 64 * 1024;
+
+    /// <summary>A larger live heap leaves the collector too little space.</summary>
+    private static readonly long CeilingBytes = HeapLimit.Bytes / 10 * 9;
 
     private readonly Lock _gate = new();
     private long _used;
@@ -33,6 +40,7 @@ internal sealed class HeapBudget(long? configuredBytes)
     /// <summary>The smallest heap since the last full collection that this class started.</summary>
     private long _lowest;
     private long _collectedMs;
+    private long _evictsUntilMs;
 
     /// <summary>The largest recent forecast. No refusal reads it, so a torn read is harmless.</summary>
     private (long Bytes, long UntilMs) _expected;
@@ -42,6 +50,12 @@ internal sealed class HeapBudget(long? configuredBytes)
     /// <summary>The default leaves space for tables that double, snapshots, recovery and the collector.</summary>
     internal long Bytes { get; } =
         configuredBytes ?? (HeapLimit.Bytes / 2) + long.Min(HeapLimit.Bytes / 8, 32 * MiB);
+
+    /// <summary>Estimates the heap that the engine's data takes.</summary>
+    internal Func<long>? DataBytes { get; set; }
+
+    /// <summary>The operator chose the budget, or it also guards data that <see cref="DataBytes"/> omits.</summary>
+    internal bool CountsWholeHeap { get; set; } = configuredBytes is not null;
 
     /// <summary>The peers that recently reported a full budget, and when.</summary>
     internal ConcurrentDictionary<uint, (int Percent, long AtMs)> FullPeers { get; } = new();
@@ -54,9 +68,32 @@ internal sealed class HeapBudget(long? configuredBytes)
             + "100%. Delete data, or raise the heap limit or MemoryBudgetBytes"
         : null;
 
+    internal string? EvictionProblem => NowMs < Volatile.Read(ref _evictsUntilMs)
+        ? "a cache evicts entries below its SizeLimit, because a replica's memory is short. Raise the heap limit or "
+            + "MemoryBudgetBytes, or lower SizeLimit"
+        : null;
+
     private long Expected => NowMs < _expected.UntilMs ? _expected.Bytes : 0;
 
     internal int PercentOf(long bytes) => int.CreateSaturating(100.0 * bytes / Bytes);
+
+    internal void RecordEviction() => Volatile.Write(ref _evictsUntilMs, NowMs + EvictionWarningMs);
+
+    /// <summary>Whether a temporary allocation fits even if nothing is garbage.</summary>
+    internal bool SurelyFits(long bytes) => Fits(GC.GetTotalMemory(forceFullCollection: false), bytes);
+
+    /// <summary>Whether a temporary allocation fits. It may exceed the budget, so that a full replica serves reads.
+    /// </summary>
+    /// <param name="percent">If not, the percentage that would be in use.</param>
+    internal bool Fits(long bytes, out int percent)
+    {
+        lock (_gate)
+        {
+            long live = SurelyFits(bytes) ? 0 : MeasureLive(isShort: true);
+            percent = PercentOf(live + bytes);
+            return Fits(live, bytes);
+        }
+    }
 
     /// <summary>Counts a write towards the next measurement, and returns the percentage in use.</summary>
     internal int Charge(long bytes) => PercentOf(
@@ -84,10 +121,14 @@ internal sealed class HeapBudget(long? configuredBytes)
             _lowest = long.Min(_lowest, used);
             if (PercentOf(used + Expected) >= AmplePercent)
             {
-                CollectIfDue();
-                GCMemoryInfo blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
-                GCMemoryInfo background = GC.GetGCMemoryInfo(GCKind.Background);
-                used = long.Min(used, (blocking.Index > background.Index ? blocking : background).PromotedBytes);
+                used = CountsWholeHeap || DataBytes is null || SurvivedBytes() > CeilingBytes
+                    ? used
+                    : long.Min(used, DataParts * DataBytes());
+            }
+
+            if (PercentOf(used + Expected) >= AmplePercent)
+            {
+                used = long.Min(used, MeasureLive(isShort: PercentOf(_used + Expected) >= WarningPercent));
             }
 
             Volatile.Write(ref _used, used);
@@ -96,7 +137,17 @@ internal sealed class HeapBudget(long? configuredBytes)
         }
     }
 
-    private void CollectIfDue()
+    /// <summary>The live heap at the last full collection.</summary>
+    private static long SurvivedBytes()
+    {
+        GCMemoryInfo blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
+        GCMemoryInfo background = GC.GetGCMemoryInfo(GCKind.Background);
+        return (blocking.Index > background.Index ? blocking : background).PromotedBytes;
+    }
+
+    private bool Fits(long heap, long bytes) => bytes < MiB || heap + bytes <= long.Max(CeilingBytes, Bytes);
+
+    private long MeasureLive(bool isShort)
     {
         long grown = _lowest + long.Max(Bytes / 16, MiB);
         if (GC.GetTotalMemory(forceFullCollection: false) > grown)
@@ -106,12 +157,13 @@ internal sealed class HeapBudget(long? configuredBytes)
         }
 
         long heap = GC.GetTotalMemory(forceFullCollection: false);
-        bool isOutdated = PercentOf(_used + Expected) >= WarningPercent
-            && NowMs - _collectedMs > long.Max(1000, heap / CollectedBytesPerMs);
+        bool isOutdated = isShort && NowMs - _collectedMs > long.Max(1000, heap / CollectedBytesPerMs);
         if (heap > grown || isOutdated)
         {
             GC.Collect(2, GCCollectionMode.Forced, blocking: heap > grown && Bytes <= BlockingBytesMax);
             (_lowest, _collectedMs) = (GC.GetTotalMemory(forceFullCollection: false), NowMs);
         }
+
+        return long.Min(heap, SurvivedBytes());
     }
 }

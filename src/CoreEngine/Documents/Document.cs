@@ -5,6 +5,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
 using CoreEngine.Model;
+using CoreEngine.Model.Guarantees;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
 
@@ -301,6 +302,24 @@ public sealed class Document
         {
             Scope = _scope,
         }.QueryAsync();
+
+    /// <summary>Reads a result of unbounded size, or refuses if the heap cannot hold it.</summary>
+    /// <param name="reader">Also gets a test of the bytes that it will allocate, and must stop if that fails. The test
+    /// is null if any result fits.</param>
+    internal async ValueTask<Reading<T>> ReadLargeAsync<T>(
+        byte[] path, Func<DotStore, int, Predicate<long>?, T> reader, DocumentRead read, CancellationToken token)
+    {
+        // A buffer that doubles and is then copied takes up to three times its content.
+        (bool fits, int percent) = (true, 0);
+        Predicate<long>? test = _replication.Loop.Shard.Options.Budget is { } budget
+            && !budget.SurelyFits(3 * _replication.Machine.MemoryBytes!.Value)
+            ? bytes => fits = budget.Fits(bytes, out percent)
+            : null;
+        Reading<T> reading =
+            await ReadAsync(path, (store, row) => reader(store, row, test), read, token).ConfigureAwait(false);
+        var full = new Refusal(RefusalCode.MemoryFull, Control.Replica, (ulong)percent);
+        return fits ? reading : new(default, default, Guarantee.Bottom, full);
+    }
 
     /// <inheritdoc cref="ObjectRead{TArgument, T}.PeekAsync"/>
     internal ValueTask<Reading<T>> PeekAsync<TArgument, T>(

@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO;
+using CoreEngine.Loop;
 
 namespace CoreEngine.Shards;
 
@@ -14,11 +15,13 @@ internal static class MemoryWatch
     private const string Service = "coreengine.memory";
     private const int IntervalMs = 500;
     private const int ReportLifetimeMs = 3000;
+    private const long KeyBytes = 80;
 
     /// <summary>Runs until the engine is disposed.</summary>
     internal static async Task RunAsync(EngineHost host, PeerCalls calls)
     {
         HeapBudget budget = host.Options.Budget!;
+        budget.DataBytes = () => host.Shards.ToArray().SelectMany(static shard => shard.ObservedGroups).Sum(SizeOf);
         using IDisposable handler = host.Shards[0].Rpc!.Handlers.Register(Service, (peer, report, _) =>
         {
             if (BinaryPrimitives.TryReadInt32LittleEndian(report.Span, out int percent))
@@ -30,6 +33,7 @@ internal static class MemoryWatch
             return default;
         });
         bool hasWarned = false;
+        string? evictions = null;
         for (; !host.IsDisposed; await Task.Delay(IntervalMs).ConfigureAwait(false))
         {
             int percent = budget.PercentOf(budget.Measure());
@@ -38,6 +42,12 @@ internal static class MemoryWatch
             {
                 hasWarned = true;
                 host.Options.Report(LogEvent.MemoryFilling, problem);
+            }
+
+            (string? logged, evictions) = (evictions, budget.EvictionProblem);
+            if (logged is null && evictions is not null)
+            {
+                host.Options.Report(LogEvent.MemoryFilling, evictions);
             }
 
             if (percent >= HeapBudget.FullPercent)
@@ -51,6 +61,9 @@ internal static class MemoryWatch
             }
         }
     }
+
+    private static long SizeOf(GroupRuntime group) => (group.Machine.MemoryBytes ?? 0)
+        + (group.Sessions.Keys is { } keys ? (keys.Count * KeyBytes) + keys.Replies.BytesHeld : 0);
 
     private static void Report(EngineHost host, PeerCalls calls, int percent)
     {

@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
@@ -67,8 +68,15 @@ internal sealed class StateDelta
     /// <summary>Writes what a client lacks of a state.</summary>
     /// <param name="root">The document's row; -1 if it is empty.</param>
     /// <param name="succeeds">See <see cref="Succeeds"/>.</param>
+    /// <param name="fits">Tests the memory for the buffer and one copy. If it fails, the delta is incomplete.</param>
     internal static void Write(
-        ByteBuffer target, DocumentState state, int root, ClientVersion since, ulong timestamp, ulong succeeds = 0)
+        ByteBuffer target,
+        DocumentState state,
+        int root,
+        ClientVersion since,
+        ulong timestamp,
+        ulong succeeds = 0,
+        Predicate<long>? fits = null)
     {
         int lostActor = LostActorOf(state, since.Vector, succeeds);
         if (lostActor == 0 && since.Vector.Includes(state.Vector))
@@ -103,7 +111,7 @@ internal sealed class StateDelta
 
         target.Varint((ulong)sent.Count);
         var writer = new StateWriter(store.Objects, root);
-        foreach (int slot in sent)
+        foreach (int slot in TryReserve(target, store, root, sent, fits) ? sent : [])
         {
             writer.Write(target, store[slot], DotEntry.Read(store[slot], store.Arena));
         }
@@ -164,6 +172,29 @@ internal sealed class StateDelta
         }
 
         state.Vector.Join(To);
+    }
+
+    /// <summary>Grows the buffer once, for the entries and the checksum.</summary>
+    private static bool TryReserve(ByteBuffer target, DotStore store, int root, List<int> sent, Predicate<long>? fits)
+    {
+        if (fits is null)
+        {
+            return true;
+        }
+
+        (int start, long bytes) = (target.Length, Varint.BytesMax);
+        var writer = new StateWriter(store.Objects, root);
+        foreach (int slot in sent)
+        {
+            writer.Write(target, store[slot], DotEntry.Read(store[slot], store.Arena));
+            bytes += target.Length - start;
+            target.Truncate(start);
+        }
+
+        bool hasSpace = fits(2 * (start + bytes));
+        _ = target.Take(hasSpace ? (int)bytes : 0);
+        target.Truncate(start);
+        return hasSpace;
     }
 
     private static int LostActorOf(DocumentState state, VersionVector client, ulong succeeds)

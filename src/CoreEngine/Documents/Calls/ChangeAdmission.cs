@@ -1,9 +1,12 @@
 using System;
+using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Clients;
+using CoreEngine.Protocol.Crdt.Sequences;
 using CoreEngine.Protocol.Crdt.Text;
+using CoreEngine.Protocol.Crdt.Types;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Documents;
@@ -18,6 +21,8 @@ internal static class ChangeAdmission
     /// of the table is left to changes in flight.</summary>
     private const double WarningLoad = 0.75;
     private const double RefusalLoad = 0.875;
+
+    private const int GateWaitMs = 100;
 
     internal static Refusal Check(Document document, DocumentChange change)
     {
@@ -35,7 +40,7 @@ internal static class ChangeAdmission
             refusal = new Refusal(RefusalCode.MemoryFull, document.Control.Replica, (ulong)doubled);
         }
 
-        if (refusal.Code == RefusalCode.None || change.FreesMemory || OnlyDeletes(change.Operations))
+        if (refusal.Code == RefusalCode.None || change.FreesMemory || OnlyDeletes(document, [], change.Operations))
         {
             return default;
         }
@@ -46,21 +51,50 @@ internal static class ChangeAdmission
         return (long)refusal.Second - reusable < HeapBudget.FullPercent ? default : refusal;
     }
 
-    private static bool OnlyDeletes(ReadOnlySpan<byte> operations)
+    /// <param name="root">Where the operations' paths start.</param>
+    private static bool OnlyDeletes(Document document, byte[] root, ReadOnlySpan<byte> operations)
     {
         var reader = new ByteReader(operations);
         bool deletes = true;
         while (deletes && Operation.TryRead(ref reader, out Operation step))
         {
+            ObjectKind kind = ObjectPath.KindOf(step.Path);
             deletes = step.Code switch
             {
+                OperationCode.Remove or (OperationCode)ClientStep.PutMark
+                    when kind is ObjectKind.RemoveWinsSet or ObjectKind.DisableWinsFlag =>
+                    HasEntry(document, ObjectPath.Join(root, step.Path), step.Element),
+                (OperationCode)ClientStep.Put when kind == ObjectKind.Tree => SequenceEntries.IsPlacement(step.Element)
+                    && SequenceEntries.ItemOf(step.Value[LwwRule.TimestampBytes..]) == SequenceEntries.Trash,
                 OperationCode.Remove or OperationCode.Reset => true,
-                OperationCode.Import => ClientChange.Parse(step.Value) is { } change && OnlyDeletes(change.Steps),
+                OperationCode.Import =>
+                    ClientChange.Parse(step.Value) is { } change && OnlyDeletes(document, document.Root, change.Steps),
                 >= (OperationCode)ClientStep.PutMark and <= (OperationCode)ClientStep.HideKey => true,
-                _ => ObjectPath.KindOf(step.Path) == ObjectKind.Text && TextRule.OnlyDeletes(step.Value),
+                _ => kind == ObjectKind.Text && TextRule.OnlyDeletes(step.Value),
             };
         }
 
         return deletes;
+    }
+
+    /// <summary>Whether a tombstone would replace an entry. False if the state stays busy: the caller can retry.
+    /// </summary>
+    private static bool HasEntry(Document document, byte[] path, ReadOnlySpan<byte> element)
+    {
+        StateGate gate = document.Replication.Machine.Gate;
+        if (!SpinWait.SpinUntil(gate.TryEnterRead, GateWaitMs))
+        {
+            return false;
+        }
+
+        try
+        {
+            DotStore store = document.State.Store;
+            return store.Objects.Find(path) is >= 0 and int row && store.First(row, element) >= 0;
+        }
+        finally
+        {
+            gate.ExitRead();
+        }
     }
 }

@@ -16,6 +16,9 @@ internal sealed class ControlMachine : IStateMachine
     /// <inheritdoc/>
     public bool InlineSafe => true;
 
+    /// <summary>Its changes count in their documents.</summary>
+    public long? MemoryBytes => 0;
+
     /// <inheritdoc/>
     public ulong StateDigest => State.Digest;
 

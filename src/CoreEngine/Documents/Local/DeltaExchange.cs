@@ -62,13 +62,13 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             return new Reading<byte[]>(null, default, Guarantee.Bottom, refusal);
         }
 
-        Reading<ByteBuffer> written = await document.ReadAsync(
+        Reading<ByteBuffer> written = await document.ReadLargeAsync(
             document.Root,
-            (_, root) =>
+            (_, root, fits) =>
             {
                 DeltaSubject subject = Subject;
                 ByteBuffer target = ClientDelta.Begin(subject, []);
-                StateDelta.Write(target, State, root, since, State.MaxTimestamp, subject.Succeeds(since.Subject));
+                StateDelta.Write(target, State, root, since, State.MaxTimestamp, subject.Succeeds(since.Subject), fits);
                 return target;
             },
             read,

@@ -79,10 +79,18 @@ public readonly record struct DocumentItem(
     internal static int CountUnder(DotStore store, int row, ItemId parent) =>
         SequenceIndex.Of(store, row).Find(parent.Value)?.ChildCount ?? 0;
 
-    internal static IReadOnlyList<DocumentItem> Under(DotStore store, int row, ItemId parent, int start, int count)
+    internal static IReadOnlyList<DocumentItem> Under(
+        DotStore store, int row, ItemId parent, int start, int count, Predicate<long>? fits = null)
     {
         SequenceNode? node = SequenceIndex.Of(store, row).Find(parent.Value);
-        var items = new DocumentItem[int.Clamp((node?.ChildCount ?? 0) - start, 0, count)];
+        count = int.Clamp((node?.ChildCount ?? 0) - start, 0, count);
+        long bytes = count * Documents.ObjectScans.ItemOverheadBytes;
+        for (int i = 0; i < count && fits is not null; i++)
+        {
+            bytes += store[SequenceEntries.Find(store, row, node!.ChildAt(start + i)!.Id, isPlacement: false)].Length;
+        }
+
+        var items = new DocumentItem[fits?.Invoke(bytes) == false ? 0 : count];
         for (int i = 0; i < items.Length; i++)
         {
             items[i] = Of(store, row, node!.ChildAt(start + i)!, start + i);

@@ -67,9 +67,9 @@ public readonly record struct DocumentList : IDocumentObject, IHasHandle
         CancellationToken cancellationToken = default)
     {
         DocumentItem.VerifyRange(start, count);
-        return Handle.Document.ReadAsync(
+        return Handle.Document.ReadLargeAsync(
             Handle.Path,
-            (store, row) => DocumentItem.Under(store, row, default, start, count),
+            (store, row, fits) => DocumentItem.Under(store, row, default, start, count, fits),
             read,
             cancellationToken);
     }

@@ -63,7 +63,10 @@ public readonly record struct DocumentTree : IDocumentObject, IHasHandle
         CancellationToken cancellationToken = default)
     {
         DocumentItem.VerifyRange(start, count);
-        return Handle.Document.ReadAsync(
-            Handle.Path, (store, row) => DocumentItem.Under(store, row, parent, start, count), read, cancellationToken);
+        return Handle.Document.ReadLargeAsync(
+            Handle.Path,
+            (store, row, fits) => DocumentItem.Under(store, row, parent, start, count, fits),
+            read,
+            cancellationToken);
     }
 }

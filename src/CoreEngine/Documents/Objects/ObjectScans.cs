@@ -13,6 +13,9 @@ namespace CoreEngine.Documents;
 /// <summary>Reads the items of a set, fields or map, whole or in pages.</summary>
 internal static class ObjectScans
 {
+    /// <summary>Roughly what an item of a result takes beyond its content.</summary>
+    internal const long ItemOverheadBytes = 80;
+
     private const int PageBytesMax = 1024 * 1024;
 
     /// <summary>Starts every cursor, so that none is empty and the format can change.</summary>
@@ -31,11 +34,16 @@ internal static class ObjectScans
 
     internal static ValueTask<Reading<IReadOnlyList<T>>> AllAsync<T>(
         Document document, byte[] path, Item<T> item, DocumentRead read, CancellationToken cancellationToken) =>
-        document.ReadAsync<IReadOnlyList<T>>(
+        document.ReadLargeAsync<IReadOnlyList<T>>(
             path,
-            (store, row) => ObjectItems.Sorted(store, row, null, keepsIndex: false)
-                .Select(id => item(store, row, id))
-                .ToList(),
+            (store, row, fits) =>
+            {
+                List<int> ids = ObjectItems.Sorted(store, row, null, keepsIndex: false);
+                int width = typeof(T) == typeof(string) ? sizeof(char) : 1;
+                return fits?.Invoke(ids.Sum(id => ItemOverheadBytes + (width * SizeOf(store, row, id)))) == false
+                    ? []
+                    : ids.ConvertAll(id => item(store, row, id));
+            },
             read,
             cancellationToken);
 
@@ -51,6 +59,9 @@ internal static class ObjectScans
         return document.ReadAsync(
             path, (store, row) => Page(store, row, item, page.Limit, after), read, cancellationToken);
     }
+
+    private static int SizeOf(DotStore store, int row, int id) =>
+        store.Objects[row].Kind == ObjectKind.LwwMap ? store[id].Length : ObjectItems.KeyOf(store, row, id).Length;
 
     private static byte[]? Parse(int limit, string? cursor)
     {
@@ -77,9 +88,7 @@ internal static class ObjectScans
             }
 
             items.Add(item(store, row, id));
-            bytes += store.Objects[row].Kind == ObjectKind.LwwMap
-                ? store[id].Length
-                : ObjectItems.KeyOf(store, row, id).Length;
+            bytes += SizeOf(store, row, id);
             last = id;
         }
 

@@ -92,6 +92,9 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     /// <inheritdoc/>
     public bool InlineSafe => true;
 
+    /// <summary>An entry takes about 128 bytes in tables and indexes.</summary>
+    public long? MemoryBytes => State.Store.BytesInUse + (128L * State.Store.Count);
+
     /// <inheritdoc/>
     public ulong StateDigest => unchecked((ulong)State.Store.Digest);
 

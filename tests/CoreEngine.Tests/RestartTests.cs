@@ -34,6 +34,23 @@ public sealed class RestartTests
     }
 
     [Fact]
+    public async Task CleanStop_IsRecordedByALeaderThatVotesForItsSuccessor()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync();
+        var groups = await cluster.OpenGroupAsync("test", static () => new RecordingMachine());
+        _ = await CommitAsync(groups[1]);
+        uint replica = groups[1].Status.Leader;
+        Group leader = groups[replica];
+        ulong index = await CommitAsync(leader);
+
+        await cluster[replica].CloseGroupAsync(leader.Number);
+        cluster.Partition(replica);
+        Group alone = await cluster[replica].OpenGroupAsync("test", new RecordingMachine(), GroupOptions.Raft());
+
+        Assert.InRange((await alone.ReadAsync(Read.Local)).Index, index, ulong.MaxValue);
+    }
+
+    [Fact]
     public async Task StaleBackup_AfterAFault_WarnsThatItHasOnlyTheSnapshot()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync();

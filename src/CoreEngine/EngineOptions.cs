@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.Net;
 using CoreEngine.Context;
-using CoreEngine.Diagnostics;
 using CoreEngine.HotStuff;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;

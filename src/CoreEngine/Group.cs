@@ -387,7 +387,7 @@ public sealed partial class Group
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<ProofResult> GetProofAsync(
         LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
-        Prove(coordinate, coversOutcome: false, isPrivate: false, cancellationToken);
+        GroupCheckpoints.ProveAsync(_runtime, coordinate, coversOutcome: false, isPrivate: false, cancellationToken);
 
     /// <summary>Returns a proof of a command, its verdict and its reply, for
     /// <see cref="CommitProof.TryVerifyReply"/>.</summary>
@@ -400,14 +400,14 @@ public sealed partial class Group
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<ProofResult> GetOutcomeProofAsync(
         LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
-        Prove(coordinate, coversOutcome: true, isPrivate: false, cancellationToken);
+        GroupCheckpoints.ProveAsync(_runtime, coordinate, coversOutcome: true, isPrivate: false, cancellationToken);
 
     /// <summary>Returns a proof of a command and its outcome that reveals no other command, for clients that must not
     /// see each other's. A quorum and the verifier need a release after 0.3.0.</summary>
     /// <inheritdoc cref="GetOutcomeProofAsync"/>
     public ValueTask<ProofResult> GetPrivateProofAsync(
         LineCoordinate coordinate, CancellationToken cancellationToken = default) =>
-        Prove(coordinate, coversOutcome: true, isPrivate: true, cancellationToken);
+        GroupCheckpoints.ProveAsync(_runtime, coordinate, coversOutcome: true, isPrivate: true, cancellationToken);
 
     /// <summary>Reads the commands that the state machine has applied, in order and once each.</summary>
     /// <param name="after">The last item that the consumer has, from any replica. The default is the start.</param>
@@ -455,19 +455,5 @@ public sealed partial class Group
             read.Run(_runtime.Machine, ReadResult.Refused(refusal));
             read.Resume();
         }
-    }
-
-    private ValueTask<ProofResult> Prove(
-        LineCoordinate coordinate, bool coversOutcome, bool isPrivate, CancellationToken token)
-    {
-        if (coordinate.Group != Number || coordinate.Index == 0)
-        {
-            throw new ArgumentException(
-                $"{coordinate} is not a position in group {Number}. Use the coordinate of a committed receipt.",
-                nameof(coordinate));
-        }
-
-        token.ThrowIfCancellationRequested();
-        return new(GroupCheckpoints.ProveAsync(_runtime, coordinate, coversOutcome, isPrivate).WaitAsync(token));
     }
 }

@@ -5,7 +5,6 @@ using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Diagnostics;
 using CoreEngine.IO.Ring;
 using CoreEngine.Tests.Support;
 using Xunit;

@@ -6,7 +6,6 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
-using CoreEngine.Diagnostics;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Recovery;

@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using CoreEngine.Diagnostics;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 

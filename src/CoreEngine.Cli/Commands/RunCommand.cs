@@ -10,7 +10,6 @@ using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Server;
-using CoreEngine.Diagnostics;
 using CoreEngine.IO.Pools;
 using CoreEngine.Simulation.Tracing;
 

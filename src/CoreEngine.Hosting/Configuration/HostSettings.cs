@@ -6,7 +6,6 @@ using System.Linq;
 using System.Security.Cryptography;
 using System.Text;
 using CoreEngine.Crypto;
-using CoreEngine.HotStuff;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using Microsoft.Extensions.Configuration;

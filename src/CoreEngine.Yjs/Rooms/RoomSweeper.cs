@@ -62,6 +62,7 @@ internal sealed class RoomSweeper(RoomServer server)
         }
         catch (Exception error)
         {
+            // One room's failure must not end the sweep of the others.
             stopping.ThrowIfCancellationRequested();
             server.Telemetry.CompactionFailed(room, error.Message);
             Add(room);

@@ -1,4 +1,5 @@
 using System;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Context;
@@ -80,12 +81,20 @@ internal sealed class GroupCheckpoints : IGroupStage
     internal static GroupCheckpoints? Of(GroupRuntime runtime) => runtime.Stages.Find<GroupCheckpoints>();
 
     /// <summary>Any thread.</summary>
-    internal static Task<ProofResult> ProveAsync(
-        GroupRuntime runtime, LineCoordinate coordinate, bool coversOutcome, bool isPrivate)
+    internal static ValueTask<ProofResult> ProveAsync(
+        GroupRuntime runtime, LineCoordinate coordinate, bool coversOutcome, bool isPrivate, CancellationToken token)
     {
+        if (coordinate.Group != runtime.Id || coordinate.Index == 0)
+        {
+            throw new ArgumentException(
+                $"{coordinate} is not a position in group {runtime.Id}. Use the coordinate of a committed receipt.",
+                nameof(coordinate));
+        }
+
+        token.ThrowIfCancellationRequested();
         if (runtime.Inbox.IsWitness(out Refusal refusal) || Of(runtime) is not { } signed)
         {
-            return Task.FromResult(new ProofResult(null, refusal != default ? refusal : new(RefusalCode.NoKeys)));
+            return new(new ProofResult(null, refusal != default ? refusal : new(RefusalCode.NoKeys)));
         }
 
         var done = new TaskCompletionSource<ProofResult>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -93,7 +102,7 @@ internal sealed class GroupCheckpoints : IGroupStage
             ? () => signed.Outcomes.Add(coordinate, done, isPrivate)
             : () => signed.Proofs.Add(coordinate, done, requiresExecution: true);
         runtime.Inbox.Post(start, reason => done.SetResult(new ProofResult(null, reason)));
-        return done.Task;
+        return new(done.Task.WaitAsync(token));
     }
 
     public bool TryDeferChange(Action start, Action<Refusal> refuse)

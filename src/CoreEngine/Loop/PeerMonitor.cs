@@ -4,7 +4,6 @@ using System.Linq;
 using System.Runtime.InteropServices;
 using CoreEngine.Context;
 using CoreEngine.IO.Transport;
-using CoreEngine.Model.Signing;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Wire;

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text;
 using CoreEngine.Apply;
 using CoreEngine.Context;
-using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;

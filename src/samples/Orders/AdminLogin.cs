@@ -18,8 +18,9 @@ sealed class AdminLogin(
             && CryptographicOperations.FixedTimeEquals(
                 Encoding.UTF8.GetBytes($"Basic {Convert.ToBase64String(Encoding.UTF8.GetBytes($"admin:{password}"))}"),
                 Encoding.UTF8.GetBytes(Request.Headers.Authorization.ToString()));
+        var admin = new ClaimsIdentity([new Claim(ClaimTypes.Name, "admin")], Scheme.Name);
         return Task.FromResult(isAdmin
-            ? AuthenticateResult.Success(new(new ClaimsPrincipal(new ClaimsIdentity(Scheme.Name)), Scheme.Name))
+            ? AuthenticateResult.Success(new(new ClaimsPrincipal(admin), Scheme.Name))
             : AuthenticateResult.NoResult());
     }
 

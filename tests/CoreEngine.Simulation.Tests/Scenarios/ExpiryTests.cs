@@ -2,7 +2,6 @@ using System;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Scenarios;
-using CoreEngine.Simulation;
 using Xunit;
 // Goal: sessions and idempotency keys expire on time after clock jumps and during upgrades.
 // Method: scripted simulations.

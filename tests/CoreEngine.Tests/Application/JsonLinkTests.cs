@@ -1,4 +1,3 @@
-// Goal: a snapshot keeps shared buffers and nodes, and null fields. Method: restore one, and compare identities.
 using System;
 using System.Collections.Generic;
 using System.Collections.Immutable;
@@ -8,8 +7,10 @@ using System.Linq;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
+using CoreEngine.Apply;
 using CoreEngine.Typed;
 using Xunit;
+// Goal: a snapshot keeps shared buffers and nodes, and null fields. Method: restore one, and compare identities.
 
 namespace CoreEngine.Tests.Application;
 

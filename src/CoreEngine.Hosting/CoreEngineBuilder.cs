@@ -25,6 +25,8 @@ public sealed class CoreEngineBuilder
 
     internal Func<BackupSchedule, BackupSchedule>? Backups { get; private set; }
 
+    internal HashSet<(Type Service, string Group)> Leaders { get; } = [];
+
     internal HashSet<string> Names { get; } = [];
 
     /// <summary>Adds a group. Inject it as <see cref="IGroup{TMachine}"/>, with its name as the service key if several
@@ -72,6 +74,29 @@ public sealed class CoreEngineBuilder
         RequireUnused(name);
         Documents.Add(name, configure);
         Add(name, provider => new HostedDocument(provider, name));
+        return this;
+    }
+
+    /// <summary>Runs a background service on the instance that leads a Raft group. It never stops the host.</summary>
+    /// <typeparam name="TService">The container creates it for each run, in a scope of its own.</typeparam>
+    /// <param name="group">A group that is added here. Null uses a built-in one, which has no state.</param>
+    public CoreEngineBuilder AddLeaderService<[DynamicallyAccessedMembers(
+        DynamicallyAccessedMemberTypes.PublicConstructors)] TService>(string? group = null)
+        where TService : class, ILeaderService
+    {
+        const string Default = LeaderServices.DefaultGroup;
+        if (group is null && Groups.TryAdd(Default, null) && Names.Add(Default))
+        {
+            // Only by its key, so that an application with one group of its own can still inject that as Group.
+            Services.AddKeyedSingleton(Default, new NoState())
+                .AddKeyedSingleton(Default, static (provider, _) => HostedGroup.Open<NoState>(provider, Default))
+                .AddKeyedSingleton(Default, static (all, key) => all.GetRequiredKeyedService<HostedGroup>(key).Group);
+        }
+
+        _ = Leaders.Add((typeof(TService), group ?? Default));
+        Services.TryAddScoped<TService>();
+        Services.TryAddSingleton(provider => new LeaderServices(provider, Leaders));
+        Services.AddHostedService(static provider => provider.GetRequiredService<LeaderServices>());
         return this;
     }
 

@@ -30,6 +30,10 @@ internal static partial class HostingLog
         + "member with an earlier data directory. Add the members to Peers, and run 'coreengine admin replace'.")]
     internal static partial void JoinsInstead(this ILogger logger, uint replica);
 
+    [LoggerMessage(5006, LogLevel.Error, "{Service} failed. It runs again in {Seconds} s if this replica still leads.")]
+    internal static partial void LeaderServiceFailed(
+        this ILogger logger, Exception error, string service, double seconds);
+
     [LoggerMessage(5010, LogLevel.Warning, "{Endpoint} observed a result after its response had started, so the "
         + "client's CoreEngine-Token lacks it. Observe results before writing the body. This is logged once.")]
     internal static partial void TokenSentEarly(this ILogger logger, string? endpoint);

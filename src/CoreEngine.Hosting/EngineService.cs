@@ -4,10 +4,12 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Backups;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.Peers;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Locks;
+using CoreEngine.Shards;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -108,13 +110,20 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
             return await Engine.OpenAsync(options).ConfigureAwait(false);
         }
 
-        if (!IsFormatted(options.Directory))
-        {
-            await InitializeAsync(settings, options, logger).ConfigureAwait(false);
-        }
-        else if (settings.RestoreFrom is { } backup)
+        bool isFormatted = PilotedStart.IsFormatted(options.Directory);
+        if (isFormatted && settings.RestoreFrom is { } backup)
         {
             logger.RestoreSkipped(backup, options.Directory);
+        }
+
+        if (options.Layout is not null)
+        {
+            return await OpenPilotedAsync(settings, options, logger).ConfigureAwait(false);
+        }
+
+        if (!isFormatted)
+        {
+            await InitializeAsync(settings, options, logger).ConfigureAwait(false);
         }
 
         Engine engine = await Engine.OpenAsync(options).ConfigureAwait(false);
@@ -138,9 +147,20 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         return await Engine.OpenAsync(options with { Join = true }).ConfigureAwait(false);
     }).GetAwaiter().GetResult();
 
-    /// <summary>Unlike File.Exists, this throws if the directory cannot be read.</summary>
-    private static bool IsFormatted(string directory) =>
-        Directory.Exists(directory) && Directory.EnumerateFiles(directory, "superblock").Any();
+    /// <summary>The loss of every disk looks like a first start, except for the backups.</summary>
+    private static Task<Engine> OpenPilotedAsync(HostSettings settings, EngineOptions options, ILogger logger) =>
+        new PilotedStart(options)
+        {
+            Wait = settings.LoneStartWait,
+            Restore = settings.RestoreFrom is null ? null : () => InitializeAsync(settings, options, logger),
+            FindObjection = async () =>
+                await BackupFolder.FindAnyAsync(settings.Backups?.Directory, options.Cluster).ConfigureAwait(false)
+                    is { } file
+                    ? $"Replica {options.Replica} is empty and no member answers, but {file} shows that the cluster "
+                        + "has run. Start the members, or to begin empty, move the backups away. If all disks are "
+                        + $"lost, start every replica with --{settings.Path}:RestoreFrom {file}."
+                    : null,
+        }.OpenAsync(CancellationToken.None);
 
     /// <summary>Either way the directory gets a new incarnation ID. Raft members accept it only while they all
     /// bootstrap, so a wiped replica cannot vote.</summary>

@@ -33,6 +33,11 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         }
 
         Engine engine = services.GetRequiredService<Engine>();
+        if (engine.Host.Pilot is { Asks: true, Problem: { } waiting })
+        {
+            return HealthCheckResult.Unhealthy(waiting);
+        }
+
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         timeout.CancelAfter(ReadTimeoutOf(engine.Peers, engine.DiskLatency));
 
@@ -96,6 +101,8 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
     private IEnumerable<Finding> CheckIdentity(Engine engine, bool servesAny)
     {
         HostSettings settings = services.GetRequiredService<HostSettings>();
+        yield return new("", true, engine.Host.Pilot?.Problem);
+        yield return new("", true, services.GetService<LeaderServices>()?.Problem);
         uint knownBy = engine.Host.Loop.Peers.KnownBy;
         bool isOutside = !servesAny && !engine.Host.Roster.HasGroups && (knownBy != 0 || engine.Host.Roster.IsJoining);
         if (isOutside || engine.Host.Documents.IsExcluded)

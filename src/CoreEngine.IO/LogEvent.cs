@@ -31,6 +31,7 @@ internal enum LogEvent
     CommandFailed = 2007,
     KeyTableFilling = 2008,
     CommitStalled = 2009,
+    MembershipWaiting = 2010,
     FaultToleranceLost = 2020,
     ClockSkewed = 2021,
     MemberNotVoting = 2022,

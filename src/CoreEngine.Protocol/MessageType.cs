@@ -36,6 +36,9 @@ internal enum MessageType : byte
     /// <summary>An application's request or reply; see <see cref="Wire.CallBody"/>.</summary>
     Call = 56,
 
+    /// <summary>How many replicas the sender wants, and whether it asks to be added.</summary>
+    Intent = 57,
+
     /// <summary>An initial member requests the other initial members' incarnations.</summary>
     FoundRequest = 43,
 

@@ -54,6 +54,9 @@ public sealed record EngineOptions
     /// first groups are bootstrapped from this replica and <see cref="Peers"/>, which must each be up once.</summary>
     public bool Join { get; init; }
 
+    /// <summary>If set, the replicas add, replace and retire each other until the cluster matches it.</summary>
+    internal ClusterLayout? Layout { get; init; }
+
     /// <summary>The expected cluster ID of the directory. The default, null, accepts any.</summary>
     public ClusterId? Cluster { get; init; }
 

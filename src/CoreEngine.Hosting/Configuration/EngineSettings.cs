@@ -14,19 +14,21 @@ namespace CoreEngine.Hosting.Configuration;
 internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSection section)
 {
     private static readonly IPEndPoint NoListen = new(IPAddress.Loopback, 0);
+    private static readonly string[] AddressKeys = ["Peers", "Replicas", "Address"];
 
     internal EngineOptions Read(Func<EngineOptions, EngineOptions>? configure, params string[] otherKeys)
     {
         var options = new EngineOptions { Replica = 0, Directory = "", Listen = NoListen, Peers = [.. ReadPeers()] };
-        options = binder.Bind(section, options, [nameof(options.Peers), .. otherKeys]);
-        options = configure?.Invoke(options) ?? options;
+        options = binder.Bind(section, options, [.. AddressKeys, .. otherKeys]);
+        options = ApplyLayout(configure?.Invoke(options) ?? options);
         binder.Require(options.Replica > 0, section, "Replica", "is required: this replica's ID, from 1");
         binder.Require(options.Directory is not "", section, "Directory", "is required: this replica's data directory");
         binder.Require(
             options.Peers.Count > 0 || binder.HasFailed(section.GetSection("Peers")),
             section,
             "Peers",
-            """is required: each replica's ID and address, such as { "1": "localhost:7101" } for a cluster of one""");
+            """is required: each replica's ID and address, such as { "1": "localhost:7101" } for a cluster of one"""
+            + "; or set Replicas and Address");
         options = SeparateSelf(options) with
         {
             Directory = binder.FullPath(options.Directory),
@@ -46,10 +48,33 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
     internal EngineOptions Read(TestReplica test, Func<EngineOptions, EngineOptions>? configure, string[] otherKeys)
     {
         var options = new EngineOptions { Replica = 1, Directory = "", Listen = NoListen };
-        options = binder.Bind(section, options, [nameof(options.Peers), .. otherKeys]);
+        options = binder.Bind(section, options, [.. AddressKeys, .. otherKeys]);
         options = test.Adapt(configure?.Invoke(options) ?? options);
         binder.Validate(section, () => OptionsCheck.Verify(DurationLimits.Apply(options)));
         return options;
+    }
+
+    private EngineOptions ApplyLayout(EngineOptions options)
+    {
+        (IConfigurationSection count, IConfigurationSection address) =
+            (section.GetSection("Replicas"), section.GetSection("Address"));
+        if (!SettingsBinder.IsSet(count) && !SettingsBinder.IsSet(address))
+        {
+            return options;
+        }
+
+        const string Conflict = "cannot be used with Replicas and Address, which take its place; remove it";
+        binder.Require(options.Peers is [], section, nameof(options.Peers), Conflict);
+        binder.Require(!options.Join, section, nameof(options.Join), Conflict);
+        binder.Require(options.Advertise is null, section, nameof(options.Advertise), Conflict);
+        binder.Require(options.Cluster is not null, section, "Cluster", "is required: a name that all replicas share");
+        var layout = new ClusterLayout(binder.Get<int>(count), binder.Get<string>(address) ?? "");
+        uint self = layout.Identify(
+            options.Replica, Dns.GetHostName(), (key, error) => binder.Fail(section.GetSection(key), error));
+
+        // Everything else depends on the ID.
+        binder.ThrowIfFailed(section);
+        return layout.Expand(options with { Replica = self, Peers = layout.PeersWith(self) });
     }
 
     private void RequireReachable(EngineOptions options)

@@ -60,7 +60,8 @@ internal sealed class HostSettings
 
     /// <summary>On an empty disk, this replica would start a cluster without asking another.</summary>
     internal bool BootstrapsAlone =>
-        (FormatIfEmpty || RestoreFrom is not null) && Engine is { Peers: [], Join: false } && Test is null;
+        (FormatIfEmpty || RestoreFrom is not null) && Engine is { Peers: [], Join: false, Layout: null }
+        && Test is null;
 
     internal TimeSpan LoneStartWait { get; }
 
@@ -107,6 +108,15 @@ internal sealed class HostSettings
         foreach ((string name, var configureDocument) in builder.Documents)
         {
             settings.Documents[name] = settings.ReadDocument(name, configureDocument);
+        }
+
+        foreach ((Type service, string name) in builder.Leaders)
+        {
+            binder.Require(
+                settings.Groups.GetValueOrDefault(name) is { Byzantine: null },
+                section,
+                $"Groups:{name}",
+                $"must be a Raft group that AddGroup adds, because {service.Name} runs on its leader");
         }
 
         string? added = Array.Find(settings.Delete, builder.Names.Contains);
@@ -280,6 +290,7 @@ internal sealed class HostSettings
         {
             const string Error = "cannot be used with HotStuff, where a wiped replica could vote again with its old "
                 + "key; prepare the directory once with the coreengine tool";
+            _binder.Require(Engine.Layout is null, _section, "Replicas", $"{Error}, and list the members in Peers");
             _binder.Require(!FormatIfEmpty, _section, nameof(FormatIfEmpty), Error);
             _binder.Require(RestoreFrom is null, _section, nameof(RestoreFrom), Error);
             _binder.Require(

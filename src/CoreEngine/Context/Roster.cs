@@ -37,6 +37,9 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
     /// <summary>Stops the engine for good: the given replica leads a group that this one bootstrapped alone.</summary>
     internal required Action<uint> Fence { get; init; }
 
+    /// <summary>The directory held a backup's state at startup.</summary>
+    internal bool WasRestored { get; init; }
+
     internal bool HasGroups => stored.Length + _rows.Length > 0;
 
     /// <summary>The initial members of a new group. Until an older group is open, they are all replicas that might be

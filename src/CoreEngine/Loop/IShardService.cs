@@ -13,6 +13,9 @@ internal interface IShardService
     /// <summary>The service acts on unproven claims of peers, so it runs only while they are trusted.</summary>
     bool TrustsPeers => false;
 
+    /// <summary>Whether the service also takes frames of this type from a rejected incarnation.</summary>
+    bool AdmitsRejected(MessageType type) => false;
+
     /// <summary>Whether frames of this type go to <see cref="Receive"/> instead of a group.</summary>
     bool Handles(MessageType type) => false;
 

@@ -104,8 +104,9 @@ internal static class Ingress
             loop.Shard.Options.Report(
                 LogEvent.IdentityMismatch,
                 $"ignoring replica {change.Peer}: it is known under another incarnation. If its data directory "
-                + "was reformatted, run 'coreengine admin replace' (Engine.ChangeReplicasAsync). If it was restored "
-                + "from a backup, restore every member from that backup");
+                + "was reformatted, it is replaced automatically if Replicas is set, and otherwise by 'coreengine "
+                + "admin replace' (Engine.ChangeReplicasAsync). If it was restored from a backup, restore every "
+                + "member from that backup");
             return;
         }
 
@@ -138,9 +139,8 @@ internal static class Ingress
     /// <returns>False if the frame is held for its group's part of the turn.</returns>
     private static bool Dispatch(EngineLoop loop, in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        // Without a witness, a rejected peer may vouch for its own incarnation (see IncarnationResolver).
-        bool isReply = (MessageType)header.Type == MessageType.LifeReply && loop.Peers.QueriesRefused;
-        if (!isReply && loop.Peers.IsSilenced(header.From))
+        var type = (MessageType)header.Type;
+        if (loop.Peers.IsSilenced(header.From) && loop.Services.HandlerOf(type)?.AdmitsRejected(type) != true)
         {
             loop.Shard.Counters.FramesForUnknownGroup++;
             return true;
@@ -151,7 +151,7 @@ internal static class Ingress
             return true;
         }
 
-        if (loop.Services.HandlerOf((MessageType)header.Type) is { } service)
+        if (loop.Services.HandlerOf(type) is { } service)
         {
             loop.Shard.Counters.Count(service.Receive(header, body));
             return true;

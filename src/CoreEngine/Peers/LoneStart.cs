@@ -20,7 +20,7 @@ internal static class LoneStart
     /// <summary>Whether a member knows this replica under an earlier incarnation, now or at an earlier start.</summary>
     internal static async Task<bool> HasClusterAsync(EngineOptions options, PeerIncarnations peers, TimeSpan wait)
     {
-        bool isRemembered = File.Exists(Path.Combine(options.Directory, JoinFile));
+        bool isRemembered = IsRemembered(options);
         long start = MonotonicClock.Now();
         while (!isRemembered && MustListen(peers, wait, new((MonotonicClock.Now() - start) / 100)))
         {
@@ -29,6 +29,10 @@ internal static class LoneStart
 
         return isRemembered || peers.KnownBy != 0;
     }
+
+    internal static bool IsRemembered(EngineOptions options) => File.Exists(Path.Combine(options.Directory, JoinFile));
+
+    internal static void ForgetCluster(EngineOptions options) => File.Delete(Path.Combine(options.Directory, JoinFile));
 
     internal static void RememberCluster(EngineOptions options) =>
         DurableFile.Write(options.Directory, JoinFile, "This replica belongs to a cluster, and starts no new one.");

@@ -59,6 +59,9 @@ internal sealed class PeerIncarnations
     /// <summary>Any thread: some replica has tried to connect.</summary>
     internal bool HasSeenAny => !_seen.IsEmpty;
 
+    /// <summary>Any thread: the replicas that have tried to connect.</summary>
+    internal IEnumerable<uint> Seen => _seen.Keys;
+
     /// <summary>Any thread: a replica that knows this one under another incarnation, or 0.</summary>
     internal uint KnownBy { get; set; }
 

@@ -48,6 +48,9 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
 
     public bool Handles(MessageType type) => type is MessageType.LifeRequest or MessageType.LifeReply;
 
+    /// <summary>Without a witness, a rejected peer may vouch for its own incarnation.</summary>
+    public bool AdmitsRejected(MessageType type) => type == MessageType.LifeReply && loop.Peers.QueriesRefused;
+
     public bool Turn()
     {
         RequestIfDue();

@@ -7,6 +7,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Autopilot;
 using CoreEngine.Context;
 using CoreEngine.Diagnostics;
 using CoreEngine.Documents;
@@ -61,9 +62,15 @@ internal sealed class EngineHost : IEngineHost
         _log = log;
         Changes = new ReplicaChanges(this, Documents);
         uint[] stored = [.. storages.SelectMany(static it => it.Recovery.StoredVoters).Distinct()];
-        Roster = new Roster(options, stored) { Fence = Fence };
+        bool wasRestored = stored is [] && shards.Any(static it => it.Loop.Shard.Snapshots.Groups.Any());
+        Roster = new Roster(options, stored) { Fence = Fence, WasRestored = wasRestored };
         Array.ForEach(shards, shard => shard.Loop.Shard.Roster = Roster);
         _stopped = EndAsync();
+        if (options.Layout is { } layout)
+        {
+            Loop.Services.Add(new IntentExchange(Loop, layout.Replicas));
+            Pilot = new ClusterPilot(this, Changes, layout);
+        }
     }
 
     public EngineOptions Options { get; }
@@ -77,6 +84,8 @@ internal sealed class EngineHost : IEngineHost
     public Roster Roster { get; }
 
     internal ReplicaChanges Changes { get; }
+
+    internal ClusterPilot? Pilot { get; }
 
     public Member[] Members =>
     [
@@ -323,6 +332,7 @@ internal sealed class EngineHost : IEngineHost
 
         // A release that added the first document may have been rolled back before the control group formed.
         bool isControlUnused = storages[0].Recovery.Peek(ControlGroup.Id) is { IsUnused: true };
+        _ = Pilot?.RunAsync(_stopped);
         Array.ForEach(_shards, static shard => shard.Start());
         undo.Keep();
         _log.Flush();

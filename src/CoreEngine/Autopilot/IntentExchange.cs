@@ -1,0 +1,127 @@
+using System;
+using System.Collections.Generic;
+using System.Collections.Immutable;
+using System.Linq;
+using System.Text;
+using CoreEngine.Context;
+using CoreEngine.IO.Transport;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Peers;
+using CoreEngine.Protocol;
+
+namespace CoreEngine.Autopilot;
+
+/// <summary>Sends this replica's <see cref="Intent"/> to every connected one, and keeps theirs.</summary>
+/// <remarks>It runs in shard 0, and also reaches a wiped replica, whose other frames are dropped. Any thread may use
+/// the internal members.</remarks>
+internal sealed class IntentExchange(EngineLoop loop, int replicas) : IShardService
+{
+    internal const long PeriodNs = 250_000_000;
+
+    private const long SilenceNs = 3_000_000_000;
+    private const long ReturnsKeptNs = 86_400_000_000_000;
+    private const int ObstacleBytesMax = 1024;
+    private const ushort AsksFlag = 1;
+    private const ushort ExcludesFlag = 2;
+
+    private readonly ShardContext _shard = loop.Shard;
+    private readonly long _startedNs = loop.Shard.FreshNow();
+    private volatile ImmutableSortedDictionary<uint, Intent> _heard = ImmutableSortedDictionary<uint, Intent>.Empty;
+
+    public long NextDeadline { get; private set; }
+
+    public bool TrustsPeers => true;
+
+    /// <inheritdoc cref="Intent.Asks"/>
+    internal bool Asks { get; set; }
+
+    /// <summary>By replica, why its request has to wait.</summary>
+    internal IReadOnlyDictionary<uint, string> Obstacles { get; set; } = ImmutableDictionary<uint, string>.Empty;
+
+    /// <summary>This replica's intent, and those of the others that are running.</summary>
+    internal Intent[] Current =>
+    [
+        new(_shard.Replica, _shard.Log.Identity.Incarnation, replicas, Asks),
+        .. _heard.Values.Where(it => _shard.FreshNow() - it.HeardNs < SilenceNs),
+    ];
+
+    /// <summary>A cluster has formed without this directory, which therefore must not bootstrap another.</summary>
+    internal bool IsExcluded => _heard.Values.Any(static it => it.Excludes)
+
+        // A member with other settings sends no intent, but asks about a new incarnation.
+        || (loop.Peers.KnownBy != 0 && !_heard.ContainsKey(loop.Peers.KnownBy) && !IsWaiting(TimeSpan.Zero));
+
+    /// <summary>Whether an empty replica may yet learn that it <see cref="IsExcluded"/>.</summary>
+    internal bool MustListen(TimeSpan wait) => !IsExcluded && IsWaiting(wait);
+
+    internal long SilenceNsOf(uint replica) =>
+        _shard.FreshNow() - (_heard.GetValueOrDefault(replica)?.HeardNs ?? _startedNs);
+
+    public bool Handles(MessageType type) => type == MessageType.Intent;
+
+    public bool AdmitsRejected(MessageType type) => true;
+
+    public ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        if (header.From > Limits.ReplicasMax || header.Sequence is 0 or > Limits.ReplicasMax
+            || body.Length > ObstacleBytesMax || header.Correlation != loop.Peers.LinkedIncarnation(header.From))
+        {
+            return ReceiveResult.Malformed;
+        }
+
+        Intent? last = _heard.GetValueOrDefault(header.From);
+        (bool asks, bool isSame) = ((header.Flags & AsksFlag) != 0, last?.Incarnation == header.Correlation);
+        ImmutableArray<long> returns = last?.Returns ?? [];
+        _heard = _heard.SetItem(header.From, new(header.From, header.Correlation, (int)header.Sequence, asks)
+        {
+            Excludes = (header.Flags & ExcludesFlag) != 0 && header.Term == _shard.Log.Identity.Incarnation,
+            Obstacle = Encoding.UTF8.GetString(body),
+            HeardNs = _shard.Now,
+            AloneSinceNs = isSame ? last!.AloneSinceNs : _shard.Now,
+            Returns = isSame || last is null ? returns : WithReturn(returns, header.From),
+        });
+        return ReceiveResult.Accepted;
+    }
+
+    public bool Turn()
+    {
+        if (_shard.Now < NextDeadline)
+        {
+            return false;
+        }
+
+        NextDeadline = _shard.Now + PeriodNs;
+        for (uint replica = 1; replica <= Limits.ReplicasMax; replica++)
+        {
+            if (loop.Peers.IsLinked(replica))
+            {
+                Send(replica, loop.Peers.LinkedIncarnation(replica));
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>A peer that has dialled but not spoken is first asking the others about this incarnation.</summary>
+    private bool IsWaiting(TimeSpan wait) => _shard.FreshNow() - _startedNs < ShardContext.Nanoseconds(
+        loop.Peers.Seen.All(_heard.ContainsKey) ? wait : wait + (2 * LoneStart.DefaultWait(_shard.Options)));
+
+    /// <summary>Only a member's new directory counts, and not a newcomer's that was never added.</summary>
+    private ImmutableArray<long> WithReturn(ImmutableArray<long> returns, uint replica) =>
+        _shard.Roster!.Contains(replica)
+            ? [.. returns.Where(at => _shard.Now - at < ReturnsKeptNs).TakeLast(MembershipPlan.ReturnsMax), _shard.Now]
+            : returns;
+
+    private void Send(uint replica, ulong incarnation)
+    {
+        bool excludes = _shard.Roster!.Rows is [_, ..] rows
+            && !rows.Any(row => row.Replica == replica && row.Incarnation == incarnation);
+        ushort flags = (ushort)((Asks ? AsksFlag : 0) | (excludes ? ExcludesFlag : 0));
+        var header = new FrameHeader(
+            (byte)MessageType.Intent, flags, 0, _shard.Replica, replica, incarnation, (ulong)replicas,
+            _shard.Log.Identity.Incarnation);
+        byte[] text = Encoding.UTF8.GetBytes(Obstacles.GetValueOrDefault(replica, ""));
+        _ = _shard.TrySend(Lane.Control, header, text.AsSpan(0, int.Min(text.Length, ObstacleBytesMax)));
+    }
+}

@@ -1,0 +1,142 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Machines;
+
+/// <summary>One configuration serves a cluster's whole life, with no admin command.</summary>
+public sealed class AutopilotTests
+{
+    [Fact]
+    public async Task A_cluster_forms_heals_grows_and_shrinks()
+    {
+        await using HostCluster cluster = Create(3);
+        await cluster.StartAsync(3);
+        await UntilSaysAsync(cluster, 3, "waits for replica 1");
+        await StartAsync(cluster, 1, 2);
+        await ExpectAsync(cluster, 1, [1, 2, 3]);
+
+        await cluster.StopAsync([1], losesDisks: true);
+        await StartAsync(cluster, 1);
+        await ExpectAsync(cluster, 2, [1, 2, 3]);
+
+        cluster.Settings["Replicas"] = "4";
+        await StartAsync(cluster, 4);
+        await ExpectAsync(cluster, 3, [1, 2, 3, 4]);
+
+        cluster.Settings["Replicas"] = "3";
+        await cluster.StopAsync(4);
+        await cluster.StartAsync(4);
+        await ExpectAsync(cluster, 4, [1, 2, 3]);
+        await UntilSaysAsync(cluster, 4, "not a member");
+    }
+
+    [Fact]
+    public async Task A_lost_majority_forms_no_cluster_and_heals_after_a_forced_recovery()
+    {
+        await using HostCluster cluster = Create(3);
+        await StartAsync(cluster, 1, 2, 3);
+        await ExpectAsync(cluster, 1, [1, 2, 3]);
+        await cluster.StopAsync([1, 2], losesDisks: true);
+        await StartAsync(cluster, 1, 2);
+        await Task.WhenAll(Enumerable.Range(1, 3).Select(id => UntilSaysAsync(cluster, id, "admin force-recover")));
+        Assert.Equal(0UL, cluster.Tally(1, "a").Group.Members.Epoch);
+
+        _ = await cluster.Engine(3).ForceRecoverAsync(acceptDataLoss: true);
+        await ExpectAsync(cluster, 2, [1, 2, 3]);
+    }
+
+    [Fact]
+    public async Task A_founder_whose_settings_still_say_one_rejoins()
+    {
+        await using HostCluster cluster = Create(1);
+        await StartAsync(cluster, 1);
+        await ExpectAsync(cluster, 1, [1]);
+        cluster.Settings["Replicas"] = "3";
+        await StartAsync(cluster, 2, 3);
+        await ExpectAsync(cluster, 2, [1, 2, 3]);
+
+        (cluster.Settings["Replicas"], cluster.Settings["LoneStartWait"]) = ("1", "1m");
+        await cluster.StopAsync([1], losesDisks: true);
+        await StartAsync(cluster, 1);
+        await ExpectAsync(cluster, 3, [1, 2, 3]);
+    }
+
+    [Fact]
+    public async Task Backups_keep_an_empty_cluster_from_forming()
+    {
+        await using HostCluster cluster = Create(1);
+        await StartAsync(cluster, 1);
+        await ExpectAsync(cluster, 1, [1]);
+        string backup = Path.Combine(cluster.Settings["Backups:Directory"] = cluster.Root, "a.backup");
+        await using (FileStream file = File.Create(backup))
+        {
+            _ = await cluster.Engine(1).BackupAsync(file);
+        }
+
+        await cluster.StopAsync([1], losesDisks: true);
+        Exception refusal = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
+        Assert.Contains($"RestoreFrom {backup}", refusal.Message, StringComparison.Ordinal);
+        await cluster.StopAsync(1);
+        (cluster.Settings["RestoreFrom"], cluster.Settings["Backups:Directory"]) = (backup, null);
+        await StartAsync(cluster, 1);
+        await ExpectAsync(cluster, 2, [1]);
+    }
+
+    [Theory]
+    [InlineData("Replicas", "0", "Replicas.*from 1")]
+    [InlineData("Address", "node:7101", "Address.*ordinal")]
+    [InlineData("Address", "node-{x}-{n}", "Address.*host and port")]
+    [InlineData("Join", "true", "Join.*remove it")]
+    [InlineData("Peers:1", "localhost:1", "Peers.*remove it")]
+    [InlineData("Replica", "", "Replica.*host name")]
+    [InlineData("Replica", "4", "Raise Replicas")]
+    public async Task A_contradiction_stops_the_start_before_anything_is_written(string key, string value, string error)
+    {
+        await using HostCluster cluster = Create(3);
+        cluster.Settings[key] = value;
+        Assert.Matches(error, (await Assert.ThrowsAnyAsync<Exception>(() => cluster.StartAsync(1))).Message);
+        Assert.Empty(Directory.GetFileSystemEntries(cluster.Root));
+    }
+
+    [Fact]
+    public async Task A_second_machine_with_the_same_id_does_not_start()
+    {
+        await using HostCluster cluster = Create(3);
+        await cluster.StartAsync(1);
+        cluster.Settings["Replica"] = "1";
+        Assert.Matches("own ID", (await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(2))).Message);
+        Assert.False(Directory.Exists(cluster.DirectoryOf(2)));
+    }
+
+    private static HostCluster Create(int replicas)
+    {
+        var cluster = new HostCluster(5, static engine => engine.AddGroup<Tally>("a").AddDocument("d")) { Peers = [] };
+        cluster.Settings["Replicas"] = $"{replicas}";
+        cluster.Settings["Address"] = $"127.0.0.{{id}}:{((System.Net.IPEndPoint)cluster.PeerOf(1).EndPoint).Port}";
+        cluster.Settings["FormatIfEmpty"] = null;
+        return cluster;
+    }
+
+    private static Task StartAsync(HostCluster cluster, params int[] replicas) =>
+        Task.WhenAll(replicas.Select(cluster.StartAsync));
+
+    private static Task UntilSaysAsync(HostCluster cluster, int replica, string text) => Polling.UntilAsync(async () =>
+        await cluster.CheckAsync(replica, "ready") is { Status: HealthStatus.Unhealthy, Description: { } said }
+        && said.Contains(text, StringComparison.Ordinal));
+
+    /// <summary>Waits for the voters, adds one to the tally, and expects the total on each.</summary>
+    private static async Task ExpectAsync(HostCluster cluster, int total, int[] voters)
+    {
+        await Polling.UntilAsync(() => voters.Select(id => cluster.Engine(id)).All(engine =>
+            engine.PendingReplicaChange is null && engine.Members.Select(it => it.Incarnation).All(it => it != 0)
+            && engine.Members.Select(it => (int)it.Replica).SequenceEqual(voters)));
+        await Task.WhenAll(voters.Select(id => cluster.UntilAsync(id, "ready", HealthStatus.Healthy)));
+        _ = await HostCluster.CommitAsync(cluster.Tally(voters[0], "a"), new Add("n", 1));
+        await Task.WhenAll(voters.Select(id => Polling.UntilAsync(async () =>
+            (await cluster.Tally(id, "a").QueryAsync(static it => it.State["n"])).Value == total)));
+    }
+}

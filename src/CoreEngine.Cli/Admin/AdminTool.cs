@@ -44,7 +44,7 @@ internal static class AdminTool
             Plain("status", "Shows the replica's role, its log frontiers and the cause of any stall."),
             Plain("members", "Lists the cluster's members."),
             Plain("documents", "Shows the document's size, each peer's lag and which replica delays the stable cut."),
-            Plain("abandon", "With a URL: stops the unfinished change of members that 'members' shows."),
+            Plain("abandon", "Stops the unfinished change of members that 'members' shows."),
             transfer, Add(), Remove(), Replace(), Snapshot(), Rebuild(), ForceRecover(),
             Proof(), Evidence(), RotateKey(),
             Plain("reload-keys", "Makes the replica load new private keys and shares from its key directory."),
@@ -108,7 +108,7 @@ internal static class AdminTool
     {
         var pairs = new Argument<string[]>("REPLICA ADDRESS")
         {
-            Description = "The ID of a replica that waits to join, and its peer HOST:PORT. With a URL, several pairs.",
+            Description = "The ID of a replica that waits to join, and its peer HOST:PORT. Or several pairs.",
             Arity = new(2, ArgumentArity.OneOrMore.MaximumNumberOfValues),
         };
         return Ask(
@@ -118,7 +118,7 @@ internal static class AdminTool
 
     private static Command Remove()
     {
-        var ids = new Argument<uint[]>("REPLICA") { Description = "One ID, or with a URL several." };
+        var ids = new Argument<uint[]>("REPLICA") { Description = "One or more IDs." };
         ids.Arity = ArgumentArity.OneOrMore;
         return Ask(new("remove", "Removes replicas.") { ids }, parsed => parsed.GetValue(ids)!.Select(id => $"{id}"));
     }
@@ -131,7 +131,7 @@ internal static class AdminTool
             new("NEW") { Description = "Its successor's ID, which may be OLD after a lost disk." },
             new("ADDRESS") { Description = "The successor's peer address, as HOST:PORT." },
         ];
-        var replace = new Command("replace", "With a URL: replaces a replica.") { KeyFile };
+        var replace = new Command("replace", "Replaces a replica.") { KeyFile };
         Array.ForEach(arguments, replace.Add);
         return Ask(replace, parsed => arguments.Select(parsed.GetRequiredValue).Concat(KeyOf(parsed)));
     }
@@ -175,11 +175,7 @@ internal static class AdminTool
                 return Show(await service.CallAsync(words, stop), asJson);
             }
 
-            if (words is ["REPLACE" or "ABANDON" or "REBUILD", ..] or ["REMOVE", _, _, ..] or ["ADD", _, _, _, _, ..])
-            {
-                throw new BadInputException("this needs --url; the key-value server adds or removes one at a time");
-            }
-
+            Syntax.Check(words[0] != "REBUILD", "this needs --url; the key-value server has no rebuild");
             using RespConnection connection = await AdminConnection.OpenAsync(parsed, stop);
             RespReply reply = await connection.CallAsync(["ce.admin", .. words]);
             return Show(reply, export, asJson);
@@ -204,6 +200,12 @@ internal static class AdminTool
         {
             Console.WriteLine(asJson ? export(text) : Lines(export(text)));
             return ExitCode.Ok;
+        }
+
+        if (text.Split(' ', 2) is [ReplicaAdmin.UnfinishedWord, var message])
+        {
+            Fail("unknown", message, asJson);
+            return ExitCode.Fault;
         }
 
         bool isRefused = reply.IsError("REFUSED"u8);

@@ -39,7 +39,7 @@ internal static class BackupCommands
         {
             file, config, from,
             Syntax.Option<string?>("--directory", "For a hosted service: the data directory to create."),
-            Syntax.Option<uint>("--replica", "With --directory: the replica ID."),
+            Syntax.Option<uint?>("--replica", "The replica ID, unless --config or the host name gives it."),
             Syntax.Option<string?>("--cluster", "With --directory: the cluster. Default: the backup's."),
             Syntax.Option<int?>("--shards", "With --directory: the service's Shards. Default: 1."),
             Syntax.Option<long?>("--segment-bytes", "With --directory: its SegmentBytes, if it sets it."),
@@ -47,7 +47,9 @@ internal static class BackupCommands
         command.SetAction((parsed, _) => RestoreAsync(
             parsed,
             parsed.GetRequiredValue(file),
-            parsed.GetValue(config) is { } path ? ReplicaConfigReader.Load(path, needsDirectory: false) : null,
+            parsed.GetValue(config) is { } path
+                ? ReplicaConfigReader.Load(path, needsDirectory: false, parsed.GetValue<uint?>("--replica"))
+                : null,
             FormatCommand.ReadCluster(from.Name, parsed.GetValue(from))));
         return command;
     }
@@ -114,7 +116,10 @@ internal static class BackupCommands
         AdminConnection.Refuse(
             parsed,
             "--config, which has this setting",
-            config is null ? [] : ["--directory", "--replica", "--cluster", "--shards", "--segment-bytes"]);
+            config is null ? [] : ["--directory", "--cluster", "--shards", "--segment-bytes"]);
+        Syntax.Check(
+            config?.Layout is not { } layout || config.Replica <= layout.Replicas,
+            $"replica {config?.Replica} would not be a member; raise replicas, or restore only the lower IDs");
         EngineOptions options = config?.ToEngineOptions(Console.Error.WriteLine) ?? OptionsOf(parsed);
         await using Stream backup = path == "-" ? Console.OpenStandardInput()
             : File.Exists(path) ? File.OpenRead(path)
@@ -142,7 +147,7 @@ internal static class BackupCommands
     {
         Directory = parsed.GetValue<string?>("--directory")
             ?? throw new BadInputException("pass --config for the key-value server, or --directory and --replica"),
-        Replica = parsed.GetValue<uint>("--replica") is > 0 and var replica ? replica
+        Replica = parsed.GetValue<uint?>("--replica") is > 0 and uint replica ? replica
             : throw new BadInputException("--replica: is required with --directory; replica IDs start at 1"),
         Cluster = FormatCommand.ReadCluster("--cluster", parsed.GetValue<string?>("--cluster")),
         Shards = parsed.GetValue<int?>("--shards") ?? 1,

@@ -11,6 +11,7 @@ using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Server;
 using CoreEngine.IO.Pools;
+using CoreEngine.Shards;
 using CoreEngine.Simulation.Tracing;
 
 namespace CoreEngine.Cli.Commands;
@@ -26,6 +27,8 @@ internal static class RunCommand
     {
         var config = Syntax.Required<string>(
             "--config", "The replica's configuration: JSON with comments, see the sample replica.json.");
+        var replica = Syntax.Option<uint?>(
+            "--replica", "With replicas and address in the file: this machine's ID. Default: from its host name.");
         var trace = Syntax.Option<string?>(
             "--protocol-trace", "Appends the protocol's steps to this file, for 'check --trace'. Slow: for tests.");
         var join = Syntax.Option<bool>(
@@ -45,10 +48,10 @@ internal static class RunCommand
             "Runs one replica of the key-value store and serves it over RESP. READLEVEL and SESSION control how a "
             + "connection reads and writes.")
         {
-            config, trace, join, withParent, equivocate,
+            config, replica, trace, join, withParent, equivocate,
         };
         command.SetAction((parsed, _) => RunAsync(
-            parsed.GetRequiredValue(config),
+            ReplicaConfigReader.Load(parsed.GetRequiredValue(config), replica: parsed.GetValue(replica)),
             parsed.GetValue(trace),
             parsed.GetValue(join),
             parsed.GetValue(withParent),
@@ -57,9 +60,9 @@ internal static class RunCommand
     }
 
     private static async Task<int> RunAsync(
-        string path, string? tracePath, bool joins, bool withParent, bool equivocates)
+        ReplicaConfig config, string? tracePath, bool joins, bool withParent, bool equivocates)
     {
-        ReplicaConfig config = ReplicaConfigReader.Load(path);
+        Syntax.Check(!joins || config.Layout is null, $"--join: {LayoutSettings.Conflict}");
         if (config.IsHotStuff && tracePath is not null)
         {
             throw new BadInputException("--protocol-trace: records only Raft; omit it for a HotStuff replica");
@@ -107,8 +110,11 @@ internal static class RunCommand
         ReplicaConfig config, EngineOptions options, ServedKeys? keys, ReplicaConsole console, CancellationToken stop)
     {
         var security = new ClientSecurity(config, console.Log);
+        OptionsCheck.Verify(DurationLimits.Apply(options));
         await RuntimeWarmup.RunAsync();
-        await using Engine engine = await Engine.OpenAsync(options, stop);
+        await using Engine engine = options.Layout is null
+            ? await Engine.OpenAsync(options, stop)
+            : await new PilotedStart(options).OpenAsync(stop);
         var machine = new KeyValueMachine(new KeyValueStoreOptions()) { IsByzantine = config.IsHotStuff };
         GroupOptions protocol = keys is null ? GroupOptions.Raft()
             : config.ToHotStuffOptions() is { } hotStuff ? GroupOptions.HotStuff(keys.Keys, hotStuff)

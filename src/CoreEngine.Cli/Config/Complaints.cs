@@ -31,5 +31,8 @@ internal sealed class Complaints(string source)
         }
     }
 
+    /// <exception cref="BadInputException">Lists the errors.</exception>
+    internal void ThrowIfAny() => Syntax.Check(!Any, ToString());
+
     public override string ToString() => string.Join('\n', _lines);
 }

@@ -109,8 +109,10 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
         return choices[int.Max(found, 0)].Value;
     }
 
-    internal IPEndPoint Endpoint() =>
-        _json.TokenType == JsonTokenType.String && EndpointText.TryParse(_json.GetString()!, out IPEndPoint? endpoint)
+    /// <param name="replica">The ID to put in place of <c>{id}</c> and <c>{n}</c>, or 0 to allow neither.</param>
+    internal IPEndPoint Endpoint(uint replica) =>
+        _json.TokenType == JsonTokenType.String && _json.GetString() is { } text
+        && EndpointText.TryParse(replica == 0 ? text : ClusterLayout.Expand(text, replica), out IPEndPoint? endpoint)
             ? endpoint
             : Reject($"is not an address; {EndpointText.Remedy}", new IPEndPoint(IPAddress.Loopback, 0));
 

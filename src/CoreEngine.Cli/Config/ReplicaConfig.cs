@@ -47,6 +47,9 @@ internal sealed record ReplicaConfig
 
     internal IReadOnlyList<Peer> Peers { get; init; } = [];
 
+    /// <summary>Null if the file lists the peers.</summary>
+    internal ClusterLayout? Layout { get; init; }
+
     /// <summary>Whether this replica waits to be added to an existing cluster by 'coreengine admin add'.</summary>
     internal bool Join { get; init; }
 
@@ -140,6 +143,7 @@ internal sealed record ReplicaConfig
         Listen = Listen,
         Advertise = Advertise,
         Peers = Peers,
+        Layout = Layout,
         Join = Join,
         Heartbeat = TimeSpan.FromMilliseconds(HeartbeatMs),
         ElectionMin = TimeSpan.FromMilliseconds(ElectionMinMs),

@@ -70,6 +70,13 @@ internal static class ReplicaConfigCheck
             return;
         }
 
+        if (config.Layout is not null)
+        {
+            VerifyLoopback("address", config.Advertise, remedy, complaints);
+            VerifyLoopback("listen", config.Listen.Equals(config.Advertise) ? null : config.Listen, remedy, complaints);
+            return;
+        }
+
         VerifyLoopback("listen", config.Listen, remedy, complaints);
         VerifyLoopback("advertise", config.Advertise, remedy, complaints);
         foreach (Peer peer in config.Peers)
@@ -205,7 +212,7 @@ internal static class ReplicaConfigCheck
                     ? $"{peer.Replica} is this replica itself; list only the others"
                     : $"{peer.Replica} appears twice; each replica needs a unique ID");
             complaints.Require(
-                addresses.Add(peer.EndPoint), "peers.address",
+                addresses.Add(peer.EndPoint), config.Layout is null ? "peers.address" : "address",
                 $"{peer.EndPoint} is used twice; every replica has its own address and port");
         }
     }

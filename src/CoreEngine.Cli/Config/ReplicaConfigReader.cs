@@ -22,7 +22,9 @@ internal static class ReplicaConfigReader
         + "tlsCertificate, tlsKey, tlsTrust, clientTlsCertificate, clientTlsKey, clientPasswordFile, "
         + "adminPasswordFile, tlsReloadSeconds, maxMemoryBytes, retainLogSeconds, retainLogBytes, "
         + "memoryBudgetBytes, protocol, keys, roundsPerLeader, "
-        + "allowUnauthenticatedPeers";
+        + "allowUnauthenticatedPeers, replicas, address";
+
+    private static readonly ClusterLayout Unset = new(0, string.Empty);
 
     private static readonly (string, DiskRing)[] Rings =
         [("auto", DiskRing.Auto), ("portable", DiskRing.Portable), ("io_uring", DiskRing.IoUring)];
@@ -34,39 +36,47 @@ internal static class ReplicaConfigReader
     ];
 
     /// <summary>Reads and checks a file. A relative data directory is resolved from the file's directory.</summary>
+    /// <param name="replica">The value of <c>--replica</c>.</param>
+    /// <param name="hostName">Null for this machine's.</param>
     /// <exception cref="BadInputException">Names everything that is wrong, with the remedies.</exception>
-    internal static ReplicaConfig Load(string path, bool needsDirectory = true)
+    internal static ReplicaConfig Load(
+        string path, bool needsDirectory = true, uint? replica = null, string? hostName = null)
     {
         byte[] bytes = ReadFile(path);
         var complaints = new Complaints(path);
-        ReplicaConfig config = Read(bytes, complaints);
-        if (complaints.Any)
-        {
-            throw new BadInputException(complaints.ToString());
-        }
+
+        // Addresses may contain the ID, which depends on other settings. A first reading finds it.
+        ReplicaConfig config = Read(bytes, complaints, self: 1);
+        complaints.ThrowIfAny();
+        uint self = LayoutSettings.Identify(config, replica, hostName, complaints);
+        complaints.ThrowIfAny();
+        config = LayoutSettings.Apply(Read(bytes, complaints, self), self);
+        complaints.ThrowIfAny();
 
         string folder = Path.GetDirectoryName(Path.GetFullPath(path)) ?? ".";
         config = config with
         {
-            Directory = Path.GetFullPath(config.Directory, folder),
-            TlsCertificate = FullPath(config.TlsCertificate, folder),
-            Keys = FullPath(config.Keys, folder),
-            TlsKey = FullPath(config.TlsKey, folder),
-            TlsTrust = FullPath(config.TlsTrust, folder),
-            ClientTlsCertificate = FullPath(config.ClientTlsCertificate, folder),
-            ClientTlsKey = FullPath(config.ClientTlsKey, folder),
-            ClientPasswordFile = FullPath(config.ClientPasswordFile, folder),
-            AdminPasswordFile = FullPath(config.AdminPasswordFile, folder),
+            Directory = FullPath(config.Directory),
+            TlsCertificate = FullPath(config.TlsCertificate),
+            Keys = FullPath(config.Keys),
+            TlsKey = FullPath(config.TlsKey),
+            TlsTrust = FullPath(config.TlsTrust),
+            ClientTlsCertificate = FullPath(config.ClientTlsCertificate),
+            ClientTlsKey = FullPath(config.ClientTlsKey),
+            ClientPasswordFile = FullPath(config.ClientPasswordFile),
+            AdminPasswordFile = FullPath(config.AdminPasswordFile),
         };
-        ReplicaConfigCheck.Verify(config, complaints, needsDirectory);
-        return complaints.Any ? throw new BadInputException(complaints.ToString()) : config;
+        ReplicaConfigCheck.Verify(config, complaints, needsDirectory && config.Layout is null);
+        complaints.ThrowIfAny();
+        return config;
+
+        string FullPath(string file) =>
+            file.Length == 0 ? file : Path.GetFullPath(self == 0 ? file : ClusterLayout.Expand(file, self), folder);
     }
 
-    private static string FullPath(string path, string folder) =>
-        path.Length == 0 ? path : Path.GetFullPath(path, folder);
-
     /// <summary>Reads the settings and records an error for each invalid one.</summary>
-    internal static ReplicaConfig Read(ReadOnlySpan<byte> bytes, Complaints complaints)
+    /// <param name="self">The ID to put into the addresses to listen on, or 0.</param>
+    internal static ReplicaConfig Read(ReadOnlySpan<byte> bytes, Complaints complaints, uint self = 0)
     {
         if (JsonLines.Utf16Of(bytes) is { } utf16)
         {
@@ -89,7 +99,7 @@ internal static class ReplicaConfigReader
                 return config;
             }
 
-            config = ReadSettings(ref fields, config);
+            config = ReadSettings(ref fields, config, self);
         }
         catch (JsonException error)
         {
@@ -103,26 +113,39 @@ internal static class ReplicaConfigReader
             return config;
         }
 
-        foreach (string key in (ReadOnlySpan<string>)["replica", "directory", "listen", "client", "peers"])
+        VerifyKeys(fields, config, complaints);
+        return config;
+    }
+
+    private static void VerifyKeys(in JsonFields fields, ReplicaConfig config, Complaints complaints)
+    {
+        string[] required = config.Layout is null
+            ? ["replica", "directory", "listen", "client", "peers"]
+            : ["replicas", "address", "cluster", "directory", "client"];
+        foreach (string key in required)
         {
             complaints.Require(fields.Has(key), key, "is missing; the sample replica.json shows it");
         }
 
-        return config;
+        complaints.Require(
+            config.Layout is null || config.Replica > 0 || !fields.Has("replica"), "replica", "must be 1 or more");
     }
 
-    private static ReplicaConfig ReadSettings(ref JsonFields fields, ReplicaConfig config)
+    private static ReplicaConfig ReadSettings(ref JsonFields fields, ReplicaConfig config, uint self)
     {
         while (fields.Next(out string key))
         {
+            ClusterLayout layout = config.Layout ?? Unset;
             config = key switch
             {
                 "replica" => config with { Replica = (uint)fields.Number(0, uint.MaxValue) },
+                "replicas" => config with { Layout = layout with { Replicas = fields.Whole() } },
+                "address" => config with { Layout = layout with { Address = fields.Text() } },
                 "directory" => config with { Directory = fields.Text() },
                 "cluster" => config with { Cluster = ReadCluster(ref fields) },
-                "listen" => config with { Listen = fields.Endpoint() },
+                "listen" => config with { Listen = fields.Endpoint(self) },
                 "advertise" => config with { Advertise = fields.RemoteEndpoint() },
-                "client" => config with { Client = fields.Endpoint() },
+                "client" => config with { Client = fields.Endpoint(self) },
                 "remoteClientsInPlaintext" => config with { RemoteClientsInPlaintext = fields.Flag() },
                 "cores" => config with { Cores = fields.Wholes() },
                 "peers" => config with { Peers = ReadPeers(ref fields) },

@@ -29,13 +29,13 @@ internal static class AdminCommand
     private const int WithinMsDefault = 5000;
     private const int WithinMsMax = 600_000;
 
-    private static readonly TimeSpan ChangePatience = TimeSpan.FromSeconds(20);
+    internal static readonly TimeSpan ChangePatience = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan ChangePause = TimeSpan.FromMilliseconds(50);
 
     /// <param name="lastWrite">The log index of the connection's last committed write, or 0.</param>
     internal static Task<AdminReply> AnswerAsync(ServerState server, string[] words, ulong lastWrite) =>
         HotStuffAdmin.TryAnswer(server.Group, words) ?? SignatureAdmin.TryAnswer(server, words, lastWrite)
-        ?? AnswerAsync(server, words).AsTask();
+        ?? ReplicaAdmin.TryAnswer(server, words) ?? AnswerAsync(server, words).AsTask();
 
     /// <summary>Answers <c>STATUS</c>, <c>MEMBERS</c>, <c>DOCUMENTS</c>,
     /// <c>TRANSFER [replica] [milliseconds]</c> with 0 for nobody,
@@ -48,7 +48,7 @@ internal static class AdminCommand
             case "STATUS" when words.Length == 1:
                 return Json(writer => WriteStatus(writer, server));
             case "MEMBERS" when words.Length == 1:
-                return Json(writer => WriteMembers(writer, server.Group));
+                return Json(writer => WriteMembers(writer, server.Group, server.PendingChange));
             case "DOCUMENTS" when words.Length == 1:
                 return await DocumentsAsync(server.Documents);
             case "SNAPSHOT" when words.Length == 1:
@@ -69,7 +69,7 @@ internal static class AdminCommand
                     "ERR unknown subcommand or wrong arguments for 'ce.admin'; use STATUS, MEMBERS, DOCUMENTS, "
                     + "TRANSFER [replica] [ms], ADD replica address [key], REMOVE replica, SNAPSHOT, FORCE-RECOVER "
                     + "accept-data-loss, PROOF [index], OUTCOME [index], EVIDENCE, RELOAD-KEYS, ROTATE-KEY key, "
-                    + "WITHDRAW, RESTART-SIGNERS, BACKUP, FEED");
+                    + "WITHDRAW, RESTART-SIGNERS, BACKUP, FEED, REPLACE old new address [key], ABANDON");
         }
     }
 
@@ -234,7 +234,7 @@ internal static class AdminCommand
 
     internal static AdminReply NoReplica() => AdminReply.Error("ERR the replica ID must be from 1 to 4294967295");
 
-    private static void WriteMembers(Utf8JsonWriter writer, Group group)
+    private static void WriteMembers(Utf8JsonWriter writer, Group group, string change)
     {
         Membership membership = group.Members;
         writer.WriteNumber("epoch", membership.Epoch);
@@ -269,6 +269,8 @@ internal static class AdminCommand
 
             writer.WriteEndArray();
         }
+
+        writer.WriteString("change", change);
     }
 
     private static async ValueTask<AdminReply> TransferAsync(Group group, string[] words)
@@ -327,8 +329,8 @@ internal static class AdminCommand
         writer.WriteString("failing", progress.Failing.ToString().ToLowerInvariant());
         writer.WriteNumber("failing_ms", (long)progress.For.TotalMilliseconds);
         writer.WriteString("explanation", progress.Statement);
-        string?[] problems = [.. server.Group.Problems, server.Engine.Host.Host.Options.Budget!.Problem];
-        writer.WriteString("problems", string.Join("; ", problems.OfType<string>().DefaultIfEmpty("none")));
+        writer.WriteString("problems", server.Problems);
+        writer.WriteString("change", server.PendingChange);
         SignatureAdmin.WriteStatus(writer, server);
         writer.WriteNumber("disk_latency_ms", engine.DiskLatency?.TotalMilliseconds ?? 0);
         writer.WriteStartArray("peers");

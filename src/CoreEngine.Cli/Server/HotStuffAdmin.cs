@@ -19,7 +19,7 @@ internal static class HotStuffAdmin
             ("ADD", 4, true) => AddAsync(group, words[1], words[2], words[3]),
             ("REMOVE", 2, true) => RemoveAsync(group, words[1]),
             ("ROTATE-KEY", 2, true) => RotateAsync(group, words[1]),
-            ("WITHDRAW", 1, true) => ApproveAsync(group, group.Members.Members),
+            ("WITHDRAW" or "ABANDON", 1, true) => ApproveAsync(group, group.Members.Members),
             ("RESTART-SIGNERS", 1, true) => AdminCommand.ChangeAsync(
                 group.RestartSignersAsync, "UNKNOWN this member has voted; run the command on every member").AsTask(),
             ("ADD", 4, false) or ("ROTATE-KEY" or "WITHDRAW" or "RESTART-SIGNERS", _, false) => Fail(

@@ -100,6 +100,7 @@ internal static class ServerReport
         Add(text, "committed", at.Committed);
         Add(text, "trimmed", at.Trimmed);
         Add(text, "pending_proposals", status.PendingProposals);
+        Add(text, "problems", server.Problems);
         foreach ((string name, object value) in SignatureAdmin.Status(server))
         {
             Add(text, name, value is bool flag ? Convert.ToInt32(flag) : value);

@@ -1,5 +1,6 @@
 using System;
 using System.Diagnostics;
+using System.Linq;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading;
@@ -59,6 +60,16 @@ internal sealed class ServerState(
 
     /// <summary>Connections now.</summary>
     internal int Connections => Volatile.Read(ref _connections);
+
+    /// <summary>What the replica waits for, and what else needs attention.</summary>
+    internal string Problems => string.Join("; ", Group.Problems
+        .Prepend(Engine.Host.Host.Pilot?.Problem)
+        .Append(Engine.Host.Host.Options.Budget!.Problem)
+        .OfType<string>().DefaultIfEmpty("none"));
+
+    /// <summary>The unfinished change of machines that this replica coordinates.</summary>
+    internal string PendingChange =>
+        Engine.Host.PendingReplicaChange is { } change ? $"{change} ({change.Status})" : "none";
 
     /// <summary>Takes a slot for a connection. False when all are taken.</summary>
     internal bool TryEnter()

@@ -62,6 +62,13 @@ internal static class AdminCalls
         }
     }
 
+    internal static async Task DocumentOpensAsync(ServerProcess at)
+    {
+        using RespConnection client = await RespConnection.ConnectAsync(at.Client, Patience, default);
+        await UntilAsync(
+            async () => (await client.CallAsync("C.INCR", "n")).Type != RespReplyType.Error, timeout: Patience);
+    }
+
     /// <summary>Formats a replica that joins the cluster of another one, whose file of settings names all
     /// founders.</summary>
     /// <param name="directory">Where its data and its settings go.</param>

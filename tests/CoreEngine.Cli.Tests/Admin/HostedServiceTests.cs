@@ -152,7 +152,7 @@ public sealed class HostedServiceTests : IDisposable
     [InlineData("--password-file: does not apply", "admin status --url http://127.0.0.1:PORT --password-file x")]
     [InlineData("--tls: does not apply", "admin status --url http://127.0.0.1:PORT --tls")]
     [InlineData("--group: does not apply", "admin snapshot --connect 127.0.0.1:PORT --group g")]
-    [InlineData("needs --url", "admin remove 4 5 --connect 127.0.0.1:PORT")]
+    [InlineData("needs --url", "admin rebuild --group kv --connect 127.0.0.1:PORT")]
     [InlineData("--accept-data-loss", "admin force-recover --url http://127.0.0.1:PORT")]
     [InlineData("--directory and --replica", "restore -")]
     [InlineData("does not have this command", "feed --connect http://127.0.0.1:PORT")]

@@ -1,7 +1,6 @@
-// Goal: the operator's commands for members and snapshots do what they say, on real processes: a replica that joins is
-// added and becomes a voter with all data, one is removed and knows it, and a senseless wish is refused with a reason.
 using System;
 using System.Globalization;
+using System.IO;
 using System.Net;
 using System.Text.Json;
 using System.Threading.Tasks;
@@ -9,6 +8,8 @@ using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Workload;
 using Xunit;
+// Goal: the operator's commands for members and snapshots do what they say, on real processes: a replica that joins is
+// added and becomes a voter with all data, one is removed and knows it, and a senseless wish is refused with a reason.
 
 namespace CoreEngine.Cli.Tests.Admin;
 
@@ -59,7 +60,7 @@ public sealed class MembersTests : IDisposable
         using ServerCluster cluster = DemoCluster.Format(_scratch.Path);
         await cluster.StartAsync();
         ServerProcess survivor = await cluster.FindLeaderAsync(Patience, default);
-        await DocumentOpensAsync(survivor);
+        await AdminCalls.DocumentOpensAsync(survivor);
         foreach (ServerProcess replica in cluster.Replicas)
         {
             await replica.KillAsync();
@@ -71,17 +72,44 @@ public sealed class MembersTests : IDisposable
         using ServerProcess joiner = AdminCalls.FormatJoiner(_scratch, 4, survivor.ConfigFile, out IPEndPoint listen);
         await joiner.StartAsync();
         await AdminCalls.AdminAsync(survivor, "add", "4", listen.ToString());
-        await DocumentOpensAsync(joiner);
+        await AdminCalls.DocumentOpensAsync(joiner);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Cli_Admin_ReplacesALostDiskAndChangesSeveralReplicasWithTheDocument()
+    {
+        using ServerCluster cluster = DemoCluster.Format(_scratch.Path);
+        await cluster.StartAsync();
+        (ServerProcess first, ServerProcess lost) = (cluster.Replicas[0], cluster.Replicas[2]);
+        await AdminCalls.DocumentOpensAsync(first);
+        await RefusedAsync(first, "refused", "abandon");
+        await RefusedAsync(first, "error", "replace", "3", "3", "nowhere");
+        await RefusedAsync(first, "error", "remove", "2", "2");
+        await RefusedAsync(first, "refused", "remove", "1", "2", "3");
+
+        await lost.KillAsync();
+        Directory.Delete(lost.DataDirectory, recursive: true);
+        cluster.Format(lost);
+        lost.Flags = ["--join"];
+        await lost.StartAsync();
+        JsonElement replaced = await AdminCalls.AdminAsync(first, "replace", "3", "3", $"{lost.Listen}");
+        Assert.Equal("Done. The members are [1, 2, 3].", replaced.GetProperty("result").GetString());
+        await AdminCalls.DocumentOpensAsync(lost);
+
+        using ServerProcess fourth = AdminCalls.FormatJoiner(_scratch, 4, first.ConfigFile, out _);
+        using ServerProcess fifth = AdminCalls.FormatJoiner(_scratch, 5, first.ConfigFile, out _);
+        await Task.WhenAll(fourth.StartAsync(), fifth.StartAsync());
+        await AdminCalls.AdminAsync(lost, "add", "4", $"{fourth.Listen}", "5", $"{fifth.Listen}");
+        await AdminCalls.AdminAsync(first, "remove", "1", "2");
+        await AdminCalls.VotersAsync(fifth, 3, 4, 5);
+        await AdminCalls.DocumentOpensAsync(fifth);
+        await UntilAsync(async () =>
+            (await AdminCalls.AdminAsync(fifth, "documents")).GetProperty("peers").GetArrayLength() == 2);
+        Assert.Equal("none", (await AdminCalls.AdminAsync(first, "members")).GetProperty("change").GetString());
     }
 
     public void Dispose() => _scratch.Dispose();
-
-    private static async Task DocumentOpensAsync(ServerProcess at)
-    {
-        using RespConnection client = await RespConnection.ConnectAsync(at.Client, Patience, default);
-        await UntilAsync(
-            async () => (await client.CallAsync("C.INCR", "n")).Type != RespReplyType.Error, timeout: Patience);
-    }
 
     private static async Task RefusedAsync(ServerProcess at, string kind, params string[] words)
     {

@@ -95,6 +95,26 @@ public sealed class SignedServerTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    public async Task HotStuff_replaces_a_member_once_two_have_approved()
+    {
+        using ServerCluster cluster = DemoCluster.Format(_directory.Path, withTls: true, hotStuff: true);
+        ServerProcess[] kept = [.. cluster.Replicas.Take(3)];
+        await Task.WhenAll(kept.Select(static replica => replica.StartAsync()));
+        await UntilAsync(async () => await CallAsync(kept[0], "SET", "greeting", "hello") == "OK");
+        _ = KeysCommand.CreateAll(_directory.Sub("new"), 5);
+        string key = $"{KeyFiles.Load(_directory.Sub("new"), 5).Member}";
+        string[] replace = ["CE.ADMIN", "REPLACE", "4", "5", $"{cluster.Replicas[3].Listen}"];
+        Assert.Matches("^REFUSED .*--key", await CallAsync(kept[0], replace));
+        Assert.Matches("^ERR the key is invalid", await CallAsync(kept[0], [.. replace, "junk"]));
+        await UntilAsync(async () => (await CallAsync(kept[0], "CE.ADMIN", "ABANDON")).StartsWith('{'));
+
+        await UntilAsync(async () => (await Task.WhenAll(kept[..2].Select(it => CallAsync(it, [.. replace, key]))))
+            .All(static reply => reply.Contains("Done", StringComparison.Ordinal)));
+        await VotersAsync(kept[2], 1, 2, 3, 5);
+    }
+
+    [Fact]
     public async Task HotStuff_refuses_a_transaction_and_applies_none_of_it()
     {
         using ServerProcess replica = FormatSingle(hotStuff: true);

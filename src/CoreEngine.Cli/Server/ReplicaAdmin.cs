@@ -1,0 +1,80 @@
+using System;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Model.Signing;
+
+namespace CoreEngine.Cli.Server;
+
+/// <summary>The CE.ADMIN subcommands that the engine carries out as one change of machines, in the store and its
+/// document. ADD and REMOVE of a single replica are not among them, because they reply with an epoch.</summary>
+internal static class ReplicaAdmin
+{
+    /// <summary>First word of the error for a change that has not finished.</summary>
+    internal const string UnfinishedWord = "UNFINISHED";
+
+    /// <returns>Null if the subcommand is not one of these.</returns>
+    internal static Task<AdminReply>? TryAnswer(ServerState server, string[] words)
+    {
+        Engine engine = server.Engine.Host;
+        return (words[0].ToUpperInvariant(), words[1..]) switch
+        {
+            ("ADD", { Length: > 2 } pairs) when pairs.Length % 2 == 0 => ChangeAsync(pairs, []),
+            ("REMOVE", { Length: > 1 } ids) => ChangeAsync([], ids),
+            ("REPLACE", [var old, var id, var address]) => ChangeAsync([id, address], [old]),
+            ("REPLACE", [var old, var id, var address, var key]) => RunAsync(
+                server, stop => engine.ApproveReplicasAsync([MemberOf(PeerOf(id, address), key)], [IdOf(old)], stop)),
+            ("ABANDON", []) => AbandonAsync(engine),
+            _ => null,
+        };
+
+        Task<AdminReply> ChangeAsync(string[] add, string[] remove) =>
+            RunAsync(server, stop => engine.ChangeReplicasAsync(
+                [.. add.Chunk(2).Select(static it => PeerOf(it[0], it[1]))], [.. remove.Select(IdOf)], null, stop));
+    }
+
+    private static async Task<AdminReply> RunAsync(
+        ServerState server, Func<CancellationToken, Task<ReplicaChangeResult>> change)
+    {
+        using var timeout = new CancellationTokenSource(AdminCommand.ChangePatience);
+        try
+        {
+            if (server.Documents is not null)
+            {
+                // A change covers only open groups, and the document opens in the background.
+                _ = await server.Engine.Host.Host.Documents.ControlAsync(timeout.Token);
+            }
+
+            (Outcome outcome, string message) = await change(timeout.Token);
+            return ReplyOf(outcome, message);
+        }
+        catch (Exception error) when (error is ArgumentException or FormatException)
+        {
+            return AdminReply.Error($"ERR {error.Message}");
+        }
+        catch (OperationCanceledException)
+        {
+            return ReplyOf(
+                Outcome.Unknown, "the change has not finished; see 'admin members', or repeat the command to wait");
+        }
+    }
+
+    private static async Task<AdminReply> AbandonAsync(Engine engine) => await engine.AbandonReplicaChangeAsync()
+        ? ReplyOf(Outcome.Committed, "the change was abandoned; its completed steps remain")
+        : ReplyOf(Outcome.Refused, "this replica coordinates no change; ask the one at which the change began");
+
+    private static AdminReply ReplyOf(Outcome outcome, string message) => outcome == Outcome.Committed
+        ? AdminCommand.Json(writer => writer.WriteString("result", message))
+        : AdminReply.Error($"{(outcome == Outcome.Refused ? AdminCommand.RefusedWord : UnfinishedWord)} {message}");
+
+    private static uint IdOf(string word) => AdminCommand.TryReplica(word, out uint id)
+        ? id
+        : throw new FormatException("a replica ID must be from 1 to 4294967295");
+
+    private static Peer PeerOf(string id, string address) => Peer.Parse(IdOf(id), address);
+
+    private static Member MemberOf(Peer peer, string text) => MemberKey.TryParse(text, out MemberKey? key)
+        ? new() { Replica = peer.Replica, EndPoint = peer.EndPoint, Key = key }
+        : throw new FormatException("the key is invalid; pass the new replica's .pub file with --key");
+}

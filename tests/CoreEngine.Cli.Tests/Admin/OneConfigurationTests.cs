@@ -82,7 +82,7 @@ public sealed class OneConfigurationTests : IDisposable
         Assert.Equal(ExitCode.Ok, await _servers[3].StopAsync());
         await _servers[3].StartAsync();
         await ServesAsync(_servers[0], 1, 2, 3);
-        await ExpectAsync(_servers[3], "CE.ADMIN MEMBERS", "\"removed\":true");
+        await ExpectAsync(_servers[3], "INFO replication", "problems:.*no longer a member");
     }
 
     [Fact]

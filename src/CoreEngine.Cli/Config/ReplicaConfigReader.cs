@@ -139,7 +139,8 @@ internal static class ReplicaConfigReader
             config = key switch
             {
                 "replica" => config with { Replica = (uint)fields.Number(0, uint.MaxValue) },
-                "replicas" => config with { Layout = layout with { Replicas = fields.Whole() } },
+                "replicas" =>
+                    config with { Layout = layout with { Replicas = (int)fields.Number(1, Limits.ReplicasMax) } },
                 "address" => config with { Layout = layout with { Address = fields.Text() } },
                 "directory" => config with { Directory = fields.Text() },
                 "cluster" => config with { Cluster = ReadCluster(ref fields) },

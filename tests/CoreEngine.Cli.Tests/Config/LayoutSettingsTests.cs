@@ -42,7 +42,7 @@ public sealed class LayoutSettingsTests : IDisposable
     [InlineData("/**/", "", "--replica: is 0", 0u)]
     [InlineData("'cluster': 'shop',", "", "cluster: is missing")]
     [InlineData("'replicas': 3,", "", "replicas: is missing")]
-    [InlineData("3,", "0,", "replicas: must be from 1")]
+    [InlineData("3,", "0,", "replicas: must be a whole number from 1")]
     [InlineData("kv-{n}", "kv", "address: must be")]
     [InlineData("kv-{n}", "db-{n}", "--replica: is required")]
     [InlineData("kv-{n}.test", "192.0.2.{id}", "address: 192.0.2.1:7101 is not a loopback", 1u)]

@@ -13,7 +13,7 @@ namespace CoreEngine.Package.Tests;
 /// <summary>Processes of a web application on free loopback ports. Disposal kills them.</summary>
 internal sealed class WebCluster(Feed feed, string directory, int size) : IDisposable
 {
-    private readonly int _ports = FreePorts.Below(2 * size);
+    private readonly int _ports = FreePorts.Below((2 * size) + 9);
     private readonly List<ChildProcess> _processes = [];
     private readonly ConcurrentQueue<string> _output = new();
     private readonly HttpClient _client = new(new SocketsHttpHandler { UseProxy = false });
@@ -32,12 +32,13 @@ internal sealed class WebCluster(Feed feed, string directory, int size) : IDispo
 
     internal void Start(string program, params string[] arguments)
     {
-        Dictionary<string, string> variables = new(feed.SdkEnvironment) { ["PORT"] = $"{_ports}" };
-        for (int replica = 1; replica <= size; replica++)
+        Dictionary<string, string> variables = new(feed.SdkEnvironment)
         {
-            variables[$"CoreEngine__Peers__{replica}"] = $"localhost:{_ports + size + replica}";
-        }
+            ["PORT"] = $"{_ports}",
 
+            // The replicas' ports follow the HTTP ports, from the next multiple of ten.
+            ["CoreEngine__Address"] = $"localhost:{(_ports + size + 9) / 10}{{id}}",
+        };
         _processes.Add(ChildProcess.Spawn([program, .. arguments], new()
         {
             Directory = directory,

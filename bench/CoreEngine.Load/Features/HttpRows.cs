@@ -90,7 +90,7 @@ internal static class HttpRows
             string[] settings =
             [
                 $"Cluster={service.Name}", $"Replica={replica}", $"Directory={Path.Combine(home, $"{replica}")}",
-                "FormatIfEmpty=true", .. peers,
+                "FormatIfEmpty=true", "Replicas=", "Address=", .. peers,
                 $"TransportSecurity:CertificateFile={files.Of((uint)replica).Certificate}",
                 $"TransportSecurity:KeyFile={files.Of((uint)replica).Key}",
                 $"TransportSecurity:TrustFile={files.Trust}",

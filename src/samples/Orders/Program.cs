@@ -2,8 +2,8 @@ using System.Text;
 using Microsoft.AspNetCore.Authentication;
 
 var builder = WebApplication.CreateBuilder(args);
-builder.Services.AddCoreEngine(builder.Configuration).AddGroup<Orders>("orders");
-builder.Services.AddHostedService<Shipper>();
+builder.Services.AddCoreEngine(builder.Configuration)
+    .AddGroup<Orders>("orders").AddLeaderService<Shipper>("orders");
 builder.Services.AddAuthorization();
 builder.Services.AddAuthentication().AddScheme<AuthenticationSchemeOptions, AdminLogin>("Basic", null);
 
@@ -32,6 +32,8 @@ app.MapGet("/orders", async (CancellationToken aborted) =>
     return read.IsGranted ? Results.Ok(all) : Results.Problem(read.Refusal.Statement, statusCode: 503);
 });
 app.MapGet("/status", () => orders.Group.Status);
+app.MapGet("/voters", () =>
+    orders.Group.Members.Members.Where(it => it.Kind == MemberKind.Voter).Select(it => it.Replica).Order());
 app.MapCoreEngineHealthChecks();
 
 var admin = app.MapGroup("/admin").RequireAuthorization(policy => policy.RequireUserName("admin"));

@@ -66,6 +66,7 @@ internal sealed class OrdersCluster : ServiceCluster
         CredentialFiles tls = _certificates.Of(replica);
         string[] settings =
         [
+            "Replicas=", "Address=",
             $"Cluster={Id}", .. Replicas.Select(static peer => $"Peers__{peer}={HostName(peer)}:7101"),
             $"TransportSecurity__CertificateFile={tls.Certificate}", $"TransportSecurity__KeyFile={tls.Key}",
             $"TransportSecurity__TrustFile={tls.Trust}", "Groups__orders__MaxIdempotencyKeys=1000000",

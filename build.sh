@@ -20,8 +20,9 @@
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
-#   ./build.sh acceptance [orders] [machines]
+#   ./build.sh acceptance [orders] [kubernetes] [systemd] [machines]
 #                               orders: takes the sample through releases, rollbacks, crashes and a restore; needs root
+#                               kubernetes, systemd: wipes and resizes it with that recipe's settings; need root
 #                               machines: grows, repairs, shrinks and restores a service with every kind of state
 #   ./build.sh postgres [--effects N] [--leader-changes N] [--database-kills N]
 #                               runs the tests that need PostgreSQL or MariaDB, then an outbox under faults
@@ -187,6 +188,14 @@ accept_orders() {
     run_nemesis acceptance "$builds"
 }
 
+# Runs the sample with the settings of a file in its deploy folder.
+accept_recipe() {
+    local sample=$root/src/samples/Orders
+    want_nemesis_tools
+    build_project "$sample"
+    run_nemesis recipe "$sample/deploy/$1" "$sample/bin/$configuration/$framework/Orders"
+}
+
 # Builds the service in tests/acceptance from the packages, under out/acceptance-machines.
 accept_machines() {
     local out=$root/out/acceptance-machines version
@@ -202,12 +211,14 @@ accept_machines() {
 
 acceptance() {
     local scenario
-    [ $# != 0 ] || set -- orders machines
+    [ $# != 0 ] || set -- orders kubernetes systemd machines
     for scenario in "$@"; do
         case $scenario in
             orders) (accept_orders) ;;
+            kubernetes) (accept_recipe kubernetes.yaml) ;;
+            systemd) (accept_recipe orders.service) ;;
             machines) (accept_machines) ;;
-            *) stop "unknown scenario \"$scenario\"; one of: orders machines" ;;
+            *) stop "unknown scenario \"$scenario\"; one of: orders kubernetes systemd machines" ;;
         esac
     done
 }

@@ -35,6 +35,11 @@ internal static class Program
             return await ReportAsync(AcceptanceRun.RunAsync(releases, Say));
         }
 
+        if (arguments is ["recipe", string recipe, string program])
+        {
+            return await ReportAsync(RecipeRun.RunAsync(recipe, program, Say));
+        }
+
         if (arguments is ["machines", string service, string tool])
         {
             return await ReportAsync(MachinesRun.RunAsync(service, tool, Say));

@@ -63,14 +63,21 @@ internal sealed class AcceptanceRun(ServiceCluster cluster, OrdersLoad load, Act
         return CheckAsync(step);
     }
 
-    private async Task KillLeaderAsync()
+    internal async Task<uint> FindLeaderAsync()
     {
         uint leader = 0;
+        int attempts = 0;
         await UntilAsync("a leader", async () =>
         {
-            leader = (leader % 3) + 1;
+            leader = cluster.InService[attempts++ % cluster.InService.Length];
             return (string?)JsonNode.Parse(await GetAsync(leader, "/status"))!["role"] == "Leader";
         });
+        return leader;
+    }
+
+    private async Task KillLeaderAsync()
+    {
+        uint leader = await FindLeaderAsync();
         cluster.Kill(leader);
         await AwaitOrdersAsync();
         cluster.Start(leader);

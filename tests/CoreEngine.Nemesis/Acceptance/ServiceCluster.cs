@@ -69,13 +69,17 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
     protected void Launch(uint replica, string program, string[] through, string[] settings)
     {
         settings = [$"Replica={replica}", $"Directory={Disk(replica)}", .. settings];
-        through =
-        [
-            .. through, $"ASPNETCORE_CONTENTROOT={Path.GetDirectoryName(program)}",
-            .. settings.Select(static setting => $"CoreEngine__{setting}"),
-        ];
-        _running[replica] = ToolProcess.Spawn([], scratch.Sub($"{replica}.log"), static _ => { }, through, program);
+        Launch(replica, program, [.. through, .. settings.Select(static setting => $"CoreEngine__{setting}")]);
     }
 
-    private string Disk(uint replica) => scratch.Sub($"disk-{replica}");
+    /// <param name="through">Ends with <c>env</c> and all settings.</param>
+    protected void Launch(uint replica, string program, string[] through)
+    {
+        through = [.. through, $"ASPNETCORE_CONTENTROOT={Path.GetDirectoryName(program)}"];
+        _running[replica] = ToolProcess.Spawn([], LogFile(replica), static _ => { }, through, program);
+    }
+
+    protected string Disk(uint replica) => scratch.Sub($"disk-{replica}");
+
+    protected string LogFile(uint replica) => scratch.Sub($"{replica}.log");
 }

@@ -1,11 +1,17 @@
 using System.Text;
 using Microsoft.AspNetCore.Authentication;
+using OpenTelemetry;
 
 var builder = WebApplication.CreateBuilder(args);
 builder.Services.AddCoreEngine(builder.Configuration)
     .AddGroup<Orders>("orders").AddLeaderService<Shipper>("orders");
 builder.Services.AddAuthorization();
 builder.Services.AddAuthentication().AddScheme<AuthenticationSchemeOptions, AdminLogin>("Basic", null);
+if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is { Length: > 0 })
+{
+    builder.Services.AddOpenTelemetry().WithMetrics(metrics => metrics.AddMeter(Engine.MeterName))
+        .WithTracing(traces => traces.AddSource(Engine.ActivitySourceName, "Microsoft.AspNetCore")).UseOtlpExporter();
+}
 
 await using var app = builder.Build();
 var orders = app.Services.GetRequiredService<IGroup<Orders>>();

@@ -1,6 +1,7 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
+using System.Reflection;
 using CoreEngine.Hosting.Admin;
 using CoreEngine.Hosting.Backups;
 using CoreEngine.Hosting.Configuration;
@@ -21,6 +22,8 @@ public static class CoreEngineExtensions
 {
     /// <summary>Registers the <see cref="Engine"/>, its <see cref="EngineOptions"/> and two health checks. The engine
     /// opens before other hosted services start. It hands over leadership and closes after they have stopped.</summary>
+    /// <remarks>Under build-time OpenAPI, <c>dotnet ef</c> and Swashbuckle's CLI, the engine is empty and in memory,
+    /// and no leader service, outbox or backup runs.</remarks>
     /// <param name="services">The host's services.</param>
     /// <param name="configuration">A configuration with a <c>CoreEngine</c> section, or the section to use. Starting
     /// the host throws an <see cref="Microsoft.Extensions.Options.OptionsValidationException"/> that lists its
@@ -37,6 +40,11 @@ public static class CoreEngineExtensions
         if (services.Any(static service => service.ServiceType == typeof(HostSettings)))
         {
             throw new InvalidOperationException("Call AddCoreEngine once, and add all groups to its result.");
+        }
+
+        if (TestReplica.ToolOf(Assembly.GetEntryAssembly()?.GetName()) is { } tool)
+        {
+            services.AddSingleton(provider => TestReplica.ForTool(tool, provider.GetRequiredService<ILoggerFactory>()));
         }
 
         var builder = new CoreEngineBuilder(services);

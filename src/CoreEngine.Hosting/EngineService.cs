@@ -40,6 +40,11 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         HostSettings settings = services.GetRequiredService<HostSettings>();
+        if (settings.IsUnderTool)
+        {
+            return Task.CompletedTask;
+        }
+
         _engine = services.GetRequiredService<Engine>();
         _engine.Host.ClusterName = settings.ClusterName;
         Groups = [.. settings.Groups.Keys.Select(services.GetRequiredKeyedService<Group>)];
@@ -61,7 +66,8 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         _ = HasAdmin ? services.GetRequiredService<EndpointDataSource>().Endpoints : null;
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
         HostSettings settings = services.GetRequiredService<HostSettings>();
-        return Leftovers.HandleAsync(_engine!, Stores, settings, logger, cancellationToken);
+        return settings.IsUnderTool ? Task.CompletedTask
+            : Leftovers.HandleAsync(_engine!, Stores, settings, logger, cancellationToken);
     }
 
     public Task StoppingAsync(CancellationToken cancellationToken)

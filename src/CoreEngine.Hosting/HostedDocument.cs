@@ -26,8 +26,8 @@ public sealed class HostedDocument
 
     internal Task<Document> Opening { get; }
 
-    internal string? Fault =>
-        Opening.IsCompletedSuccessfully ? Opening.Result.Fault?.Reason : Opening.Exception?.InnerException?.Message;
+    internal EngineFault? Fault => Opening.IsCompletedSuccessfully ? Opening.Result.Fault
+        : Opening.Exception?.InnerException is { } error ? new(error.Message, error) : null;
 
     /// <summary>Returns the document once it is open. The replica is not ready until then.</summary>
     /// <exception cref="EngineOpenException">The document cannot be opened.</exception>

@@ -19,9 +19,17 @@ internal sealed class HostedGroup(Engine engine, Group group) : IAsyncDisposable
         where TMachine : class, IStateMachine
     {
         HostSettings settings = services.GetRequiredService<HostSettings>();
-        GroupOptions options = settings.Groups[name];
         Engine engine = services.GetRequiredService<Engine>();
         TMachine machine = services.GetRequiredService<EngineService>().CreateMachine<TMachine>(name);
+        string prefix = $"{settings.Path}:Groups:{name}:";
+        GroupOptions options = settings.Groups[name] with
+        {
+            KeyPrefix = prefix,
+            RebuildAdvice = $"{prefix}Rebuild=true (or run 'coreengine admin rebuild --group {name}' with its URL)",
+
+            // The database may be the real one. A group that waits to join applies nothing to it.
+            Join = settings.Groups[name].Join || (settings.IsUnderTool && machine is IPersistentStateMachine),
+        };
         return Task.Run(async () =>
         {
             var stored = await engine.ListGroupsAsync().ConfigureAwait(false);
@@ -30,7 +38,7 @@ internal sealed class HostedGroup(Engine engine, Group group) : IAsyncDisposable
                 ? new HostedGroup(engine, await engine.OpenGroupAsync(name, machine, options).ConfigureAwait(false))
                 : throw new EngineOpenException(
                     $"Group '{name}' is stored with ID {ids[0]}, so ID {options.Group} would start an empty group. "
-                    + $"Set {settings.Path}:Groups:{name}:Group to {ids[0]}{HostSettings.HintOfNewOptions(options)}.");
+                    + $"Set {prefix}Group to {ids[0]}{HostSettings.HintOfNewOptions(options)}.");
         }).GetAwaiter().GetResult();
     }
 }

@@ -34,6 +34,10 @@ internal static partial class HostingLog
     internal static partial void LeaderServiceFailed(
         this ILogger logger, Exception error, string service, double seconds);
 
+    [LoggerMessage(5007, LogLevel.Information, "The tool {Tool} has loaded this application, so no replica starts. The "
+        + "engine is in memory with temporary files in {Directory}, and runs no leader service, outbox or backup.")]
+    internal static partial void LoadedByTool(this ILogger logger, string tool, string directory);
+
     [LoggerMessage(5010, LogLevel.Warning, "{Endpoint} observed a result after its response had started, so the "
         + "client's CoreEngine-Token lacks it. Observe results before writing the body. This is logged once.")]
     internal static partial void TokenSentEarly(this ILogger logger, string? endpoint);

@@ -6,6 +6,7 @@ using System.IO.Pipelines;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -37,6 +38,11 @@ internal sealed class LeaderServices(IServiceProvider services, IEnumerable<(Typ
 
     private async Task FollowAsync(Type service, string name, CancellationToken stopping)
     {
+        if (services.GetRequiredService<HostSettings>().IsUnderTool)
+        {
+            return;
+        }
+
         Group group = services.GetRequiredKeyedService<Group>(name);
         while (!stopping.IsCancellationRequested)
         {

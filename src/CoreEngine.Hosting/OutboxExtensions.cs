@@ -55,7 +55,9 @@ public static class OutboxExtensions
         builder.Add(name, provider => new OutboxDispatcher(
             provider.GetRequiredService<Engine>(),
             provider.GetRequiredKeyedService<Group>(name),
-            provider.GetRequiredKeyedService<IEffectSink>(name),
+            provider.GetRequiredService<HostSettings>().IsUnderTool
+                ? new DiscardingSink()
+                : provider.GetRequiredKeyedService<IEffectSink>(name),
             options with { Logger = options.Logger ?? provider.GetService<ILogger<OutboxDispatcher>>() }));
         builder.Services.TryAddSingleton(static _ => new StartedDispatchers());
         builder.Services.AddSingleton<IHostedService>(provider => new DispatcherService(provider, name));
@@ -150,6 +152,13 @@ public static class OutboxExtensions
                 }
             }
         }
+    }
+
+    /// <summary>Under a tool, the effects of commands that the application proposes at startup go nowhere.</summary>
+    private sealed class DiscardingSink : IEffectSink
+    {
+        public ValueTask<DeliveryResult> DeliverAsync(EffectBatch batch, CancellationToken cancellationToken) =>
+            new(DeliveryResult.Applied);
     }
 
     private sealed class StartedDispatchers : ConcurrentQueue<OutboxDispatcher>;

@@ -150,7 +150,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
     private static async Task<Finding> CheckAsync(HostedDocument document, CancellationToken timeout)
     {
         await ((Task)document.GetAsync(timeout)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        (string name, string? fault) = (document.Name, document.Fault);
+        (string name, string? fault) = (document.Name, document.Fault?.Reason);
         return document.Opening.IsCompletedSuccessfully && fault is null
             ? new(name, true, null)
             : new(name, false, $"{name}: {fault ?? "the document is not open yet"}", fault is null);

@@ -336,6 +336,12 @@ public sealed record GroupOptions
     /// <remarks>If no majority decides which state is right, a Raft replica takes the leader's.</remarks>
     public bool Rebuild { get; init; }
 
+    /// <summary>What precedes an option's name in messages. A host sets the group's configuration section.</summary>
+    internal string KeyPrefix { get; init; } = "GroupOptions.";
+
+    /// <summary>Completes "start this replica with". A host also names its admin command.</summary>
+    internal string RebuildAdvice { get; init; } = "GroupOptions.Rebuild";
+
     /// <summary>The handle of the faulted group that this opening rebuilds.</summary>
     internal Group? Replaces { get; init; }
 

@@ -199,6 +199,9 @@ public sealed record EngineFault(string Reason, System.Exception? Cause)
 {
     /// <summary>The application closed the group or disposed the engine.</summary>
     internal bool IsOrderly { get; init; }
+
+    /// <summary>A restart may clear this group's fault, whatever <see cref="Cause"/> is.</summary>
+    internal bool IsTransient { get; init; }
 }
 
 /// <summary>An engine or group could not be opened.</summary>

@@ -76,7 +76,7 @@ public class HostLifetimeTests
     }
 
     [Fact]
-    public async Task Groups_of_one_type_are_keyed_and_liveness_fails_once_all_have_faulted()
+    public async Task Groups_of_one_type_are_keyed_and_fault_separately()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("a").AddGroup<Tally>("b"));
         await cluster.StartAllAsync();
@@ -84,8 +84,7 @@ public class HostLifetimeTests
         _ = await cluster[1].GetRequiredKeyedService<IGroup<Tally>>("a").ProposeAsync(new Add("bug"));
         await cluster.UntilAsync(1, "live", HealthStatus.Degraded);
         Assert.Equal(HealthStatus.Unhealthy, (await cluster.CheckAsync(1, "ready")).Status);
-        _ = await cluster[1].GetRequiredKeyedService<IGroup<Tally>>("b").ProposeAsync(new Add("bug"));
-        await cluster.UntilAsync(1, "live", HealthStatus.Unhealthy);
+        Assert.Null(cluster[1].GetRequiredKeyedService<Group>("b").Fault);
     }
 
     [Fact]

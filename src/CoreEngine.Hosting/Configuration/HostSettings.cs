@@ -49,8 +49,10 @@ internal sealed class HostSettings
 
     internal EngineOptions Engine { get; }
 
-    /// <summary>Null unless a test has replaced the deployment.</summary>
+    /// <summary>Null unless a test or a tool has replaced the deployment.</summary>
     internal TestReplica? Test { get; }
+
+    internal bool IsUnderTool => Test?.Tool is not null;
 
     internal bool FormatIfEmpty { get; }
 
@@ -123,7 +125,7 @@ internal sealed class HostSettings
         binder.Require(added is null, section, nameof(Delete), $"lists '{added}', which the application still adds");
         settings.ValidateCombination();
         settings.ValidateTokens();
-        settings.Backups = settings.ReadBackups(builder.Backups);
+        settings.Backups = settings.IsUnderTool ? null : settings.ReadBackups(builder.Backups);
         binder.ThrowIfFailed(section);
         return settings;
     }

@@ -1,10 +1,13 @@
 using System;
 using System.IO;
 using System.Net;
+using System.Reflection;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Crypto;
 using CoreEngine.Model;
 using CoreEngine.Recovery;
+using Microsoft.Extensions.Logging;
 
 namespace CoreEngine.Hosting.Configuration;
 
@@ -13,8 +16,47 @@ namespace CoreEngine.Hosting.Configuration;
 internal sealed class TestReplica(string? backup) : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("coreengine-test-");
+    private bool _isDisposed;
 
-    public void Dispose() => _directory.Delete(recursive: true);
+    /// <summary>The tool that has loaded the application to inspect it, or null.</summary>
+    internal string? Tool { get; init; } = ToolOf(Assembly.GetEntryAssembly()?.GetName());
+
+    public void Dispose()
+    {
+        if (!Interlocked.Exchange(ref _isDisposed, true))
+        {
+            _directory.Delete(recursive: true);
+        }
+    }
+
+    /// <summary>No setting decides this, because a real replica could inherit it and would then store nothing. An
+    /// application could be named ef, so that name also needs Microsoft's key.</summary>
+    internal static string? ToolOf(AssemblyName? entry) =>
+        entry?.Name is "GetDocument.Insider" or "dotnet-swagger" or "efbundle"
+        || (entry?.Name == "ef" && Convert.ToHexString(entry.GetPublicKeyToken() ?? []) == "ADB9793829DDAE60")
+            ? entry.Name
+            : null;
+
+    internal static TestReplica ForTool(string tool, ILoggerFactory loggers)
+    {
+        var replica = new TestReplica(null) { Tool = tool };
+        ILogger logger = loggers.CreateLogger(HostingLog.Category);
+        logger.LoadedByTool(tool, replica._directory.FullName);
+
+        // Tools exit without disposing the host.
+        AppDomain.CurrentDomain.ProcessExit += (_, _) =>
+        {
+            try
+            {
+                replica.Dispose();
+            }
+            catch (IOException)
+            {
+                // A state machine may still be creating files. A leftover temporary directory must not fail a build.
+            }
+        };
+        return replica;
+    }
 
     internal static GroupOptions Adapt(GroupOptions options, bool hasKeys) => options with
     {

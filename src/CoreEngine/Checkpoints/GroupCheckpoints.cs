@@ -140,7 +140,8 @@ internal sealed class GroupCheckpoints : IGroupStage
             _group.Control.Fail(new EngineFault(
                 $"an internal error occurred on a message of type {header.Type} from replica {header.From}: "
                 + $"{error.Message}; restart this replica and report the error",
-                error));
+                error)
+            { IsTransient = true });
             return ReceiveResult.Malformed;
         }
     }
@@ -162,7 +163,8 @@ internal sealed class GroupCheckpoints : IGroupStage
             // The application's signer must not stop the shard's other groups.
             _group.Control.Fail(new EngineFault(
                 $"signing or proving a checkpoint failed: {error.Message}; check the group's ISigner and restart",
-                error));
+                error)
+            { IsTransient = true });
         }
     }
 

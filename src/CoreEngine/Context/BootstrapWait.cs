@@ -32,6 +32,15 @@ internal static class BootstrapWait
             LogEvent kind = due == warning ? LogEvent.BootstrapWaiting : LogEvent.BootstrapPending;
             group.Report(kind, Describe(group, missing));
         }
+
+        if (missing != 0 && group.BootstrapConflict is null
+            && shard is { WasWiped: true, Roster.HasGroups: false, Options.Layout: null })
+        {
+            ReportConflict(
+                group,
+                "a peer knows this replica with an earlier data directory. If its data was lost, run 'coreengine "
+                + $"admin replace {shard.Replica} {shard.Replica} ADDRESS' against a member");
+        }
     }
 
     /// <summary>The shard's thread: reports, once, that a peer tries to bootstrap the group differently.</summary>

@@ -342,7 +342,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     private void Fail(string when, Exception error) => _group.Fail(new EngineFault(
         $"an error occurred {when}: {error.Message}; repair your ISigner if it threw, or else report the error, and "
         + "restart this replica",
-        error));
+        error)
+    { IsTransient = true });
 
     private long Dropped(DropReason reason) => _dropped[(int)reason];
 

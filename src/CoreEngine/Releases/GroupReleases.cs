@@ -47,8 +47,8 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
         {
             group.Report(
                 LogEvent.CommandFailed,
-                $"\"{token}\" in GroupOptions.SkipCommands is ignored, because this replica has already run that "
-                + "entry. Replicas that skip it will differ from this one, and may lack an acknowledged write");
+                $"\"{token}\" in {group.Options.KeyPrefix}SkipCommands is ignored, because this replica has already "
+                + "run that entry. Replicas that skip it will differ from this one, and may lack an acknowledged write");
         }
 
         Gate = machine.Attach(text => group.Report(LogEvent.CommandFailed, text), _skipped, group.Options.ProposalsMax);
@@ -183,8 +183,8 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
             Pause(
                 failed.Index,
                 lastIndex,
-                $"{cause}. Deploy a release that can, or start this replica with GroupOptions.Rebuild. If no release "
-                + $"can, {SkipAdvice(failed)}");
+                $"{cause}. Deploy a release that can, or start this replica with {_group.Options.RebuildAdvice}. If no "
+                + $"release can, {SkipAdvice(failed)}");
             return true;
         }
 
@@ -200,7 +200,7 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
 
         _group.Control.Fail(new EngineFault(
             $"{cause}; the group has stopped here to prevent divergence. {remedy}. If only this one has it, correct "
-            + "its release or its disk, or start it with GroupOptions.Rebuild",
+            + $"its release or its disk, or start it with {_group.Options.RebuildAdvice}",
             error));
         return true;
     }
@@ -400,7 +400,7 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
 
     private string SkipAdvice(in CommandContext entry) => entry.Index <= _group.RanIndex
         ? "go back to the release that has already run this entry here"
-        : $"add \"{SkipToken.Of(entry.Index, entry.Stamp)}\" to GroupOptions.SkipCommands on every replica"
+        : $"add \"{SkipToken.Of(entry.Index, entry.Stamp)}\" to {_group.Options.KeyPrefix}SkipCommands on every replica"
             + (entry.Index <= _group.RestartIndex ? ", which discards it even if an earlier run acknowledged it" : "");
 
     private string Unsupported(int version, ulong index) =>
@@ -429,7 +429,7 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
                 _group,
                 $"this replica of group '{_group.Name}' has stopped because {divergence}. Nothing was deleted, and a "
                 + "restart does not clear this. Find what is not deterministic or what a release has changed, then "
-                + "start this replica once with GroupOptions.Rebuild");
+                + $"start this replica once with {_group.Options.RebuildAdvice}");
         }
 
         return divergence is null;

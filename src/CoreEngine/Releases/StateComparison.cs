@@ -193,7 +193,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
             group,
             $"the state differs from that of replica {others}, and no replica stops because nothing shows which is "
             + "right. Make Apply and the serializers deterministic, let a replica with the right state lead, and "
-            + "start the others with GroupOptions.Rebuild");
+            + $"start the others with {group.Options.KeyPrefix}Rebuild");
         return null;
     }
 

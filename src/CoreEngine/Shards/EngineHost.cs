@@ -135,6 +135,9 @@ internal sealed class EngineHost : IEngineHost
         string.Join("; ", _shards.Select(static shard => shard.Description)) + "; "
         + $"{Loop.Shard.Transport.Description}; snapshots by LZ4";
 
+    /// <summary>This replica has started a second cluster, and its directory will not open again.</summary>
+    internal bool IsFenced => Volatile.Read(ref _fenced) != 0;
+
     /// <summary>Any thread. The fault of the lowest-numbered shard that has stopped, or null.</summary>
     internal EngineFault? Fault
     {

@@ -149,7 +149,7 @@ internal sealed class SnapshotAgreement(
                 $"the snapshot of group '{group.Name}' at index {index} differs from the one that a quorum signed, so "
                 + "this replica has stopped. Either its state has diverged, or ISnapshot.WriteAsync is not "
                 + "deterministic: sort dictionaries and sets. While you deploy a change of the snapshot format, set "
-                + "GroupOptions.DigestEvery to 0");
+                + $"{group.Options.KeyPrefix}DigestEvery to 0");
         }
 
         return new Refusal(RefusalCode.SnapshotsDiffer, index);

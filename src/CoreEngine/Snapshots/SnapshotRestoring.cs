@@ -116,7 +116,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
                 _machineError,
                 _group.Machine is ITypedMachine
                     ? "nothing was deleted. Deploy a release that reads it, or if the other replicas are fine, start "
-                        + "this one with GroupOptions.Rebuild"
+                        + $"this one with {_group.Options.RebuildAdvice}"
                     : "the state machine threw and nothing was deleted, so fix RestoreAsync and restart");
             return true;
         }
@@ -225,7 +225,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
                 Fail(
                     new InvalidDataException(mismatch),
                     "the file is intact. If StateDigest has changed or differs between processes, open the group with "
-                    + "GroupOptions.DigestEvery = 0, commit a command and take a snapshot; "
+                    + $"{_group.Options.KeyPrefix}DigestEvery = 0, commit a command and take a snapshot; "
                     + "otherwise fix WriteAsync or RestoreAsync");
                 return true;
             }

@@ -181,7 +181,8 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
 
         group.Control.Fail(new EngineFault(
             $"an entry of group '{group.Name}' cannot be read back: {fault}; restore this replica from its peers",
-            null));
+            null)
+        { IsTransient = true });
     }
 
     private int OffsetOf(int start, ulong entries)

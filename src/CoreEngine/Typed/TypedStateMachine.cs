@@ -121,7 +121,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         rejection = default;
         if (_skipped.Count > 0 && _skipped.Contains(SkipToken.Of(context.Index, context.Stamp)))
         {
-            _warn?.Invoke($"skipped the command at index {context.Index}, as GroupOptions.SkipCommands says");
+            _warn?.Invoke($"skipped the command at index {context.Index}, as SkipCommands says");
             rejection = Reject(context.Index, "An operator skipped the command.");
             return false;
         }

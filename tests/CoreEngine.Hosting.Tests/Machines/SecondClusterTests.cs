@@ -32,6 +32,7 @@ public sealed class SecondClusterTests
         HealthReportEntry ready = await cluster.CheckAsync(1, "ready");
         Assert.Equal(HealthStatus.Unhealthy, ready.Status);
         Assert.Contains("admin replace 1 1", ready.Description, StringComparison.Ordinal);
+        Assert.Equal(HealthStatus.Degraded, (await cluster.CheckAsync(1, "live")).Status);
         Assert.Equal(Outcome.Refused, (await cluster.Tally(1, "a").ProposeAsync(new Add("n"))).Receipt.Outcome);
         Assert.Equal(Outcome.Refused, (await cluster.TryChangeAsync(2, [1], [1])).Outcome);
         Assert.Equal([1, 2, 3], Fleet.VotersOf(cluster.Tally(2, "a").Group));

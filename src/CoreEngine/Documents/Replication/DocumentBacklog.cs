@@ -159,8 +159,8 @@ internal sealed class DocumentBacklog(DocumentReplication document)
             document.OnMoved();
             if (handling.Exception?.InnerException is { } error)
             {
-                document.Loop.Fail(
-                    document.Log, new EngineFault($"{document.Identity}: replication failed: {error.Message}", error));
+                string reason = $"{document.Identity}: replication failed: {error.Message}";
+                document.Loop.Fail(document.Log, new EngineFault(reason, error) { IsTransient = true });
             }
         });
     }

@@ -29,6 +29,7 @@ internal sealed class HostedGroup(Engine engine, Group group) : IAsyncDisposable
 
             // The database may be the real one. A group that waits to join applies nothing to it.
             Join = settings.Groups[name].Join || (settings.IsUnderTool && machine is IPersistentStateMachine),
+            OpensDatabaseLazily = settings.IsUnderTool,
         };
         return Task.Run(async () =>
         {

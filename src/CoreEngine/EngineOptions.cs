@@ -342,6 +342,9 @@ public sealed record GroupOptions
     /// <summary>Completes "start this replica with". A host also names its admin command.</summary>
     internal string RebuildAdvice { get; init; } = "GroupOptions.Rebuild";
 
+    /// <summary>Only for a group that never gets an entry: opening the group does not open its database.</summary>
+    internal bool OpensDatabaseLazily { get; init; }
+
     /// <summary>The handle of the faulted group that this opening rebuilds.</summary>
     internal Group? Replaces { get; init; }
 

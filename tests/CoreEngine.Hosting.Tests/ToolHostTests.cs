@@ -45,6 +45,10 @@ public sealed class ToolHostTests
         var invoice = await HostCluster.CommitAsync(cluster.Group<Invoices>(), new OutboxCommand<string>("alice"));
         Assert.Equal(1, invoice.Reply);
         Assert.Equal(CommandStatus.Refused, (await cluster.Group<SqlRunner>().ProposeAsync("SELECT 1")).Status);
+
+        // The check of the schema connects to read it, which creates an empty file.
+        var directory = new DirectoryInfo(cluster[1].GetRequiredService<EngineOptions>().Directory);
+        Assert.Equal(0, Assert.Single(directory.GetFiles()).Length);
         await cluster.StopAsync(1);
         Assert.Empty(Directory.GetFileSystemEntries(cluster.Root));
     }

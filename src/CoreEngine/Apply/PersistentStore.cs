@@ -48,7 +48,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
     internal ulong ResumeIndex { get; private set; } = ulong.MaxValue;
 
     /// <summary>Whether <see cref="ApplyAsync"/> should run even without entries.</summary>
-    internal bool HasWork => !IsOpen || _isRestored;
+    internal bool HasWork => (!IsOpen && !group.Options.OpensDatabaseLazily) || _isRestored;
 
     /// <summary>Why the database cannot be used with this log, once a call has thrown for that reason.</summary>
     internal EngineFault? Fault { get; private set; }

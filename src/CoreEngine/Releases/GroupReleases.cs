@@ -48,7 +48,8 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
             group.Report(
                 LogEvent.CommandFailed,
                 $"\"{token}\" in {group.Options.KeyPrefix}SkipCommands is ignored, because this replica has already "
-                + "run that entry. Replicas that skip it will differ from this one, and may lack an acknowledged write");
+                + "run that entry. Replicas that skip it will differ from this one, and may lack an acknowledged "
+                + "write");
         }
 
         Gate = machine.Attach(text => group.Report(LogEvent.CommandFailed, text), _skipped, group.Options.ProposalsMax);

@@ -62,7 +62,7 @@ internal sealed class EngineHost : IEngineHost
         _log = log;
         Changes = new ReplicaChanges(this, Documents);
         uint[] stored = [.. storages.SelectMany(static it => it.Recovery.StoredVoters).Distinct()];
-        bool wasRestored = stored is [] && shards.Any(static it => it.Loop.Shard.Snapshots.Groups.Any());
+        bool wasRestored = stored is [] && shards.Any(static it => it.Loop.Shard.Snapshots.Groups.Count > 0);
         Roster = new Roster(options, stored) { Fence = Fence, WasRestored = wasRestored };
         Array.ForEach(shards, shard => shard.Loop.Shard.Roster = Roster);
         _stopped = EndAsync();

@@ -174,6 +174,8 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
     /// <see cref="Heal"/>.</summary>
     internal void Cut(uint from, uint to) => LinkOf(from, to).Cuts++;
 
+    internal bool IsCut(uint a, uint b) => LinkOf(a, b).Cuts + LinkOf(b, a).Cuts > 0;
+
     /// <summary>Undoes one <see cref="Cut"/>, if any remains.</summary>
     internal void Mend(uint from, uint to)
     {

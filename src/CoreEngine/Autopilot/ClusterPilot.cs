@@ -4,7 +4,6 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO;
-using CoreEngine.IO.Ring;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Peers;
@@ -15,7 +14,7 @@ namespace CoreEngine.Autopilot;
 
 /// <summary>Keeps this replica's intent current and, if it leads, carries out the <see cref="MembershipPlan"/>, one
 /// change at a time.</summary>
-internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, ClusterLayout layout)
+internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, ClusterLayout layout)
 {
     private const long RetryNs = 2_000_000_000;
 
@@ -36,9 +35,13 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
     /// <summary>Any thread: this replica has yet to become a voter.</summary>
     internal bool Asks => _intents.Asks;
 
+    private long Now => host.Loop.Shard.FreshNow();
+
+    internal void Start() => _intents.Asks = _isRemembered || host.Roster is { HasGroups: false, WasRestored: false };
+
     internal async Task RunAsync(Task stopped)
     {
-        _intents.Asks = _isRemembered || host.Roster is { HasGroups: false, WasRestored: false };
+        Start();
         while (!stopped.IsCompleted)
         {
             await Task.Delay(TimeSpan.FromTicks(IntentExchange.PeriodNs / 200)).ConfigureAwait(false);
@@ -57,7 +60,7 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
     private Group[] SpanningGroups() =>
         [.. GroupSteps.GroupsOf(host).Where(static it => Roster.Spans(it.Runtime.Options))];
 
-    private async Task StepAsync()
+    internal async Task StepAsync()
     {
         if (Asks)
         {
@@ -68,10 +71,10 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
         {
             _running = null;
             ReplicaChangeResult result = await ended.ConfigureAwait(false);
-            _attempts[replica] = (MonotonicClock.Now(), result.Outcome == Outcome.Committed ? null : result.Message);
+            _attempts[replica] = (Now, result.Outcome == Outcome.Committed ? null : result.Message);
         }
 
-        var plan = new MembershipPlan(Asks ? [] : host.Roster.Rows, _intents.Current, MonotonicClock.Now());
+        var plan = new MembershipPlan(Asks ? [] : host.Roster.Rows, _intents.Current, Now);
         uint[] wanted = [.. plan.Add.Where(layout.HasAddress), .. plan.Retire];
         if (wanted is not [] && changes.Pending?.Add.Any(it => _intents.SilenceNsOf(it.Replica) > AbandonNs) == true)
         {
@@ -121,7 +124,7 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
 
         uint next = wanted.MinBy(id => _attempts.GetValueOrDefault(id).EndedNs);
         if (_running is null && changes.Pending is null
-            && MonotonicClock.Now() - _attempts.GetValueOrDefault(next).EndedNs >= RetryNs)
+            && Now - _attempts.GetValueOrDefault(next).EndedNs >= RetryNs)
         {
             var change = new ReplicaChange(
                 plan.Add.Contains(next) ? [layout.PeerOf(next)] : [], host.Roster.Contains(next) ? [next] : []);

@@ -16,7 +16,7 @@ namespace CoreEngine.Reconfiguration;
 
 /// <summary>Runs the change that this replica coordinates in the background, and stores it until it has finished.
 /// Thread-safe.</summary>
-internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings documents)
+internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings documents) : IReplicaChanges
 {
     internal const string FileName = "replica-change.json";
 
@@ -30,7 +30,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     private volatile Running? _running;
     private volatile bool _isStopped;
 
-    internal ReplicaChange? Pending =>
+    public ReplicaChange? Pending =>
         _running is { } running ? running.Change with { Status = running.Latest.Text } : null;
 
     private string FilePath => Path.Combine(host.Options.Directory, FileName);
@@ -69,7 +69,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         }
     }
 
-    internal async Task<ReplicaChangeResult> ChangeAsync(
+    public async Task<ReplicaChangeResult> ChangeAsync(
         ReplicaChange change, IProgress<string>? progress, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -136,7 +136,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     }
 
     /// <param name="abandons">False if the engine is closing: the change is then resumed by the next one.</param>
-    internal async Task<bool> StopAsync(bool abandons)
+    public async Task<bool> StopAsync(bool abandons)
     {
         Running? running;
         lock (_gate)

@@ -91,8 +91,10 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
     {
         Group[] groups = SpanningGroups();
         bool isExcluded = _intents.IsExcluded;
-        bool isVoter = !isExcluded && groups.Any(IsVoterIn)
-            && (!_isRemembered || host.Roster.WasAdded || groups.All(IsVoterIn));
+
+        // A retired or stopped replica never takes back its exclusion.
+        bool isVoter = groups.Any(IsVoterIn)
+            && (_isRemembered ? host.Roster.WasAdded || groups.All(IsVoterIn) : !isExcluded);
         if (isVoter || groups.Any(static it => it.HasLeft))
         {
             LoneStart.ForgetCluster(host.Options);

@@ -81,6 +81,7 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas) : IShardServ
             AloneSinceNs = isSame ? last!.AloneSinceNs : _shard.Now,
             Returns = isSame || last is null ? returns : WithReturn(returns, header.From),
         });
+        _shard.Roster!.WasExcluded |= Asks && _heard[header.From].Excludes;
         return ReceiveResult.Accepted;
     }
 

@@ -40,6 +40,9 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
     /// <summary>The directory held a backup's state at startup.</summary>
     internal bool WasRestored { get; init; }
 
+    /// <summary>This replica was empty, and has heard of a cluster that formed without it.</summary>
+    internal bool WasExcluded { get; set; }
+
     internal bool HasGroups => stored.Length + _rows.Length > 0;
 
     /// <summary>The initial members of a new group. Until an older group is open, they are all replicas that might be

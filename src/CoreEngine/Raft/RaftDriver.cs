@@ -340,6 +340,12 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     private void ReceiveBootstrap(in FrameHeader header, ReadOnlySpan<byte> body)
     {
+        // The founders of a grown cluster may all be empty, and hear of it only after opening their groups.
+        if (loop.Shard.Roster is { WasExcluded: true, Rows: [] })
+        {
+            return;
+        }
+
         bool wasWaiting = group.Suffix.Configurations.Latest.Epoch == 0 && core.Status.RemovedAt == 0;
         bool mayDiffer = FollowRoster(isRequested: (MessageType)header.Type == MessageType.FoundRequest);
         ReceiveResult result = PassToCore(header, body);

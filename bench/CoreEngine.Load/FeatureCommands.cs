@@ -136,6 +136,11 @@ internal static class FeatureCommands
             CatchUpRows.RunAsync,
             MiBOf("state, and of log")),
         Of(
+            "heal",
+            "time until a wiped replica votes again, against its snapshot's transfer, with default options",
+            HealRows.RunAsync,
+            Size("--mib", "MiB of state", 100)),
+        Of(
             "documents",
             "CRDT documents: throughput, replication latency and anti-entropy cost",
             DocumentRows.RunAsync,

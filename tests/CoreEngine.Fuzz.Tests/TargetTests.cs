@@ -75,7 +75,7 @@ public sealed class TargetTests
         HashSet<string> expected =
         [
             "FoundReply", "PreVoteReply", "VoteReply", "AppendReply", "NodeBeat", "ForwardAnswer", "ReadIndexReply",
-            "MemberReply", "DigestNotice", "TimeoutNow", "InstallReply", "Quiesce", "Document",
+            "MemberReply", "DigestNotice", "TimeoutNow", "InstallReply", "Quiesce", "Document", "Intent",
         ];
 
         Assert.Empty(expected.Except(PeerTarget.SentTypeNames));

@@ -32,7 +32,8 @@ internal readonly record struct FrameEdit(byte Type, byte Ordinal, byte Kind, by
     /// <summary>Maps each edit to a frame that the workload sends.</summary>
     internal static FrameEdit[] Parse(ReadOnlySpan<byte> input, int[] counts)
     {
-        MessageType[] types = SentTypes(counts);
+        // An intent is selected only by its own number, so that the saved inputs keep their types.
+        MessageType[] types = [.. SentTypes(counts).Except([MessageType.Intent])];
         List<FrameEdit> edits = [];
         for (; input.Length >= Bytes; input = input[Bytes..])
         {

@@ -2,6 +2,10 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
+using CoreEngine.Autopilot;
+using CoreEngine.Context;
+using CoreEngine.Loop;
+using CoreEngine.Protocol.Membership;
 using CoreEngine.Simulation;
 
 namespace CoreEngine.Fuzz.Stateful;
@@ -16,7 +20,7 @@ internal sealed class FuzzCluster : IDisposable
 
     private readonly SynchronizationContext? _context = SynchronizationContext.Current;
 
-    internal FuzzCluster()
+    internal FuzzCluster(bool hasLayout = false)
     {
         // Without a context, continuations run inline and the run is repeatable.
         SynchronizationContext.SetSynchronizationContext(null);
@@ -38,6 +42,20 @@ internal sealed class FuzzCluster : IDisposable
         // The monitors know only the simulator's own clients, and assume that no frame is forged.
         World.Monitors.IsEnabled = false;
         World.Network.Watcher = null;
+        foreach (SimulatedReplica replica in hasLayout ? Replicas : [])
+        {
+            replica.Opening = static (loop, _, _, _) =>
+            {
+                loop.Shard.Roster = new Roster(loop.Shard.Options, []) { Fence = static _ => { } };
+                foreach (GroupRuntime open in loop.Groups)
+                {
+                    loop.Shard.Roster.Update(open.Options, Configuration.None, open.Configuration);
+                }
+
+                loop.Services.Add(new IntentExchange(loop, replicas: 3));
+            };
+        }
+
         World.StartAll();
     }
 

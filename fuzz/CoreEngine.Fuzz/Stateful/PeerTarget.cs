@@ -36,7 +36,7 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
 
     private static PeerTarget Run(FrameEdit[] edits)
     {
-        using var cluster = new FuzzCluster();
+        using var cluster = new FuzzCluster(hasLayout: true);
         var run = new PeerTarget(cluster, edits);
         cluster.World.Network.Filter = run.Alter;
         run.RunWorkload();

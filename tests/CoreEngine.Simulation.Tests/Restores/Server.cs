@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Linq;
 using System.Net;
 using CoreEngine.Context;
@@ -46,6 +47,16 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
     /// <summary>The cluster has continued without it, so a leader may contradict its log.</summary>
     internal bool IsObsolete { get; set; }
 
+    internal Func<EngineOptions, EngineOptions> Configure { get; init; } = static options => options;
+
+    /// <summary>Runs at each start, and gets the action that opens the groups.</summary>
+    internal Action<Action> OnStart { get; init; } = static open => open();
+
+    /// <summary>Whether a handshake with a peer can take place.</summary>
+    internal Func<uint, bool> CanDial { get; init; } = static _ => true;
+
+    internal bool HasGroups => IsRunning && Part is not null;
+
     // These describe the latest start.
     internal SimulatedRing Ring { get; private set; } = null!;
 
@@ -59,9 +70,9 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
 
     /// <summary>Null until the call that opens the document would have returned.</summary>
     internal Document? Document =>
-        IsRunning && Part.Replication?.Begun.Task is { IsCompleted: true, Result: null } ? Part.Document : null;
+        HasGroups && Part.Replication?.Begun.Task is { IsCompleted: true, Result: null } ? Part.Document : null;
 
-    internal EngineOptions Options => new()
+    internal EngineOptions Options => Configure(new()
     {
         Replica = id,
         Directory = "simulated",
@@ -72,7 +83,7 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
         ProposalTimeout = TimeSpan.FromTicks(TimeoutNs / 100),
         ScrubBytesPerSecond = 0,
         Log = line => site.Trace.Say(site.Now, id, line),
-    };
+    });
 
     internal long NextInstant =>
         _transport is null ? long.MaxValue : long.Min(_deadline, long.Min(Ring.NextEnd, _transport.NextArrival));
@@ -80,8 +91,8 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
     /// <summary>Only a label: the simulated network goes by ID.</summary>
     internal static IPEndPoint AddressOf(uint replica) => new(IPAddress.Loopback, (int)replica);
 
-    public override string ToString() => !IsRunning
-        ? $"replica {id} is down"
+    public override string ToString() => !HasGroups
+        ? $"replica {id} is {(IsRunning ? "listening" : "down")}"
         : $"replica {id}: document open {Document is not null}, {Describe(Journal)}, {Describe(Control)}";
 
     public void Dispose()
@@ -128,7 +139,8 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
         }
         else if (!IsFenced)
         {
-            Start();
+            GroupRecovery recovery = StartLoop();
+            OnStart(() => OpenGroups(recovery));
         }
     }
 
@@ -145,13 +157,13 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
         bool isBusy = Loop.Turn(site.Now, site.WallNs) | _workers.RunAll();
         Part?.Turn();
         _deadline = isBusy ? 0 : Loop.NextDeadline();
-        if (Part is null)
+        EngineFault? fault = Loop.Fault;
+        if (Part is not null)
         {
-            return;
+            site.Trace.Add(site.Now, TraceKind.Turned, id, Journal.Runtime.Frontiers.Committed, 0);
+            fault ??= Journal.Fault ?? Control.Fault ?? Part.Log.Fault;
         }
 
-        site.Trace.Add(site.Now, TraceKind.Turned, id, Journal.Runtime.Frontiers.Committed, 0);
-        EngineFault? fault = Loop.Fault ?? Journal.Fault ?? Control.Fault ?? Part.Log.Fault;
         if (IsFenced || fault is not null)
         {
             site.Reach(fault is null ? "fence" : ExcuseFor(fault));
@@ -169,13 +181,14 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
 
     private GroupRecovery StartLoop()
     {
-        (Ring, _workers, _deadline) = (OpenRing(), new InlineWorkers(), 0);
+        (Ring, _workers, _deadline, Part) = (OpenRing(), new InlineWorkers(), 0, null!);
         var recovery = new GroupRecovery(ShardBuilder.Recoveries, 32 * 1024);
         LogOpenResult result = SegmentedLog.Open(Ring, CreateLogOptions(), id, site.Cluster, recovery);
         SegmentedLog log = result.Log ?? throw new EngineOpenException(result.Message);
         SnapshotStore snapshots = SnapshotStore.Open(Ring, site.Memory.Slabs);
         recovery.Join(snapshots, log.Index);
-        _transport = site.Network.Join(id, log.Identity.Incarnation, recovery.Peers.Admits);
+        _transport = site.Network.Join(
+            id, log.Identity.Incarnation, (peer, met) => CanDial(peer) && recovery.Peers.Admits(peer, met));
         uint bootId = unchecked((uint)_random.Next());
         Loop = ShardBuilder.Create(new LoopSetup(Options, bootId, Ring, _transport, log, _workers, recovery.Peers)
         {
@@ -184,13 +197,16 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
             Snapshots = snapshots,
             Recovery = recovery,
         });
-        Loop.Shard.Roster = new Roster(Options, [.. recovery.StoredVoters.Distinct()]) { Fence = _ => IsFenced = true };
+
+        // A real engine creates a document's log only after the control group has formed.
+        List<uint> voters = [.. recovery.StoredVoters];
+        _ = recovery.Peek(DocumentPart.Number) is { First: not null } && voters.Remove(id);
+        Loop.Shard.Roster = new Roster(Options, [.. voters.Distinct()]) { Fence = _ => IsFenced = true };
         return recovery;
     }
 
-    private void Start()
+    private void OpenGroups(GroupRecovery recovery)
     {
-        GroupRecovery recovery = StartLoop();
         Journal = Open(recovery, "journal", new JournalMachine(), GroupOptions.Raft());
         Control = Open(recovery, ControlGroup.Name, new ControlMachine(), ControlGroup.Options);
         Loop.Service<DocumentTurns>().Serve(Control.Runtime);

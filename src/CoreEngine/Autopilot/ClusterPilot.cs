@@ -18,7 +18,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
 {
     private const long RetryNs = 2_000_000_000;
 
-    /// <summary>A change whose newcomer has been gone for this long gives way to the others.</summary>
+    /// <summary>A change that has been stuck for this long gives way to the others.</summary>
     private const long AbandonNs = 60_000_000_000;
 
     private readonly IntentExchange _intents = host.Loop.Service<IntentExchange>();
@@ -27,6 +27,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
     /// <summary>By replica, when its last change ended here, and why it failed if it did.</summary>
     private readonly Dictionary<uint, (long EndedNs, string? Failure)> _attempts = [];
     private (uint Replica, Task<ReplicaChangeResult> Result)? _running;
+    private long? _blockedSinceNs;
     private bool _isRemembered = LoneStart.IsRemembered(host.Options);
 
     /// <summary>Any thread: what this replica or another waits for, or null.</summary>
@@ -76,7 +77,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
 
         var plan = new MembershipPlan(Asks ? [] : host.Roster.Rows, _intents.Current, Now);
         uint[] wanted = [.. plan.Add.Where(layout.HasAddress), .. plan.Retire];
-        if (wanted is not [] && changes.Pending?.Add.Any(it => _intents.SilenceNsOf(it.Replica) > AbandonNs) == true)
+        if (IsStuck(changes.Pending) && wanted is not [])
         {
             _ = await changes.StopAsync(abandons: true).ConfigureAwait(false);
         }
@@ -84,6 +85,16 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
         Coordinate(plan, wanted);
         _intents.Obstacles = plan.Obstacles;
         Publish(Describe(plan));
+    }
+
+    /// <summary>Its newcomer is gone, or two changes that began out of each other's reach wait for each other.
+    /// </summary>
+    private bool IsStuck(ReplicaChange? change)
+    {
+        bool isBlocked = change?.Status?.Contains(GroupSteps.Busy, StringComparison.Ordinal) == true;
+        _blockedSinceNs = isBlocked ? _blockedSinceNs ?? Now : null;
+        return Now - _blockedSinceNs > AbandonNs
+            || change?.Add.Any(it => _intents.SilenceNsOf(it.Replica) > AbandonNs) == true;
     }
 
     /// <summary>The request outlasts a restart, and ends for good, so that a removed replica stays out.</summary>

@@ -24,6 +24,8 @@ internal sealed class GroupSteps(
     ChangeRequest request,
     CancellationToken cancellationToken)
 {
+    internal const string Busy = "coordinates another change";
+
     private const int StepsPerRequestMax = 256;
 
     private readonly ChangePlan _plan = request.Plan;
@@ -107,7 +109,7 @@ internal sealed class GroupSteps(
     {
         if (changes.Pending is { } other && $"{other}" != $"{_plan.ToChange()}")
         {
-            return $"replica {_self} coordinates another change ({other}). Wait for it, or abandon it there";
+            return $"replica {_self} {Busy} ({other}). Wait for it, or abandon it there";
         }
 
         if (!request.Members.Contains(_self))

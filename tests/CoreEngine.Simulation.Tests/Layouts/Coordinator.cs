@@ -22,7 +22,7 @@ internal sealed class Coordinator(Site site, Node self, MembershipMonitor monito
     private long _deadlineNs;
     private string? _left;
 
-    public ReplicaChange? Pending => _plan?.ToChange();
+    public ReplicaChange? Pending => _plan is null ? null : _plan.ToChange() with { Status = _left ?? "" };
 
     public override string ToString() => _plan is null ? "no change" : $"{Pending}: {_left}";
 

@@ -368,12 +368,16 @@ public sealed partial class Group
     /// <summary>Takes a snapshot now, waits until it is durable, and trims the log as far as possible.</summary>
     /// <returns>The snapshot's position and size, or a refusal.</returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
-    public async ValueTask<SnapshotResult> SnapshotAsync(CancellationToken cancellationToken = default)
+    public ValueTask<SnapshotResult> SnapshotAsync(CancellationToken cancellationToken = default)
     {
-        cancellationToken.ThrowIfCancellationRequested();
+        if (cancellationToken.IsCancellationRequested)
+        {
+            return ValueTask.FromCanceled<SnapshotResult>(cancellationToken);
+        }
+
         var done = new TaskCompletionSource<SnapshotResult>(TaskCreationOptions.RunContinuationsAsynchronously);
         _runtime.Snapshots.Request(done);
-        return await done.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+        return new(done.Task.WaitAsync(cancellationToken));
     }
 
     /// <summary>Returns a proof, which anyone can verify offline, that a command was committed. It does not cover the

@@ -9,6 +9,9 @@ namespace CoreEngine.Protocol.Raft;
 /// </remarks>
 internal static class DiskLag
 {
+    /// <summary>A disk as fast as the others falls several writes behind them while it starts a segment.</summary>
+    private const int WritesMax = 8;
+
     /// <summary>Starts timing the disk's way to the commit index, once it has reached the previous mark.</summary>
     internal static void BeginTurn(RaftState state)
     {
@@ -57,6 +60,6 @@ internal static class DiskLag
         long halfNs = sinceNs == 0 ? 0 : (state.NowNs - long.Max(sinceNs, state.Stall.OthersStalledNs)) / 2;
         return halfNs >= state.Options.StallNs
             && halfNs / Handover.Factor(state)
-                >= long.Max(state.Options.StallNs, 2000 * (long)SlowFlush.SlowerHalfMicros(state));
+                >= long.Max(state.Options.StallNs, WritesMax / 2 * 1000 * (long)SlowFlush.SlowerHalfMicros(state));
     }
 }

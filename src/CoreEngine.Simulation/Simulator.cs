@@ -414,7 +414,7 @@ internal sealed class Simulator : IDisposable
     {
         FrontierValues values = replica.Runtime.Frontiers.Values;
         return values.Applied == committed && values.Appended == committed && values.Durable == committed
-            && replica.Runtime.Slots.InUse == 0
+            && replica.Runtime.Slots.InUse == 0 && !replica.Core.Transfer.IsOpen
             && replica.Core.Reads.Count + replica.Core.ForwardedReads.Count == 0
             && !replica.Runtime.Reads.Inbox.HasQueued;
     }

@@ -203,6 +203,18 @@ internal static class LeaderTransfer
             return;
         }
 
+        if (HasTargetStopped(state))
+        {
+            uint other = transfer.Wanted == 0 ? Fittest(state) : 0;
+            if (other == 0)
+            {
+                Abort(state, new Refusal(RefusalCode.TransferTargetSilent, transfer.Target), outputs);
+                return;
+            }
+
+            transfer.Target = other;
+        }
+
         Advance(state, outputs);
     }
 
@@ -320,6 +332,11 @@ internal static class LeaderTransfer
     internal static bool IsInContact(RaftState state, int member) =>
         state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[member])
         < state.Options.ElectionMinNs + (2 * state.Peers[member].RoundTripNs);
+
+    /// <summary>A campaigning target is silent too, but only until it has stored its vote.</summary>
+    private static bool HasTargetStopped(RaftState state) =>
+        IsHolding(state) && state.Quorum.IndexOf(state.Transfer.Target) is >= 0 and var member
+        && state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[member]) > 2 * UsualNs(state);
 
     private static bool IsFit(RaftState state, int member) =>
         member != state.Self && MayLead(state, member) && IsInContact(state, member)

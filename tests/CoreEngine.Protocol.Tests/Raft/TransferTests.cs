@@ -83,6 +83,21 @@ public sealed class TransferTests
             new TransferOutcome(7, 2, 2, new Refusal(RefusalCode.TransferTimedOut, 3, 100)), cluster[3].Transfers[0]);
     }
 
+    [Theory]
+    [InlineData(0u, RefusalCode.None)]
+    [InlineData(2u, RefusalCode.TransferTargetSilent)]
+    public void Transfer_DoesNotHoldWritesForATargetThatHasStopped(uint wanted, RefusalCode expected)
+    {
+        var cluster = Led();
+        cluster[1].Transfer(5, wanted, 60_000);
+        cluster.Isolate(cluster[1].State.Transfer.Target);
+        cluster.Drop();
+        cluster.Run(2000);
+        TransferOutcome outcome = Assert.Single(cluster[1].Transfers);
+        Assert.Equal(expected, outcome.Refusal.Code);
+        Assert.Equal(1, cluster[outcome.Leader].Propose("x").Accepted);
+    }
+
     [Fact]
     public void Transfer_RepeatedWishBeginsOnce()
     {

@@ -240,6 +240,8 @@ internal sealed class Outputs
         _nowCount = kept;
     }
 
+    internal void ClearPersist() => _persistCount = 0;
+
     internal void Clear()
     {
         _persistCount = 0;

@@ -1,4 +1,4 @@
-// Goal: a Raft group that reopens without a quorum does not go back. Method: partitions of an in-memory cluster.
+using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
@@ -6,6 +6,7 @@ using CoreEngine.IO.Log;
 using CoreEngine.Model;
 using CoreEngine.Tests.Support;
 using Xunit;
+// Goal: a Raft group that reopens without a quorum does not go back. Method: partitions of an in-memory cluster.
 
 namespace CoreEngine.Tests;
 
@@ -34,15 +35,18 @@ public sealed class RestartTests
     }
 
     [Fact]
-    public async Task CleanStop_IsRecordedByALeaderThatVotesForItsSuccessor()
+    public async Task CleanStop_IsRecordedByALeaderWhoseHandoverFails()
     {
-        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync();
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(
+            3, static options => options with { CloseTimeout = TimeSpan.FromMilliseconds(100) });
         var groups = await cluster.OpenGroupAsync("test", static () => new RecordingMachine());
         _ = await CommitAsync(groups[1]);
         uint replica = groups[1].Status.Leader;
         Group leader = groups[replica];
         ulong index = await CommitAsync(leader);
 
+        await Task.WhenAll(
+            groups.Keys.Where(id => id != replica).Select(id => cluster[id].CloseGroupAsync(leader.Number)));
         await cluster[replica].CloseGroupAsync(leader.Number);
         cluster.Partition(replica);
         Group alone = await cluster[replica].OpenGroupAsync("test", new RecordingMachine(), GroupOptions.Raft());

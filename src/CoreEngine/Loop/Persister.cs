@@ -59,16 +59,19 @@ internal static class Persister
         return any;
     }
 
-    /// <summary>Whether this turn has produced records that are not in the backlog yet.</summary>
-    internal static bool HasUncollected(GroupRuntime group) =>
-        group.Context.HasOutputs && !group.Outputs.Persist.IsEmpty;
-
     /// <summary>Stages the last records of a group that stops. Returns false if the log has no space now.</summary>
     internal static bool TryStageStop(EngineLoop loop, GroupRuntime group)
     {
-        if (group.Fault is not null || HasUncollected(group))
+        if (group.Fault is not null)
         {
             return true;
+        }
+
+        // The stop record describes the whole log, so what this turn has produced must precede it.
+        if (group.Context.HasOutputs)
+        {
+            Collect(group);
+            group.Outputs.ClearPersist();
         }
 
         while (!group.Backlog.IsEmpty)

@@ -20,8 +20,10 @@ namespace CoreEngine.Hosting;
 /// <remarks>The read proves at once that there is a leader with a quorum and that this replica has caught up.</remarks>
 internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
 {
-    private const string NotMember = "this replica is not a member. Run 'coreengine admin add', or 'admin replace' if "
-        + "its data was lost (Engine.ChangeReplicasAsync)";
+    private string NotMember => services.GetRequiredService<Engine>().Host.Pilot is { Asks: false }
+        ? "this replica is not a member, because it was retired. Stop it. It can return with an empty directory"
+        : "this replica is not a member. Run 'coreengine admin add', or 'admin replace' if its data was lost "
+            + "(Engine.ChangeReplicasAsync)";
 
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context, CancellationToken cancellationToken)

@@ -57,7 +57,7 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "an open engine",
             "whether the proposal would be decided",
             "a decided outcome for every accepted proposal",
-            "the group was closed or the engine is closing; use another replica"),
+            "the group was closed or the engine is closing or retiring; use another replica"),
         RefusalCode.NoQuorum => new(
             "a quorum's confirmation of the leader's authority",
             "whether a newer leader has committed more",

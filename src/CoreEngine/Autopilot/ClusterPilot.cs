@@ -77,7 +77,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
 
         var plan = new MembershipPlan(Asks ? [] : host.Roster.Rows, _intents.Current, Now);
         uint[] wanted = [.. plan.Add.Where(layout.HasAddress), .. plan.Retire];
-        if (IsStuck(changes.Pending) && wanted is not [])
+        if (IsStuck(changes.Pending) && (wanted is not [] || changes.Pending is { IsAutomatic: true, Add: [] }))
         {
             _ = await changes.StopAsync(abandons: true).ConfigureAwait(false);
         }
@@ -87,14 +87,15 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
         Publish(Describe(plan));
     }
 
-    /// <summary>Its newcomer is gone, or two changes that began out of each other's reach wait for each other.
+    /// <summary>Its replica is gone, or two changes that began out of each other's reach wait for each other.
     /// </summary>
     private bool IsStuck(ReplicaChange? change)
     {
         bool isBlocked = change?.Status?.Contains(GroupSteps.Busy, StringComparison.Ordinal) == true;
         _blockedSinceNs = isBlocked ? _blockedSinceNs ?? Now : null;
         return Now - _blockedSinceNs > AbandonNs
-            || change?.Add.Any(it => _intents.SilenceNsOf(it.Replica) > AbandonNs) == true;
+            || change?.Add.Any(it => _intents.SilenceNsOf(it.Replica) > AbandonNs) == true
+            || (change is { IsAutomatic: true } && change.Remove.Any(id => _intents.SilenceNsOf(id) > AbandonNs));
     }
 
     /// <summary>The request outlasts a restart, and ends for good, so that a removed replica stays out.</summary>
@@ -141,7 +142,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
         {
             var change = new ReplicaChange(
                 plan.Add.Contains(next) ? [layout.PeerOf(next)] : [], host.Roster.Contains(next) ? [next] : []);
-            _running = (next, changes.ChangeAsync(change, null, default));
+            _running = (next, changes.ChangeAsync(change with { IsAutomatic = true }, null, default));
         }
     }
 

@@ -43,6 +43,20 @@ internal sealed class DocumentOpenings
     /// <summary>The control group is open, and this replica is no member of it.</summary>
     internal bool IsExcluded => _control is { IsCompletedSuccessfully: true, Result.Group.Members.IsRemoved: true };
 
+    /// <inheritdoc cref="_claimed"/>
+    internal uint[] Claimed
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return [.. _claimed];
+            }
+        }
+    }
+
+    internal bool IsStored(uint id) => _placement.Contains(id);
+
     /// <summary>Returns the control group, which all documents share. The first call opens it.</summary>
     /// <exception cref="EngineOpenException">It cannot be opened. The next call tries again.</exception>
     internal Task<ControlGroup> ControlAsync(CancellationToken cancellationToken)

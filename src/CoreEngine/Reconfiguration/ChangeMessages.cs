@@ -28,7 +28,11 @@ internal sealed record Newcomer(uint Replica, string Address, ulong Incarnation,
 internal sealed record ChangePlan(
     Newcomer[] Add, uint[] Remove, uint[] Groups, string[] Owners, ulong[] Incarnations, bool IsResumed = false)
 {
-    internal ReplicaChange ToChange() => new([.. Add.Select(static it => Peer.Parse(it.Replica, it.Address))], Remove);
+    /// <inheritdoc cref="ReplicaChange.IsAutomatic"/>
+    public bool IsAutomatic { get; init; }
+
+    internal ReplicaChange ToChange() =>
+        new([.. Add.Select(static it => Peer.Parse(it.Replica, it.Address))], Remove) { IsAutomatic = IsAutomatic };
 
     internal bool Adds(uint replica) => Add.Any(it => it.Replica == replica);
 
@@ -43,7 +47,14 @@ internal sealed record ChangePlan(
 
 /// <param name="Members">The cluster's members, as the coordinator knows them.</param>
 /// <param name="Running">The replicas that count towards quorums, with the coordinator first.</param>
-internal sealed record ChangeRequest(ChangeStage Stage, ChangePlan Plan, uint[] Members, uint[] Running);
+/// <param name="Handover">Comes with <see cref="ChangeStage.Add"/>, because an older engine would take an unknown stage
+/// for a removal.</param>
+internal sealed record ChangeRequest(
+    ChangeStage Stage, ChangePlan Plan, uint[] Members, uint[] Running, HandoverRequest? Handover = null);
+
+/// <param name="From">The retiring replicas that are still members of the documents.</param>
+/// <param name="Documents">Those that are open on some replica.</param>
+internal sealed record HandoverRequest(uint[] From, uint[] Documents);
 
 /// <param name="Obstacle">What is wrong or unfinished, or null.</param>
 /// <param name="Groups">Survey: those that are open. Check: those with fixed members that have lost one. Force: those
@@ -51,8 +62,14 @@ internal sealed record ChangeRequest(ChangeStage Stage, ChangePlan Plan, uint[] 
 /// <param name="Joins">Check: the groups on subsets that newcomers are to join.</param>
 /// <param name="Dropped">Check: what is stored, but no longer added by the application.</param>
 /// <param name="Typed">Survey: the typed groups. Null from an older engine.</param>
+/// <param name="Documents">Survey: those that are open or opening. Null from an older engine.</param>
 internal sealed record ChangeReply(
-    string? Obstacle, uint[] Groups, GroupJoin[] Joins, string[]? Dropped = null, TypedGroup[]? Typed = null);
+    string? Obstacle,
+    uint[] Groups,
+    GroupJoin[] Joins,
+    string[]? Dropped = null,
+    TypedGroup[]? Typed = null,
+    uint[]? Documents = null);
 
 /// <param name="IsServing">The replica is a voter that has caught up and has not paused.</param>
 internal sealed record TypedGroup(

@@ -77,6 +77,7 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
 
         // A group that has stopped on a newcomer since the check reports nothing left to add.
         ?? (plan is { Add: [_, ..], Remove: [_, ..] } ? await CheckAsync(hasBegun: true).ConfigureAwait(false) : null)
+        ?? await HandOverAsync().ConfigureAwait(false)
         ?? ObstacleIn(await RequestAsync(ChangeStage.Remove).ConfigureAwait(false));
 
     /// <summary>Recovers the groups without a quorum, and returns them with what is left, or null.</summary>
@@ -232,14 +233,30 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
         return null;
     }
 
+    private async Task<string?> HandOverAsync()
+    {
+        uint[] documents = [.. _surveys.Values.SelectMany(static it => it.Documents ?? []).Distinct()];
+        if (DocumentSteps.RequestOf(host, plan, documents) is not { } handover)
+        {
+            return null;
+        }
+
+        uint slow = await host.Loop.Requests.CallAsync(
+            () => handover.From.Except(_surveys.Keys).FirstOrDefault(id => DocumentSteps.IsAwaited(host, plan, id)),
+            static () => 0u,
+            cancellationToken).ConfigureAwait(false);
+        return slow != 0 ? $"replica {slow} must hand its documents over, but does not answer. Restart or stop it"
+            : ObstacleIn(await RequestAsync(ChangeStage.Add, handover).ConfigureAwait(false));
+    }
+
     /// <summary>A replica outside the cluster may still lead a group, but what it knows is not up to date.</summary>
     private bool Counts(uint replica) => _members.Contains(replica) || plan.Adds(replica);
 
-    private async Task<ChangeReply[]> RequestAsync(ChangeStage stage)
+    private async Task<ChangeReply[]> RequestAsync(ChangeStage stage, HandoverRequest? handover = null)
     {
         TimeSpan timeout = SurveyTimeout + (4 * host.Options.ElectionMax);
         uint[] replicas = [.. _surveys.Keys];
-        CallResult[] results = await CallAsync(replicas, stage, timeout).ConfigureAwait(false);
+        CallResult[] results = await CallAsync(replicas, stage, timeout, handover).ConfigureAwait(false);
         ChangeReply[] replies =
         [
             .. from call in replicas.Zip(results)
@@ -252,10 +269,11 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
         return replies.Length > 0 ? replies : [new("none of the replicas that stay is running", [], [])];
     }
 
-    private Task<CallResult[]> CallAsync(uint[] replicas, ChangeStage stage, TimeSpan timeout)
+    private Task<CallResult[]> CallAsync(
+        uint[] replicas, ChangeStage stage, TimeSpan timeout, HandoverRequest? handover = null)
     {
         byte[] request = JsonSerializer.SerializeToUtf8Bytes(
-            new ChangeRequest(stage, plan, _members, _running), ChangeJson.Default.ChangeRequest);
+            new ChangeRequest(stage, plan, _members, _running, handover), ChangeJson.Default.ChangeRequest);
         return Task.WhenAll(replicas.Select(id => _calls.CallAsync(id, Service, request, timeout, cancellationToken)));
     }
 

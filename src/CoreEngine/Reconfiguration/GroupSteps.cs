@@ -46,9 +46,17 @@ internal sealed class GroupSteps(
                 _ = await documents.ControlAsync(cancellationToken).ConfigureAwait(false);
             }
 
-            return new(null, [.. GroupsOf(host).Select(static group => group.Number)], [], Typed: SurveyTyped());
+            uint[] open = [.. GroupsOf(host).Select(static group => group.Number)];
+            return new(null, open, [], Typed: SurveyTyped(), Documents: DocumentSteps.Survey(host, documents));
         }
 
+        return request.Handover is null
+            ? await ServeGroupsAsync(caller).ConfigureAwait(false)
+            : new(DocumentSteps.HandOver(host, documents, request), [], []);
+    }
+
+    private async Task<ChangeReply> ServeGroupsAsync(uint caller)
+    {
         Group[] groups = [.. GroupsOf(host).Where(group => !group.Members.IsRemoved
             && MemberIncarnations.HasIncarnation(group.Runtime.Configuration, _self, host.Incarnation))];
         if (FindLaterChange(Array.FindAll(groups, HasSuccessor)) is { } later)

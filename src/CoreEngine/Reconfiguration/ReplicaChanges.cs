@@ -89,7 +89,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
             [.. host.Roster.Rows.Select(static row => row.Incarnation)]);
         string warning = string.Concat(change.Remove.Except(host.Members.Select(static member => member.Replica))
             .Select(static id => $" Replica {id} was not a member."));
-        (ReplicaChange pending, Line line) = Attach(plan, hasBegun: false);
+        (ReplicaChange pending, Line line) = Attach(plan with { IsAutomatic = change.IsAutomatic }, hasBegun: false);
         if ($"{pending}" != $"{plan.ToChange()}")
         {
             return new(Outcome.Refused, $"Another change is pending ({pending}). Wait for it, or abandon it.");

@@ -1,3 +1,4 @@
+using System;
 using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -35,6 +36,28 @@ public sealed class EndedIdentityTests
         await cluster.UntilAsync(2, "ready", HealthStatus.Unhealthy);
 
         async Task<Document> OpenAsync(int id) => await cluster.Engine(id).Documents.OpenAsync("notes");
+    }
+
+    [Fact]
+    public async Task A_replica_is_retired_only_after_others_have_its_changes()
+    {
+        await using var cluster = new HostCluster(2, static _ => { });
+        await cluster.StartAllAsync();
+        Document[] documents = await Task.WhenAll(OpenAsync(1), OpenAsync(2));
+        await documents[0].CloseAsync();
+        Assert.Equal(Outcome.Acknowledged, (await documents[1].Counter("n").AddAsync(7)).Outcome);
+
+        Task<ReplicaChangeResult> change = cluster.TryChangeAsync(1, [], [2]);
+        await Polling.UntilAsync(() => change.IsCompleted
+            || cluster.Engine(1).PendingReplicaChange?.Status.Contains("handing", StringComparison.Ordinal) == true);
+        Assert.Equal(RefusalCode.Closing, (await documents[1].Counter("n").AddAsync(1)).Refusal.Code);
+        Document heir = await OpenAsync(1);
+
+        Assert.Equal(Outcome.Committed, (await change).Outcome);
+        Assert.Equal(7, (await heir.Counter("n").ReadAsync()).Value);
+
+        async Task<Document> OpenAsync(int id) =>
+            await cluster.Engine(id).OpenDocumentAsync("notes", new DocumentOptions { Number = 7 });
     }
 
     [Fact]

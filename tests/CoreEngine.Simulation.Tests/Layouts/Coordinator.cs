@@ -48,6 +48,7 @@ internal sealed class Coordinator(Site site, Node self, MembershipMonitor monito
             [],
             [],
             [.. self.Roster.Rows.Select(static row => row.Incarnation)]);
+        _plan = _plan with { IsAutomatic = change.IsAutomatic };
         _deadlineNs = site.Now + ShardContext.Nanoseconds((_plan.Add is [] ? 2 : 12) * self.Options.ElectionMax);
         (_result, _stage) = (new(), ChangeStage.Check);
     }
@@ -66,7 +67,7 @@ internal sealed class Coordinator(Site site, Node self, MembershipMonitor monito
             return;
         }
 
-        _left = (_stage == ChangeStage.Check ? Survey(plan) : null) ?? Request(plan);
+        _left = (_stage == ChangeStage.Check ? Survey(plan) : HandOver(plan)) ?? Request(plan, _stage, null);
         site.Trace.Say(site.Now, self.Id, $"{_stage} of {this}");
         if (_left is null && _stored is null)
         {
@@ -111,14 +112,20 @@ internal sealed class Coordinator(Site site, Node self, MembershipMonitor monito
         return _surveyed.Any(it => Counts(plan, it) && !it.Server.HasGroups) ? "a group is not running" : null;
     }
 
-    private string? Request(ChangePlan plan)
+    private string? HandOver(ChangePlan plan) =>
+        _stage != ChangeStage.Remove || DocumentSteps.RequestOf(self, plan, []) is not { } handover ? null
+        : handover.From.Any(id => _surveyed.All(it => it.Id != id) && DocumentSteps.IsAwaited(self, plan, id))
+        ? "the retiring replica does not answer"
+        : Request(plan, ChangeStage.Add, handover);
+
+    private string? Request(ChangePlan plan, ChangeStage stage, HandoverRequest? handover)
     {
-        var request = new ChangeRequest(_stage, plan, _members, [.. _surveyed.Select(static it => it.Id)]);
+        var request = new ChangeRequest(stage, plan, _members, [.. _surveyed.Select(static it => it.Id)], handover);
         string?[] obstacles =
         [
             .. from node in _surveyed
                let obstacle = Reaches(node) ? Serve(node, request) : $"replica {node.Id} did not answer"
-               where Counts(plan, node) && !(_stage == ChangeStage.Remove && plan.Retires(node.Id))
+               where Counts(plan, node) && !(stage == ChangeStage.Remove && plan.Retires(node.Id))
                select obstacle,
         ];
         return obstacles.DefaultIfEmpty("none of the replicas that stay is running")

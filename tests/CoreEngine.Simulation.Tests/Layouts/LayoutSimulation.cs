@@ -70,9 +70,6 @@ internal sealed class LayoutSimulation(Site site, string home)
         bool grows = replicas > _members.Count;
         site.Reach(grows ? "growth" : "shrinking");
 
-        // A retirement does not wait for documents, so two in a row can take all copies of a recent change.
-        _writers.ChangesDocument = grows;
-
         // The members of a growing cluster may keep their old settings.
         foreach (Node node in Shuffle(grows && _random.Chance(1, 2) ? [] : _members))
         {
@@ -225,7 +222,6 @@ internal sealed class LayoutSimulation(Site site, string home)
         }
 
         _writers.Monitor.MarkReplicated();
-        _writers.ChangesDocument = true;
         _monitor.Removed.UnionWith(Running.Except(_members));
     }
 

@@ -22,13 +22,11 @@ internal sealed class Writers(Site site)
     /// <summary>The monitor of the current history.</summary>
     internal SurvivalMonitor Monitor { get; set; } = new(site);
 
-    internal bool ChangesDocument { get; set; } = true;
-
     internal bool IsIdle => _calls.Count == 0;
 
     internal void CallAt(Server server)
     {
-        switch (site.Random.Below(ChangesDocument ? 6 : 3))
+        switch (site.Random.Below(6))
         {
             case 0:
                 Propose(server, null);

@@ -14,10 +14,10 @@ internal readonly struct DocumentWrite(
     /// <param name="operations">Copied before the call returns.</param>
     internal ValueTask<DocumentReceipt> StartAsync(ReadOnlySpan<byte> operations)
     {
-        if (document.Control.Context.HasLeft)
+        if (document.Departure is { Code: not RefusalCode.None } departure)
         {
             call.Return();
-            return new(new DocumentReceipt { Outcome = Outcome.Refused, Refusal = document.Control.Context.Removal });
+            return new(new DocumentReceipt { Outcome = Outcome.Refused, Refusal = departure });
         }
 
         DocumentLog.WriteOperations(call.Command, operations, document.WallTimestamp());
@@ -32,9 +32,9 @@ internal readonly struct DocumentWrite(
         // The lease may have ended while the process or its disk was paused.
         bool isPromised = document.Rights.AllowedUntilNow(DocumentLog.OperationsOf(call.Command.Written));
         call.Return();
-        if (document.Control.Context.HasLeft && made.Outcome == Outcome.Acknowledged)
+        if (document.Departure is { Code: not RefusalCode.None } departure && made.Outcome == Outcome.Acknowledged)
         {
-            return new(made with { Outcome = Outcome.Unknown, Refusal = document.Control.Context.Removal });
+            return new(made with { Outcome = Outcome.Unknown, Refusal = departure });
         }
 
         if (!isPromised && made.Outcome == Outcome.Acknowledged)

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
@@ -116,6 +117,12 @@ internal sealed class DocumentReplication : ISyncPort
     internal SyncCounters Counters => _sync.Counters;
 
     internal DocumentWaits Waits => _waits;
+
+    internal IReadOnlyList<SyncPeer> Peers => _sync.Peers;
+
+    /// <summary>Any thread: why no change may be acknowledged here, or default.</summary>
+    internal Refusal Departure => Control.Context.HasLeft ? Control.Context.Removal
+        : _turns.Handover.IsActive ? new(RefusalCode.Closing) : default;
 
     /// <summary>Any thread. Created on first use.</summary>
     internal DeferredCompactions Compactions => LazyInitializer.EnsureInitialized(ref _compactions, static () => new());

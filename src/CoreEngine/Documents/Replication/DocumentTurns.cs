@@ -33,6 +33,9 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
 
     internal IReadOnlyList<DocumentReplication> All => _all;
 
+    /// <summary>Any thread.</summary>
+    internal DocumentHandover Handover { get; } = new(loop);
+
     /// <summary>Null unless the control group runs in this shard.</summary>
     internal ControlFeed? Feed { get; private set; }
 

@@ -1,0 +1,58 @@
+using System.Collections.Generic;
+using System.Linq;
+using CoreEngine.Documents;
+using CoreEngine.Lifecycle;
+using CoreEngine.Loop;
+
+namespace CoreEngine.Reconfiguration;
+
+/// <summary>The documents' part of a change: a replica is retired only after others have what it acknowledged.
+/// </summary>
+internal static class DocumentSteps
+{
+    internal static uint[] Survey(IEngineHost host, DocumentOpenings openings) =>
+        [.. LogsOf(host).Select(static log => log.Id).Union(openings.Claimed)];
+
+    /// <summary>What the coordinator must request before it removes anyone; null if nothing.</summary>
+    internal static HandoverRequest? RequestOf(IEngineHost host, ChangePlan plan, uint[] documents)
+    {
+        uint[] from =
+        [
+            .. GroupSteps.GroupsOf(host).Where(static it => it.Number == ControlGroup.Id)
+                .SelectMany(static it => it.Members.Members).Select(static it => it.Replica).Where(plan.Retires),
+        ];
+        return from is [] ? null : new(from, documents);
+    }
+
+    /// <summary>Shard's thread: a replica that is only slow, or that asked to leave, must not pass for lost.</summary>
+    internal static bool IsAwaited(IEngineHost host, ChangePlan plan, uint replica) =>
+        (plan.IsAutomatic || host.Loop.Peers.IsLinked(replica)) && !host.Loop.Peers.IsSilenced(replica);
+
+    /// <returns>What is left to do on this replica, or null.</returns>
+    internal static string? HandOver(IEngineHost host, DocumentOpenings openings, ChangeRequest request)
+    {
+        uint self = host.Options.Replica;
+        if (!request.Handover!.From.Contains(self))
+        {
+            return null;
+        }
+
+        uint[] heirs = [.. request.Running.Intersect(request.Members).Where(id => !request.Plan.Retires(id)).Order()];
+        IEnumerable<uint> finished = host.Shards.ToArray()
+            .SelectMany(shard => shard.Loop.Service<DocumentTurns>().Handover.Poll(heirs));
+
+        // A document that has stopped can send nothing.
+        uint[] left =
+        [
+            .. request.Handover.Documents.Where(id => openings.IsStored(id))
+                .Union(LogsOf(host).Select(static log => log.Id)).Except(finished)
+                .Except(LogsOf(host).Where(static log => log.Fault is not null).Select(static log => log.Id)),
+        ];
+        return left is [] ? null
+            : $"replica {self} is handing document {left[0]} over to [{string.Join(", ", heirs)}]. It must be open on "
+                + $"these replicas. To give up the changes that only replica {self} has, stop it";
+    }
+
+    private static IEnumerable<GroupRuntime> LogsOf(IEngineHost host) => host.Shards.ToArray()
+        .SelectMany(static shard => shard.ObservedGroups).Where(static it => it.Machine is DocumentMachine);
+}

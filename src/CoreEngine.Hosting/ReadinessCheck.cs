@@ -103,7 +103,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
     private IEnumerable<Finding> CheckIdentity(Engine engine, bool servesAny)
     {
         HostSettings settings = services.GetRequiredService<HostSettings>();
-        yield return new("", true, engine.Host.Pilot?.Problem);
+        yield return new("", true, engine.Host.Pilot?.Problem ?? engine.Host.Pilot?.Mismatch);
         yield return new("", true, services.GetService<LeaderServices>()?.Problem);
         uint knownBy = engine.Host.Loop.Peers.KnownBy;
         bool isOutside = !servesAny && !engine.Host.Roster.HasGroups && (knownBy != 0 || engine.Host.Roster.IsJoining);

@@ -63,7 +63,7 @@ internal sealed class ServerState(
 
     /// <summary>What the replica waits for, and what else needs attention.</summary>
     internal string Problems => string.Join("; ", Group.Problems
-        .Prepend(Engine.Host.Host.Pilot?.Problem)
+        .Prepend(Engine.Host.Host.Pilot?.Problem ?? Engine.Host.Host.Pilot?.Mismatch)
         .Append(Group.HasLeft ? "this replica is no longer a member; stop it, and delete its data" : null)
         .Append(Engine.Host.Host.Options.Budget!.Problem)
         .OfType<string>().DefaultIfEmpty("none"));

@@ -32,7 +32,7 @@ internal sealed class TestReplica(string? backup) : IDisposable
     /// <summary>No setting decides this, because a real replica could inherit it and would then store nothing. An
     /// application could be named ef, so that name also needs Microsoft's key.</summary>
     internal static string? ToolOf(AssemblyName? entry) =>
-        entry?.Name is "GetDocument.Insider" or "dotnet-swagger" or "efbundle"
+        entry?.Name is "GetDocument.Insider" or "dotnet-swagger" or "efbundle" or "NSwag.AspNetCore.Launcher"
         || (entry?.Name == "ef" && Convert.ToHexString(entry.GetPublicKeyToken() ?? []) == "ADB9793829DDAE60")
             ? entry.Name
             : null;

@@ -36,6 +36,14 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
     /// <summary>Any thread: this replica has yet to become a voter.</summary>
     internal bool Asks => _intents.Asks;
 
+    /// <summary>Any thread: how this replica's setting differs from the voters, or null.</summary>
+    internal string? Mismatch =>
+        host.Roster.Rows.Where(static row => row.IsVoter).Select(static row => row.Replica).Distinct().Order().ToArray()
+            is [.., var last] voters && (last != layout.Replicas || voters.Length != last)
+            ? $"Replicas is {layout.Replicas} here, but the voters are [{string.Join(", ", voters)}]. Finish the "
+                + "resizing on every machine: with too low a number, lost disks can start a second cluster"
+            : null;
+
     private long Now => host.Loop.Shard.FreshNow();
 
     internal void Start() => _intents.Asks = _isRemembered || host.Roster is { HasGroups: false, WasRestored: false };
@@ -152,7 +160,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
         string[] causes = [.. plan.Obstacles.Values.Union(running.Select(static it => it.Obstacle)).Except([""])];
         Peer[] silent = Array.FindAll(layout.PeersWith(_self), peer => running.All(it => it.Replica != peer.Replica));
         return causes is not [] ? string.Join("; ", causes)
-            : !Asks ? null
+            : !Asks ? DescribeExclusion(running)
             : _isRemembered && running.Any(static it => !it.Asks) ? "this replica was empty, and is being added"
             : silent is not [] ? "this replica is empty, and waits for "
                 + string.Join(", ", silent.Select(static it => $"replica {it.Replica} at {it.EndPoint}"))
@@ -162,6 +170,13 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
                 + "every data directory and restore a backup"
             : null;
     }
+
+    private string? DescribeExclusion(Intent[] running) =>
+        Array.FindAll(running, it => it.Replica != _self && host.Roster.Contains(it.Replica)) is [_, ..] members
+        && members.All(static it => it.Excludes)
+        && SpanningGroups().All(static it => it is { Status.Leader: 0, HasLeft: false })
+            ? "the running members do not list this data directory. If it was replaced or retired, empty it to rejoin"
+            : null;
 
     private void Publish(string? problem)
     {

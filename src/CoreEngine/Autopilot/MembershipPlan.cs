@@ -31,13 +31,17 @@ internal sealed class MembershipPlan
             ConfigurationMember[] rows = Array.FindAll(members, row => row.Replica == intent.Replica);
             if (intent.Replica > intent.Replicas)
             {
-                PlanRetirement(intent.Replica, isMember: rows is not []);
+                PlanRetirement(intent.Replica, intent.Replicas, isMember: rows is not []);
             }
-            else if (intent.Asks && nowNs - intent.AloneSinceNs >= AloneNs)
+            else if ((intent.Asks || IsPartlyReplaced(intent, rows)) && nowNs - intent.AloneSinceNs >= AloneNs)
             {
                 PlanAddition(intent, isBegun: rows.Any(row => row.Incarnation == intent.Incarnation));
             }
         }
+
+        // A group that the application had dropped while the replica healed still lists its lost directory.
+        bool IsPartlyReplaced(Intent intent, ConfigurationMember[] rows) =>
+            IsVoter(intent) && rows.Any(row => row.Incarnation != 0 && row.Incarnation != intent.Incarnation);
 
         bool IsVoter(Intent intent) =>
             members.Any(row => row.IsVoter && (row.Replica, row.Incarnation) == (intent.Replica, intent.Incarnation));
@@ -71,9 +75,13 @@ internal sealed class MembershipPlan
         }
     }
 
-    private void PlanRetirement(uint id, bool isMember)
+    private void PlanRetirement(uint id, int replicas, bool isMember)
     {
-        if (isMember && IsQuorum(_intact.Count(it => it.Replicas < id)))
+        if (isMember && _voters.Count(voter => voter <= replicas) < replicas)
+        {
+            Obstacles[id] = $"replica {id} is retired once replicas 1 to {replicas} are all voters. Start the others";
+        }
+        else if (isMember && IsQuorum(_intact.Count(it => it.Replicas < id)))
         {
             Retire.Add(id);
         }

@@ -338,10 +338,14 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         return true;
     }
 
+    private static bool IsFromFormedGroup(in FrameHeader header, ReadOnlySpan<byte> body) =>
+        (MessageType)header.Type == MessageType.FoundReply && BootstrapBody.TryRead(body, out BootstrapBody reply)
+        && reply.Epoch != 0;
+
     private void ReceiveBootstrap(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         // The founders of a grown cluster may all be empty, and hear of it only after opening their groups.
-        if (loop.Shard.Roster is { WasExcluded: true, Rows: [] })
+        if (loop.Shard.Roster is { WasExcluded: true, Rows: [] } && !IsFromFormedGroup(header, body))
         {
             return;
         }

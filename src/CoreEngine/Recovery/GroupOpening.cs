@@ -243,7 +243,7 @@ internal static class GroupOpening
             throw new EngineOpenException(
                 $"group '{found.Name}' has the members [{string.Join(", ", found.Members)}], the options name "
                 + $"[{string.Join(", ", wanted.Members)}]; list exactly the initial members until bootstrap "
-                + "completes");
+                + "completes. To correct Replicas or Peers in a cluster that never formed, empty its directories");
         }
     }
 

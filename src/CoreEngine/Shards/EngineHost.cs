@@ -355,7 +355,8 @@ internal sealed class EngineHost : IEngineHost
         uint self = Options.Replica;
         string reason = $"replica {self} has started a second cluster: replica {leader} has it as a member with an "
             + "earlier data directory. Writes acknowledged here are not in that cluster. Empty the data directory, "
-            + $"start with Join and the members in Peers, and run 'coreengine admin replace {self} {self} ADDRESS'";
+            + (Pilot is not null ? "and start with the Replicas that the members have"
+            : $"start with Join and the members in Peers, and run 'coreengine admin replace {self} {self} ADDRESS'");
         Array.ForEach(_shards, shard => shard.Loop.Post(() => shard.Loop.Stop(new EngineFault(reason, null))));
         if (Options.Memory is null && Interlocked.Exchange(ref _fenced, 1) == 0)
         {

@@ -25,13 +25,32 @@ public sealed class AutopilotTests
 
         cluster.Settings["Replicas"] = "4";
         await StartAsync(cluster, 4);
-        await ExpectAsync(cluster, 3, [1, 2, 3, 4]);
+        await ExpectAsync(cluster, 3, [1, 2, 3, 4], outdated: [1, 2, 3]);
 
         cluster.Settings["Replicas"] = "3";
         await cluster.StopAsync(4);
         await cluster.StartAsync(4);
         await ExpectAsync(cluster, 4, [1, 2, 3]);
         await UntilSaysAsync(cluster, 4, "not a member");
+    }
+
+    [Fact]
+    public async Task An_empty_replica_that_starts_first_joins_and_its_old_directory_is_told_so()
+    {
+        await using HostCluster cluster = Create(3);
+        await StartAsync(cluster, 1, 2, 3);
+        await ExpectAsync(cluster, 1, [1, 2, 3]);
+        await cluster.StopAsync([1, 2, 3]);
+        string old = Path.Combine(cluster.Root, "old");
+        Directory.Move(cluster.DirectoryOf(3), old);
+        await StartAsync(cluster, 3);
+        await StartAsync(cluster, 1, 2);
+        await ExpectAsync(cluster, 2, [1, 2, 3]);
+
+        await cluster.StopAsync([3], losesDisks: true);
+        Directory.Move(old, cluster.DirectoryOf(3));
+        await StartAsync(cluster, 3);
+        await UntilSaysAsync(cluster, 3, "empty it");
     }
 
     [Fact]
@@ -57,12 +76,12 @@ public sealed class AutopilotTests
         await ExpectAsync(cluster, 1, [1]);
         cluster.Settings["Replicas"] = "3";
         await StartAsync(cluster, 2, 3);
-        await ExpectAsync(cluster, 2, [1, 2, 3]);
+        await ExpectAsync(cluster, 2, [1, 2, 3], outdated: 1);
 
         (cluster.Settings["Replicas"], cluster.Settings["LoneStartWait"]) = ("1", "1m");
         await cluster.StopAsync([1], losesDisks: true);
         await StartAsync(cluster, 1);
-        await ExpectAsync(cluster, 3, [1, 2, 3]);
+        await ExpectAsync(cluster, 3, [1, 2, 3], outdated: 1);
     }
 
     [Fact]
@@ -129,12 +148,14 @@ public sealed class AutopilotTests
         && said.Contains(text, StringComparison.Ordinal));
 
     /// <summary>Waits for the voters, adds one to the tally, and expects the total on each.</summary>
-    private static async Task ExpectAsync(HostCluster cluster, int total, int[] voters)
+    /// <param name="outdated">Those whose Replicas differs from the voters.</param>
+    private static async Task ExpectAsync(HostCluster cluster, int total, int[] voters, params int[] outdated)
     {
         await Polling.UntilAsync(() => voters.Select(id => cluster.Engine(id)).All(engine =>
             engine.PendingReplicaChange is null && engine.Members.Select(it => it.Incarnation).All(it => it != 0)
             && engine.Members.Select(it => (int)it.Replica).SequenceEqual(voters)));
-        await Task.WhenAll(voters.Select(id => cluster.UntilAsync(id, "ready", HealthStatus.Healthy)));
+        await Task.WhenAll(voters.Select(id => cluster.UntilAsync(
+            id, "ready", outdated.Contains(id) ? HealthStatus.Degraded : HealthStatus.Healthy)));
         _ = await HostCluster.CommitAsync(cluster.Tally(voters[0], "a"), new Add("n", 1));
         await Task.WhenAll(voters.Select(id => Polling.UntilAsync(async () =>
             (await cluster.Tally(id, "a").QueryAsync(static it => it.State["n"])).Value == total)));

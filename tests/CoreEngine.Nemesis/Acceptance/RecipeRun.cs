@@ -87,20 +87,26 @@ internal sealed class RecipeRun(RecipeCluster cluster, OrdersLoad load, Acceptan
         cluster.SetReplicas(5);
         await StartAsync(4, 5);
         cluster.InService = RecipeCluster.Machines;
+        await AwaitVotersAsync();
+        await RestartFirstThreeAsync();
         await CheckAsync("three to five replicas");
     }
 
-    /// <summary>Follows the manual's steps for Kubernetes.</summary>
-    private async Task ShrinkAsync()
+    private async Task RestartFirstThreeAsync()
     {
-        cluster.SetReplicas(3);
         foreach (uint replica in Three)
         {
             await RestartAsync(replica);
             _ = await checks.GetAsync(replica, "/health/ready");
             cluster.InService = RecipeCluster.Machines;
         }
+    }
 
+    /// <summary>Follows the manual's steps for Kubernetes.</summary>
+    private async Task ShrinkAsync()
+    {
+        cluster.SetReplicas(3);
+        await RestartFirstThreeAsync();
         foreach (uint replica in RecipeCluster.Machines[3..])
         {
             await AwaitVotersAsync();

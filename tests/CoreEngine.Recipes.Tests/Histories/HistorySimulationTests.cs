@@ -23,6 +23,14 @@ public sealed class HistorySimulationTests(ITestOutputHelper output)
     [Fact]
     public Task Outsiders_survive_restores_formats_and_forced_recoveries() => RunAsync(1);
 
+    /// <summary>Both restores continue the same data, so only the history distinguishes them.</summary>
+    [Fact]
+    public async Task A_client_notices_each_restore_of_one_backup()
+    {
+        await using var simulation = new Simulation(0, output);
+        await simulation.RestoreTwiceAsync();
+    }
+
     [Theory]
     [Trait("Category", "Long")]
     [MemberData(nameof(ManySeeds))]
@@ -110,6 +118,27 @@ public sealed class HistorySimulationTests(ITestOutputHelper output)
             int carried = _shoppers.Sum(shopper => shopper.Carried);
             _output.WriteLine($"{_delivered.Count} effects; unsent edits were carried over {carried} times");
             Assert.True(carried > 0 && !_delivered.IsEmpty);
+        }
+
+        internal async Task RestoreTwiceAsync()
+        {
+            Shopper shopper = _shoppers[0];
+            await _cluster.ReplaceAsync(null, 1);
+            await EditAndSyncAsync();
+            await BackUpAsync();
+            for (_history = 1; _history <= 2; _history++)
+            {
+                await _cluster.ReplaceAsync(_backups[0], 1);
+                await EditAndSyncAsync();
+            }
+
+            Assert.Equal(2, shopper.Noticed);
+
+            Task EditAndSyncAsync()
+            {
+                shopper.Edit(_next++, _random);
+                return shopper.SyncAsync(_cluster.Running[0].Notes, Copies, _history);
+            }
         }
 
         public async ValueTask DisposeAsync()

@@ -110,6 +110,9 @@ internal sealed class Shopper
     /// <summary>How often it was told of a new history while it had unsent edits.</summary>
     internal int Carried { get; private set; }
 
+    /// <summary>How often it was told of a new history.</summary>
+    internal int Noticed { get; private set; }
+
     internal void Edit(int number, Prng random)
     {
         IReadOnlyList<string> cart = _local.View.Read(_local.Set("cart"));
@@ -144,6 +147,7 @@ internal sealed class Shopper
             bool isNews = _history is not null && _history != history;
             Assert.True(!reply.IsGranted || result.HistoryChanged == isNews, "A client mistakes its history.");
             _history = reply.IsGranted ? history : _history;
+            Noticed += result.HistoryChanged ? 1 : 0;
             Carried += result.HistoryChanged && _local.PendingChanges > 0 ? 1 : 0;
             _wasWarned |= result.AffectedChanges > 0;
             return receipt.Refusal == default && result.IsApplied && _local.PendingChanges == 0;

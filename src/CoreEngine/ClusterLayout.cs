@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Linq;
 using System.Net;
 using CoreEngine.Model;
-using CoreEngine.Peers;
 
 namespace CoreEngine;
 

@@ -378,9 +378,10 @@ public sealed record GroupOptions
     internal ReplicationWindows Windows { get; init; } = new();
 
     /// <summary>Selects the group's protocol.</summary>
-    internal IProtocolFactory Factory { get; init; } = RaftFactory.Instance;
+    internal IProtocolFactory Factory { get; init => (field, Protocol) = (value, value.Traits); } =
+        RaftFactory.Instance;
 
-    internal ProtocolTraits Protocol => Factory.Traits;
+    internal ProtocolTraits Protocol { get; private init; } = RaftFactory.Instance.Traits;
 
     /// <summary>The keys that the group signs with, or null.</summary>
     internal GroupKeys? Keys { get; init; }

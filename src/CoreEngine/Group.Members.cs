@@ -7,7 +7,6 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Model;
-using CoreEngine.Peers;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Releases;
 

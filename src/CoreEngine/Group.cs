@@ -438,11 +438,11 @@ public sealed partial class Group
         return refusal.Code == RefusalCode.None;
     }
 
-    /// <summary>A small table may grow, and so may that of ordered document changes, which were checked already. Only a
+    /// <summary>A small table may grow, and so may that of group 0, whose document changes were checked. Only a
     /// keyed command frees expired keys, so one passes each second.</summary>
     private Refusal CheckKeyMemory(int bytes)
     {
-        if (_runtime.Sessions.Keys is not { IsLarge: true } || _runtime.Machine is Documents.ControlMachine
+        if (_runtime.Sessions.Keys is not { IsLarge: true } || _runtime.Id == 0
             || ChargeMemory(bytes) is not { Code: RefusalCode.MemoryFull } full)
         {
             return default;

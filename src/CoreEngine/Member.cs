@@ -52,7 +52,7 @@ public sealed record Member
         Priority = row.Priority,
         Weight = row.Weight,
         Domain = row.Domain,
-        EndPoint = Peers.MemberAddress.Parse(row.Address),
+        EndPoint = MemberAddress.Parse(row.Address),
         IsPromoted = row.IsPromoted,
         IsOutgoing = row.IsOutgoingVoter,
         Key = row.Key,

@@ -7,7 +7,6 @@ using System.Numerics;
 using System.Threading;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
-using CoreEngine.Peers;
 using CoreEngine.Protocol.Sessions;
 using CoreEngine.Recovery;
 using CoreEngine.Typed;

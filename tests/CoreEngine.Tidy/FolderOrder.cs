@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Linq;
 using Microsoft.CodeAnalysis.CSharp.Syntax;
@@ -6,7 +7,9 @@ using Mono.Cecil;
 namespace CoreEngine.Tidy;
 
 /// <summary>The engine's folders use only those that the source map lists before them.</summary>
-/// <remarks>It reads the compiled assembly, so it also sees a type that is reached through another's member.</remarks>
+/// <remarks>It reads the compiled assembly, so it also sees a type that is reached through another's member.
+/// The root's files have no place in the order: what their methods use counts for each folder that calls them.
+/// </remarks>
 internal static class FolderOrder
 {
     internal static List<string> Listed =>
@@ -26,12 +29,38 @@ internal static class FolderOrder
             from type in module.GetTypes()
             let user = PathOf(type)
             where user is not null
-            from used in UsedBy(type).SelectMany(Parts).Select(PathOf).OfType<string>().Distinct()
+            from used in ThroughRoot(UsedBy(type), IsInRoot).SelectMany(Parts).Select(PathOf).OfType<string>().Distinct()
             where !order.Contains(FolderOf(used)) || order.IndexOf(FolderOf(used)) > order.IndexOf(FolderOf(user))
             select new Finding("folder-order", user, "-", 0, $"uses {used}, which src/README.md does not list earlier");
         return [.. findings.Distinct()];
 
         string? PathOf(TypeReference type) => paths.GetValueOrDefault(type.FullName.Split('/', '`')[0]);
+
+        bool IsInRoot(TypeReference type) => type.Scope == module && PathOf(type) is null;
+    }
+
+    private static HashSet<object?> ThroughRoot(IEnumerable<object?> direct, Func<TypeReference, bool> isInRoot)
+    {
+        HashSet<object?> seen = [];
+        Stack<object?> pending = new(direct);
+        while (pending.TryPop(out object? next))
+        {
+            if (seen.Add(next) && next is MethodReference call && isInRoot(call.DeclaringType)
+                && call.Resolve() is { HasBody: true } method)
+            {
+                // An attribute names the type that holds the body of an async method or an iterator.
+                List<object?> used =
+                [
+                    .. method.Body.Instructions.Select(it => it.Operand),
+                    .. method.CustomAttributes
+                        .Where(it => it.AttributeType.Name.EndsWith("StateMachineAttribute", StringComparison.Ordinal))
+                        .SelectMany(it => ((TypeReference)it.ConstructorArguments[0].Value).Resolve().Methods),
+                ];
+                used.ForEach(pending.Push);
+            }
+        }
+
+        return seen;
     }
 
     private static string FolderOf(string path) => path.Split('/')[2];

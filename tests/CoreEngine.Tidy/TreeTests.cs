@@ -42,6 +42,12 @@ public class TreeTests
         FolderOrder.Check([.. FolderOrder.Listed.Except(["Loop"]), "Loop"]),
         finding => finding.Path == "src/CoreEngine/Typed/TypedSubmitter.cs");
 
+    /// <summary>The submitter reaches keyed proposals only through a method of the group, in the root.</summary>
+    [Fact]
+    public void A_use_through_the_root_counts_for_the_order() => Assert.Contains(
+        FolderOrder.Check([.. FolderOrder.Listed.Except(["Idempotency"]), "Idempotency"]),
+        finding => finding.Path == "src/CoreEngine/Typed/TypedSubmitter.cs");
+
     [Fact]
     public void Only_the_Raft_folder_of_the_engine_names_the_Raft_core() => Keeps(FolderRules.RaftIsolation);
 

@@ -198,7 +198,7 @@ internal static class ReplicaConfigCheck
             !config.Listen.Equals(config.Client), "client",
             $"{config.Client} is also 'listen'; give clients a port of their own");
         complaints.Require(
-            config.Advertise is null || !Peers.MemberAddress.IsWildcard(config.Advertise), "advertise",
+            config.Advertise is null || !MemberAddress.IsWildcard(config.Advertise), "advertise",
             $"{config.Advertise} is a wildcard; use an address that the other replicas can connect to");
         var replicas = new HashSet<uint> { config.Replica };
         var addresses = new HashSet<EndPoint> { config.Listen, config.Advertise ?? config.Listen, config.Client };

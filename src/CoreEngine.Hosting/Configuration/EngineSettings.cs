@@ -5,7 +5,6 @@ using System.IO;
 using System.Linq;
 using System.Net;
 using System.Net.Sockets;
-using CoreEngine.Peers;
 using Microsoft.Extensions.Configuration;
 
 namespace CoreEngine.Hosting.Configuration;

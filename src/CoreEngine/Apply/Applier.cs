@@ -60,10 +60,12 @@ internal sealed class Applier(
     internal IApplyObserver Observer { get; set; } = null!;
 
     /// <summary>Set once, if the group has keys.</summary>
-    internal IHistoryRecorder? History { get; set; }
+    internal OutcomeLog? Outcomes { get; set; }
 
     /// <summary>Set once, if the state machine is typed.</summary>
-    internal IReleaseStage? Releases { get; set; }
+    internal ISnapshotSection? Releases { get; set; }
+
+    internal BatchStages Stages { get; set; } = new([]);
 
     /// <summary>Deduplicates commands before the state machine sees them.</summary>
     internal SessionStage Sessions { get; } = new();
@@ -123,7 +125,7 @@ internal sealed class Applier(
 
     private bool IsHalted => group.Fault is not null || group.Pause is not null;
 
-    private bool NeedsReplies => History is not null || proposals.Pending.Count + proposals.Forwarded > 0;
+    private bool NeedsReplies => Outcomes is not null || proposals.Pending.Count + proposals.Forwarded > 0;
 
     private ulong Next => group.Frontiers.Applied + 1;
 
@@ -133,7 +135,7 @@ internal sealed class Applier(
     /// </summary>
     private ulong Last => ulong.Min(
         ulong.Min(group.Frontiers.Committed, group.Suffix.Holes.ReadableAfter(group.Frontiers.Applied)),
-        Snapshots.IsDue ? group.Frontiers.Durable : History?.Limit ?? ulong.MaxValue);
+        Snapshots.IsDue ? group.Frontiers.Durable : Stages.Limit);
 
     /// <summary>The group stopped: queries held by a worker are refused, since it may never return.</summary>
     internal void Abandon(RefusalCode code)
@@ -154,6 +156,9 @@ internal sealed class Applier(
 
     /// <summary>Any thread, at shutdown: makes the batch throw at its next entry.</summary>
     internal void Interrupt() => _progress.Interrupt();
+
+    /// <summary>The batch that is being taken raises the application version.</summary>
+    internal void MarkRise(VersionRise rise) => _progress.Rise = rise;
 
     internal Refusal BusyRefusal() =>
         group.Pause?.Refusal ?? new(RefusalCode.StateMachineBusy, (ulong)(shard.Now - _freeAtNs!.Value) / 1_000_000);
@@ -407,28 +412,17 @@ internal sealed class Applier(
             Invariant.Holds(held);
             _count = range.Count;
             _plain = next >= group.Suffix.FastPathFrom ? range.Count : 0;
-            return Record(group.Suffix.Bytes(range));
+            return Stages.Take(group.Suffix.Bytes(range), _plain > 0, ref _count);
         }
 
         if (window.TryRange(next, end, out ReadOnlySpan<byte> records, out int count))
         {
             _count = count;
-            return Record(records);
+            return Stages.Take(records, arePlain: false, ref _count);
         }
 
         window.Start(next, last);
         return default;
-    }
-
-    private ReadOnlySpan<byte> Record(ReadOnlySpan<byte> records)
-    {
-        if (Releases is not null)
-        {
-            records = Releases.Take(records, _plain > 0, ref _count);
-            _progress.Rise = Releases.Rise;
-        }
-
-        return History is null || records.IsEmpty ? records : History.Take(records, out _count);
     }
 
     private void Apply(ReadOnlySpan<byte> records)
@@ -441,11 +435,7 @@ internal sealed class Applier(
         _memory!.Replies.Clear();
         _progress.Index = _first;
         _progress.Restored = _memory!.Restored;
-        if (_progress.Rise is { } rise)
-        {
-            ((ITypedMachine)group.Machine).Raise(rise);
-        }
-
+        Stages.Executing();
         Sessions.Apply(group.Machine, records, _progress, _memory!.Replies, _repliesWanted, _plain);
         Executed(records);
     }
@@ -455,8 +445,7 @@ internal sealed class Applier(
         if (!records.IsEmpty && _first + (ulong)_count - 1 is var last && last >= ResumeIndex)
         {
             Observer.Executed(records, last);
-            History?.Executed(last);
-            Releases?.Executed();
+            Stages.Executed(last);
         }
     }
 
@@ -472,16 +461,16 @@ internal sealed class Applier(
         group.Core.Applied(last, group.Outputs);
         shard.Counters.Applied += _count;
         Sessions.RecordSuppressed(group.Frontiers.Trimmed);
-        History?.Outcomes.Add(ulong.Max(_first, ResumeIndex + 1), last, _memory!.Replies);
+        Outcomes?.Add(ulong.Max(_first, ResumeIndex + 1), last, _memory!.Replies);
         Snapshots.Applied(records);
         Completer.Complete(records, last, _memory!.Replies);
         Observer.Applied(records, last);
-        History?.Applied();
+        Stages.Applied();
     }
 
     private void Fail(Exception error)
     {
-        if (Store?.Fault is null && Releases?.TryHandle(error, _first + (ulong)_count - 1) == true)
+        if (Store?.Fault is null && Stages.TryHandle(error, _first + (ulong)_count - 1))
         {
             return;
         }

@@ -15,7 +15,7 @@ internal sealed class CheckpointVoter(
     SessionStage sessions,
     CheckpointLedger ledger,
     CheckpointOutbox outbox,
-    SnapshotAgreement? agreement) : IHistoryRecorder
+    SnapshotAgreement? agreement)
 {
     private const long PeriodNs = 1_000_000_000;
 
@@ -31,9 +31,9 @@ internal sealed class CheckpointVoter(
     private CheckpointRound? _certified;
     private long _voteAtNs;
 
-    public OutcomeLog Outcomes { get; } = new(group, sessions);
+    internal OutcomeLog Outcomes { get; } = new(group, sessions);
 
-    public ulong Limit => agreement is { Point: > 0 } ? agreement.Point : ulong.MaxValue;
+    internal ulong Limit => agreement is { Point: > 0 } ? agreement.Point : ulong.MaxValue;
 
     /// <summary>The current signers' newest certified checkpoint.</summary>
     internal CheckpointRound? Certified => ledger.Round is { Certificate: not null } round ? round
@@ -42,7 +42,7 @@ internal sealed class CheckpointVoter(
 
     private ulong? OwnDigest => _digest.Index == ledger.RoundIndex ? _digest.Value : null;
 
-    public ReadOnlySpan<byte> Take(ReadOnlySpan<byte> records, out int count)
+    internal ReadOnlySpan<byte> Take(ReadOnlySpan<byte> records, out int count)
     {
         long rejected = ledger.Rejected;
         records = records[..ledger.Append(records, out count)];
@@ -55,7 +55,7 @@ internal sealed class CheckpointVoter(
         return records;
     }
 
-    public void Executed(ulong last)
+    internal void Executed(ulong last)
     {
         // Raft compares digests through its own messages, and a group in strict mode through its own entries.
         if (last == ledger.RoundIndex && ledger.IsByzantine && group.Options.DigestEvery != 0 && !sessions.IsStrict)
@@ -64,7 +64,7 @@ internal sealed class CheckpointVoter(
         }
     }
 
-    public void Applied()
+    internal void Applied()
     {
         _digest = _executedDigest;
         if (ledger.Round is not { Certificate: { } certificate } round)

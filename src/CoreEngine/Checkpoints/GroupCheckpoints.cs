@@ -49,7 +49,8 @@ internal sealed class GroupCheckpoints : IGroupStage
             ? null
             : new SnapshotAgreement(group.Shard, group, _ledger, byzantine.IsSnapshotAwaited);
         snapshots.Signed = new SignedSnapshots(_ledger, agreement);
-        applier.History = _voter = new CheckpointVoter(group, applier.Sessions, _ledger, _outbox, agreement);
+        _voter = new CheckpointVoter(group, applier.Sessions, _ledger, _outbox, agreement);
+        (applier.Outcomes, applier.Stages) = (_voter.Outcomes, applier.Stages.With(this));
         _threshold = new ThresholdCheckpoints(group, _outbox);
         Proofs = new ProofRequests(group, _ledger, snapshots.Signed, _threshold, applier.Sessions);
         _outcomeSigner = new OutcomeSigner(group, _ledger, _outbox, _voter.Outcomes);
@@ -70,6 +71,8 @@ internal sealed class GroupCheckpoints : IGroupStage
     internal SignerHandover Handover { get; }
 
     public long Deadline => _outbox.Deadline;
+
+    public ulong ApplyLimit => _voter.Limit;
 
     /// <summary>Replayed rounds have ended, and only a member with data and a leader can append entries.</summary>
     private bool MayPropose => !_group.IsClosing
@@ -145,6 +148,14 @@ internal sealed class GroupCheckpoints : IGroupStage
             return ReceiveResult.Malformed;
         }
     }
+
+    /// <summary>What this returns is in the ledger and must be applied, so no later stage may shorten it.</summary>
+    public ReadOnlySpan<byte> Take(ReadOnlySpan<byte> records, bool arePlain, scoped ref int count) =>
+        _voter.Take(records, out count);
+
+    public void Executed(ulong last) => _voter.Executed(last);
+
+    public void Applied() => _voter.Applied();
 
     public void EndTurn()
     {

@@ -4,7 +4,6 @@ using System.Linq;
 using System.Text;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
-using CoreEngine.Peers;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Wire;

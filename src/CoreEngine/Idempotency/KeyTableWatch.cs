@@ -1,7 +1,6 @@
 using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.IO;
-using CoreEngine.Loop;
 using CoreEngine.Protocol.Sessions;
 
 namespace CoreEngine.Idempotency;

@@ -1,3 +1,5 @@
+using CoreEngine.Context;
+
 namespace CoreEngine.Loop;
 
 /// <summary>Limits each group's share of the shard, so that a busy group does not raise the others' latency.</summary>

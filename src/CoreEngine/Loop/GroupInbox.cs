@@ -21,7 +21,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     private readonly Refusal _subQuorumRefusal = group.Driver.SubQuorumRefusal;
     private readonly int _commandBytesMax = group.Driver.CommandBytesMax;
     private readonly CallMonitor? _monitor = group.Context.Monitor;
-    private readonly IGroupStage? _screen = group.Stages.All.SingleOrDefault(static stage => stage.Screens);
+    private readonly IGroupStage[] _screens = [.. group.Stages.All.Where(static stage => stage.Screens)];
     private bool _skipsBatchDelay;
 
     internal CommandCompressor Compressor { get; } =
@@ -48,7 +48,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     {
         isQueued = false;
         if (_context.IsStopped(out Refusal refusal) || IsTooLarge(command.Length, out refusal)
-            || (_screen is not null && !TryScreen(ref command, terms.Identity, out refusal)))
+            || (_screens.Length > 0 && !TryScreen(ref command, terms.Identity, out refusal)))
         {
             return Refused(refusal);
         }
@@ -118,7 +118,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         ticket = default;
         if (_context.IsStopped(out refusal) || IsTooLarge(command.Length, out refusal)
             || IsUnsupported(level, out refusal)
-            || (_screen is not null && !TryScreen(ref command, default, out refusal)))
+            || (_screens.Length > 0 && !TryScreen(ref command, default, out refusal)))
         {
             return RefuseTicket(refusal);
         }
@@ -237,8 +237,16 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     private bool TryScreen(
         scoped ref ReadOnlySpan<byte> command, scoped in EntryIdentity identity, out Refusal refusal)
     {
-        command = _screen!.Screen(command, identity, out refusal);
-        return refusal.Code == RefusalCode.None && !IsTooLarge(command.Length, out refusal);
+        foreach (IGroupStage stage in _screens)
+        {
+            command = stage.Screen(command, identity, out refusal);
+            if (refusal.Code != RefusalCode.None)
+            {
+                return false;
+            }
+        }
+
+        return !IsTooLarge(command.Length, out refusal);
     }
 
     internal bool IsWitness(out Refusal refusal)

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Immutable;
 using System.Linq;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 
 namespace CoreEngine.Loop;

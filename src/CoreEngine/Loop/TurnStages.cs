@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Runtime.InteropServices;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Threading;
 

@@ -17,7 +17,7 @@ namespace CoreEngine.Releases;
 /// <summary>Keeps the replicas of a typed group equal across releases of the application: executes the ledger's
 /// entries, and pauses a replica that cannot have the group's state.</summary>
 /// <remarks>Shard's thread only, unless a member says otherwise.</remarks>
-internal sealed class GroupReleases : IGroupStage, IReleaseStage
+internal sealed class GroupReleases : IGroupStage, ISnapshotSection
 {
     private readonly GroupContext _group;
     private readonly IReleasedMachine _machine;
@@ -59,6 +59,7 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
         _rebuilds = new RebuildRequests(group, runtime.Snapshots, _outbox, runtime.Driver);
         _snapshotAfter = group.Options.SkipCommands.Select(SkipToken.IndexOf).DefaultIfEmpty().Max();
         (_applier.Releases, _applier.Sessions.Rewritten) = (this, new());
+        _applier.Stages = _applier.Stages.With(this);
         if (IsDisabled)
         {
             Gate.SetReaders(CommandReaders.Any, isStrict: false);
@@ -71,7 +72,8 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
         }
     }
 
-    public VersionRise? Rise { get; private set; }
+    /// <summary>Set if the batch that was taken last raises the application version.</summary>
+    private VersionRise? Rise { get; set; }
 
     /// <summary>Any thread.</summary>
     internal CommandGate Gate { get; }
@@ -135,7 +137,8 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
         return screened;
     }
 
-    public ReadOnlySpan<byte> Take(ReadOnlySpan<byte> records, bool arePlain, ref int count)
+    /// <summary>An entry about releases forms a batch of its own, unless the replica pauses or stops at it.</summary>
+    public ReadOnlySpan<byte> Take(ReadOnlySpan<byte> records, bool arePlain, scoped ref int count)
     {
         Rise = null;
         if (arePlain)
@@ -169,7 +172,15 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
         return records[..length];
     }
 
-    public void Executed() => _comparison.TakeUncaptured()?.Capture(_applier.Sessions.DigestWithoutReplies);
+    public void Executing()
+    {
+        if (Rise is { } rise)
+        {
+            _machine.Raise(rise);
+        }
+    }
+
+    public void Executed(ulong last) => _comparison.TakeUncaptured()?.Capture(_applier.Sessions.DigestWithoutReplies);
 
     public bool TryHandle(Exception error, ulong lastIndex)
     {
@@ -391,6 +402,7 @@ internal sealed class GroupReleases : IGroupStage, IReleaseStage
         {
             SnapshotDatabaseAfter(context.Index);
             Rise = new VersionRise(_ledger.Version, context);
+            _applier.MarkRise(Rise);
             _ledger.Execute(entry, context.Index);
             _group.Report(LogEvent.ReleaseChanged, $"application version {entry.Value} from index {context.Index} on");
         }

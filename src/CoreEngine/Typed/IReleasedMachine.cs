@@ -24,6 +24,9 @@ internal interface IReleasedMachine : ITypedMachine
 
     /// <summary>On the state machine's thread. Null if the application supplies its own snapshots.</summary>
     IComparableState? CaptureComparable();
+
+    /// <summary>On the state machine's thread, for one that keeps its state in memory.</summary>
+    void Raise(in VersionRise rise);
 }
 
 /// <summary>Names an entry in <see cref="GroupOptions.SkipCommands"/>. The check digits keep a typing error, or a

@@ -85,7 +85,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     void IReleasedMachine.VerifyRelease() => VerifyRelease();
 
-    void ITypedMachine.Raise(in VersionRise rise) => Raise(rise);
+    void IReleasedMachine.Raise(in VersionRise rise) => Raise(rise);
 
     IComparableState? IReleasedMachine.CaptureComparable() => CaptureComparable();
 

@@ -11,7 +11,7 @@ public sealed class IdleOutcomeTests
     public void AnIdleGroupReleasesItsOutcomes_AndRecordsLaterOnes()
     {
         using ByzantineWorld world = Bft.Start();
-        OutcomeLog log = world[1].Group.Runtime.Applier.History!.Outcomes;
+        OutcomeLog log = world[1].Group.Runtime.Applier.Outcomes!;
         ulong early = world.Await(world.Clients.WriteAsync(world[1])).Coordinate.Index;
         world.RunFor(OutcomeLog.IdleNsMax - Bft.Second);
         Assert.False(log.Find(early).IsEmpty);

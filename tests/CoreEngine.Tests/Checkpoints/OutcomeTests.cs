@@ -150,7 +150,7 @@ public sealed class OutcomeTests
         Assert.True(lost.TryVerifyOutcome(keys, id, 1, [3], out VerifiedCommit? commit, out error), error);
         Assert.Equal(CommandStatus.ReplyLost, commit.Outcome!.Status);
 
-        OutcomeLog log = cluster[1].Runtime.Applier.History!.Outcomes;
+        OutcomeLog log = cluster[1].Runtime.Applier.Outcomes!;
         Assert.InRange(log.Bytes, OutcomeLog.PageBytesMax, 3 * OutcomeLog.PageBytesMax);
         await cluster.StopAsync(1);
         Assert.Equal(0, log.Bytes);

@@ -1,7 +1,7 @@
 using System.Net;
 using CoreEngine.IO.Transport;
 
-namespace CoreEngine.Peers;
+namespace CoreEngine;
 
 /// <summary>Keeps wildcard addresses out of use: a replica can listen on one, but no peer can connect to it.</summary>
 internal static class MemberAddress

@@ -29,7 +29,8 @@ internal static class FolderOrder
             from type in module.GetTypes()
             let user = PathOf(type)
             where user is not null
-            from used in ThroughRoot(UsedBy(type), IsInRoot).SelectMany(Parts).Select(PathOf).OfType<string>().Distinct()
+            let references = ThroughRoot(UsedBy(type), IsInRoot)
+            from used in references.SelectMany(Parts).Select(PathOf).OfType<string>().Distinct()
             where !order.Contains(FolderOf(used)) || order.IndexOf(FolderOf(used)) > order.IndexOf(FolderOf(user))
             select new Finding("folder-order", user, "-", 0, $"uses {used}, which src/README.md does not list earlier");
         return [.. findings.Distinct()];

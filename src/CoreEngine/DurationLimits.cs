@@ -5,6 +5,9 @@ namespace CoreEngine;
 /// <summary>Caps durations in options, so that <see cref="TimeSpan.MaxValue"/> cannot overflow a deadline.</summary>
 internal static class DurationLimits
 {
+    /// <summary>Shared by open groups, to keep them small. Never bind settings to it.</summary>
+    private static readonly SnapshotOptions Defaults = new();
+
     /// <summary>Fits the 32-bit milliseconds of .NET timers.</summary>
     private const int TimeoutDaysMax = 24;
     private const int IntervalDaysMax = 3650;
@@ -24,7 +27,7 @@ internal static class DurationLimits
     };
 
     internal static SnapshotOptions Apply(SnapshotOptions options) =>
-        options with { Age = Cap(options.Age, IntervalDaysMax) };
+        options == Defaults ? Defaults : options with { Age = Cap(options.Age, IntervalDaysMax) };
 
     internal static TimeSpan Timeout(TimeSpan value) => Cap(value, TimeoutDaysMax);
 

@@ -261,6 +261,8 @@ public enum SnapshotCompression
 /// <summary>The settings of a group.</summary>
 public sealed record GroupOptions
 {
+    private static readonly ReplicationWindows DefaultWindows = new();
+
     /// <summary>The group ID, from 1 and equal on all replicas. The default is 1.</summary>
     public uint Group { get; init; } = 1;
 
@@ -375,7 +377,7 @@ public sealed record GroupOptions
     internal bool DiscardsState { get; init; }
 
     /// <summary>The limits on replication in flight. Tests lower them to reach rare states.</summary>
-    internal ReplicationWindows Windows { get; init; } = new();
+    internal ReplicationWindows Windows { get; init; } = DefaultWindows;
 
     /// <summary>Selects the group's protocol.</summary>
     internal IProtocolFactory Factory { get; init => (field, Protocol) = (value, value.Traits); } =

@@ -85,6 +85,9 @@ class Cluster:
         self.runs = 0
         for replica in self.replicas:
             replica.receive()
+        for _ in range(3 if 'groups' in shape else 0):
+            time.sleep(3)
+            self.replicas[self.leader()].ask(verb='lead')
 
     def leader(self):
         deadline = time.monotonic() + 60
@@ -164,8 +167,10 @@ def main():
     parser.add_argument('--ring', default='auto')
     parser.add_argument('--transport', default='auto')
     parser.add_argument('--memory', action='store_true', help='the twin that waits for no medium')
+    parser.add_argument('--groups', type=int, help='spreads the writes over this many groups, led by one replica')
     options = parser.parse_args()
     shape = {'ring': options.ring, 'transport': options.transport, 'is_in_memory': options.memory}
+    shape |= {'groups': options.groups} if options.groups else {}
     home = tempfile.mkdtemp(prefix='ab-', dir='.')
     clusters = {}
     try:

@@ -164,7 +164,8 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
                     is { } file
                     ? $"Replica {options.Replica} is empty and no member answers, but {file} shows that the cluster "
                         + "has run. Start the members, or to begin empty, move the backups away. If all disks are "
-                        + $"lost, start every replica with --{settings.Path}:RestoreFrom {file}."
+                        + "lost, copy the same backup to every machine and start each with it, such as with "
+                        + $"--{settings.Path}:RestoreFrom {file}."
                     : null,
         }.OpenAsync(CancellationToken.None);
 

@@ -142,7 +142,7 @@ public sealed record EngineOptions
 
     /// <summary>The size of the process's live managed heap, including the application's objects, from which stores,
     /// documents, caches and key tables stop growing. <see cref="long.MaxValue"/> disables this. The default, null, is
-    /// half of the heap limit plus up to 32 MiB. Data below an eighth of that may grow until the heap is 90% full.
+    /// half of the heap limit plus up to 32 MiB. Data below an eighth of that may grow until the heap is nearly full.
     /// </summary>
     public long? MemoryBudgetBytes { get; init; }
 

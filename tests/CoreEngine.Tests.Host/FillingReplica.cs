@@ -64,6 +64,7 @@ internal sealed class FillingReplica(Engine engine, ShardedStore store, Document
                 keys, (change, _) => change.Insert(document.List("list"), ItemId.New(), ItemPosition.Last(), value)),
             "list" => $"{(await document.List("list").ReadAsync()).Refusal.Code}",
             "hold" => Hold(batch),
+            "live" => $"{GC.GetTotalMemory(forceFullCollection: true) >> 20}",
             "check" => await CheckOwnMachineAsync(),
             _ => await SnapshotAsync(),
         };
@@ -102,6 +103,7 @@ internal sealed class FillingReplica(Engine engine, ShardedStore store, Document
     {
         DocumentReceipt receipt = await document.CommitAsync(keys.Aggregate(new DocumentChange(), write));
         return receipt.Outcome == Outcome.Acknowledged ? "ok"
-            : receipt.Refusal.Code == RefusalCode.MemoryFull ? "full" : $"{receipt}";
+            : receipt.Refusal.Code == RefusalCode.MemoryFull ? "full"
+            : $"{receipt} {document.Fault}".ReplaceLineEndings(" ");
     }
 }

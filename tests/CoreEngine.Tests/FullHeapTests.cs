@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Globalization;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
@@ -83,10 +84,25 @@ public sealed class FullHeapTests : IDisposable
     public async Task A_large_application_heap_leaves_the_data_an_eighth_of_the_budget(string write)
     {
         await StartAsync(1, 16 << 10);
-        _ = await AskAsync(_replicas[0], "hold 160");
+        _ = await AskAsync(_replicas[0], "hold 140");
 
         // 160 batches are 20 MiB.
         Assert.InRange(await FillAsync(write, 0), 100, 200);
+    }
+
+    /// <summary>Until its events are stable, a document takes three times the size of its data.</summary>
+    [Theory]
+    [InlineData(160)]
+    [InlineData(180)]
+    [InlineData(200)]
+    public async Task The_data_loses_its_share_before_the_heap_is_exhausted(int heldMiB)
+    {
+        await StartAsync(1, 16 << 10);
+        _ = await AskAsync(_replicas[0], $"hold {heldMiB}");
+
+        _ = await FillAsync("set", 0);
+        Assert.InRange(int.Parse(await AskAsync(_replicas[0], "live 0"), CultureInfo.InvariantCulture), heldMiB, 220);
+        Assert.Equal("ok", await AskAsync(_replicas[0], "remove 0"));
     }
 
     [Fact]
@@ -112,8 +128,9 @@ public sealed class FullHeapTests : IDisposable
 
     private async Task<bool> AddAsync(string command, int batch)
     {
-        string reply = await AskAsync(_replicas[batch % _replicas.Count], $"{command} {batch}");
-        Assert.True(reply is "ok" or "full", $"{command} {batch}: {reply}");
+        ChildProcess replica = _replicas[batch % _replicas.Count];
+        string reply = await AskAsync(replica, $"{command} {batch}");
+        Assert.True(reply is "ok" or "full", $"{command} {batch}: {reply}\n{replica.Tail()}");
         return reply == "ok";
     }
 

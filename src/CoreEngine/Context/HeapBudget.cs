@@ -33,6 +33,10 @@ internal sealed class HeapBudget(long? configuredBytes)
     /// <summary>A larger live heap leaves the collector too little space.</summary>
     private static readonly long CeilingBytes = HeapLimit.Bytes / 10 * 9;
 
+    /// <summary>The data's share ends at this live heap. Writes continue until the next measurement, and new large
+    /// arrays need whole regions of the heap.</summary>
+    private static readonly long ShareCeilingBytes = CeilingBytes - (24 * MiB);
+
     private readonly Lock _gate = new();
     private long _used;
     private long _unmeasured = SampleBytes;
@@ -121,14 +125,13 @@ internal sealed class HeapBudget(long? configuredBytes)
             _lowest = long.Min(_lowest, used);
             if (PercentOf(used + Expected) >= AmplePercent)
             {
-                used = CountsWholeHeap || DataBytes is null || SurvivedBytes() > CeilingBytes
-                    ? used
-                    : long.Min(used, DataParts * DataBytes());
-            }
+                long share = CountsWholeHeap || DataBytes is null ? used : DataParts * DataBytes();
+                if (used > ShareCeilingBytes || PercentOf(share + Expected) >= AmplePercent)
+                {
+                    used = long.Min(used, MeasureLive(isShort: PercentOf(_used + Expected) >= WarningPercent));
+                }
 
-            if (PercentOf(used + Expected) >= AmplePercent)
-            {
-                used = long.Min(used, MeasureLive(isShort: PercentOf(_used + Expected) >= WarningPercent));
+                used = used > ShareCeilingBytes ? used : long.Min(used, share);
             }
 
             Volatile.Write(ref _used, used);

@@ -41,6 +41,7 @@ internal enum LogEvent
     SignaturesInvalid = 2026,
     SegmentsTooSmall = 2027,
     ValidatorsDisagree = 2030,
+    HistoryUnnamed = 2031,
     PeerDisconnected = 2100,
     PeerUnreachable = 2101,
     ConnectionRejected = 2102,

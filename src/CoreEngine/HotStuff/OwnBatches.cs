@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Runtime.InteropServices;
+using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
@@ -143,6 +144,14 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     /// <summary>If the batch is one of these, hands its proposals to the applier.</summary>
     internal void Committed(BatchRange range, ReadOnlySpan<byte> body, ulong index, ulong term)
     {
+        if (_isGroupNew && HistoryTerms.IdOf(term) == 0 && loop.Peers.HasOlderPeer)
+        {
+            group.Context.Report(
+                LogEvent.HistoryUnnamed,
+                "the group stays in history 0, because a peer runs an older engine, so it may accept the sessions and "
+                + "tokens of an earlier format. If there was one, upgrade all replicas and create the group again");
+        }
+
         _isGroupNew = false;
         if (range.Origin == loop.Shard.Replica && range.Sequence == _withdrawal?.Sequence)
         {

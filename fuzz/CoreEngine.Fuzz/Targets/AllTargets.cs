@@ -26,6 +26,7 @@ internal static class AllTargets
         HotStuffCoreTarget.Create(),
         HotStuffPeerTarget.Target,
         ShapeTarget.Target,
+        StateLinksTarget.Target,
         BackupTarget.Target,
         ContextTarget.Target,
         OutboxFeedTarget.Target,

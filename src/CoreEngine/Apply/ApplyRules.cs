@@ -12,6 +12,9 @@ internal readonly record struct ApplyRules(bool IsStrict, int Version, bool Need
 
     /// <summary>Replies can be proven, so equal dictionaries and sets must have equal bytes.</summary>
     internal bool SortsReplies { get; init; }
+
+    /// <summary>A quorum must write the same snapshot.</summary>
+    internal bool SignsSnapshots { get; init; }
 }
 
 /// <summary>A log entry that raises the group's application version to the one in its context.</summary>

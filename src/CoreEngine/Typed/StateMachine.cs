@@ -36,7 +36,7 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     {
         ArgumentNullException.ThrowIfNull(states);
         State = initial;
-        _snapshots = new(states, initial);
+        _snapshots = new(states, initial) { Warn = LogWarning };
     }
 
     /// <summary>The whole replicated state. Use it only in <see cref="Apply"/> and in queries.</summary>

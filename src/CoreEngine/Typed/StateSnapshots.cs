@@ -44,6 +44,8 @@ internal sealed class StateSnapshots<TState>
         }
     }
 
+    internal Action<string>? Warn { get; init; }
+
     /// <summary>An immutable state is serialized later, beside the commands that replace it.</summary>
     internal IComparableState Capture(TState state, ulong digest, ApplyRules rules = default, int migrations = 0) =>
         Immutability.IsProven(state)
@@ -84,25 +86,36 @@ internal sealed class StateSnapshots<TState>
 
         byte[] shape = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(more.AsSpan(4))).ConfigureAwait(false);
         byte[] state = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(4))).ConfigureAwait(false);
-        byte[] text = await NextAsync(await ReadLinksLengthAsync(reader, cancellationToken).ConfigureAwait(false))
-            .ConfigureAwait(false);
-        Func<string> links = Split(text);
-        ISerializer<TState> serializer = _format?.With(
-            (_, _) => { },
-            json => _json!.Links.Restore(_json.Restore(json, shape, [.. migrations.Skip(done)]), links()))
-            ?? _serializer;
+        Func<string> next = Split(await ReadLinksAsync(reader, stream, cancellationToken).ConfigureAwait(false));
+        object? Restore(ReadOnlySpan<byte> json)
+        {
+            string links = next();
+            object? value = _json!.Links.Restore(_json.Restore(json, shape, [.. migrations.Skip(done)]), links);
+            return done < migrations.Count ? _json.Links.RequireUnmoved(value, links) : value;
+        }
+
+        ISerializer<TState> serializer = _format?.With((_, _) => { }, Restore) ?? _serializer;
         return (serializer.Deserialize(state), BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(8)));
     }
 
     /// <summary>Leaves other bytes unread: a state machine that wraps this one may have appended them.</summary>
-    private static async Task<int> ReadLinksLengthAsync(PipeReader reader, CancellationToken cancellationToken)
+    private static async Task<byte[]> ReadLinksAsync(PipeReader reader, Stream stream, CancellationToken token)
     {
         ReadOnlySequence<byte> rest =
-            (await reader.ReadAtLeastAsync(LinksHeaderBytes, cancellationToken).ConfigureAwait(false)).Buffer;
+            (await reader.ReadAtLeastAsync(LinksHeaderBytes, token).ConfigureAwait(false)).Buffer;
         byte[] header = rest.Length < LinksHeaderBytes ? [] : rest.Slice(0, LinksHeaderBytes).ToArray();
         bool hasLinks = header.AsSpan().StartsWith("TSML"u8);
         reader.AdvanceTo(rest.GetPosition(hasLinks ? LinksHeaderBytes : 0));
-        return hasLinks ? BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(4)) : 0;
+        var links = new ArrayBufferWriter<byte>();
+        for (long left = hasLinks ? BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(4)) : 0; left > 0;)
+        {
+            int length = (int)long.Min(left, ChunkBytes);
+            int read = await stream.ReadAsync(links.GetMemory(length)[..length], token).ConfigureAwait(false);
+            links.Advance(read > 0 ? read : throw new InvalidDataException("The snapshot ends inside its links."));
+            left -= read;
+        }
+
+        return links.WrittenSpan.ToArray();
     }
 
     /// <summary>The result gives the links of the next JSON value. An outer format may have several.</summary>
@@ -131,6 +144,15 @@ internal sealed class StateSnapshots<TState>
         (_format?.With(Write, _ => null) ?? _serializer).Serialize(state, bytes);
         _lastBytes = bytes.WrittenCount;
         byte[] text = Encoding.UTF8.GetBytes(string.Join('\t', links).TrimEnd());
+        if (isOld && rules.SignsSnapshots && text is not [])
+        {
+            // Before strict mode, a replica stops if a quorum signs other bytes than its own.
+            text = [];
+            Warn?.Invoke(
+                "this snapshot restores copies of shared arrays and JSON nodes, and defaults for null fields, as in "
+                + "0.2.0. Upgrade and start all members, without EngineOptions.FeatureLevel");
+        }
+
         return new View(this, bytes.WrittenMemory, text, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
     }
 

@@ -146,7 +146,9 @@ internal struct Inspector(
     private string? VisitItems(object collection, Shape shape)
     {
         var map = collection as IDictionary;
-        IEnumerable? items = shape.Kind == Shape.Map ? map?.Values : collection as IEnumerable;
+        IEnumerable? items = shape.Kind == Shape.Map ? map?.Values
+            : contract.Use == JsonUse.State ? Slice.ItemsOf(collection)
+            : collection as IEnumerable;
         return VisitEach(map?.Keys, shape.Key) ?? VisitEach(items, shape.Item);
     }
 

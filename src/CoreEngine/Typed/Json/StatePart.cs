@@ -34,6 +34,8 @@ internal sealed class StatePart(JsonContract contract, StatePart? owner, object?
     internal bool HidesNull =>
         Value is null && key is JsonMember { HiddenField: not null } member && member.Get!(owner!.Value!) is not null;
 
+    internal string Json => Render(Value);
+
     private object? Key => key;
 
     /// <param name="wanted">Parts with other shapes are left out, unless they may hide a null.</param>
@@ -52,21 +54,33 @@ internal sealed class StatePart(JsonContract contract, StatePart? owner, object?
     /// <summary>Takes a value that has the same JSON. A migration may have made them differ.</summary>
     internal void Share(object? other)
     {
-        if (shape.Type?.IsInstanceOfType(other) == true && Hash(other, shape) == Hash(Value, shape))
+        if (shape.Type?.IsInstanceOfType(other) == true && Render(other) == Json)
         {
             (Value, _isChanged) = (other, true);
         }
     }
 
-    /// <summary>Sets its field to null, if the getter then returns the same.</summary>
+    /// <summary>Whether its getter would return the same if its field were null.</summary>
+    internal bool ShowsDefault()
+    {
+        if (key is not JsonMember { MayHideNull: true, HiddenField: { } field } member || owner!.Value is not { } it)
+        {
+            return false;
+        }
+
+        string? Shown() => JsonContract.Attempt(() => member.Render(member.Get!(it)));
+        (string? before, object? held) = (Shown(), field.GetValue(it));
+        field.SetValue(it, null);
+        bool isSame = Shown() == before;
+        field.SetValue(it, held);
+        return isSame;
+    }
+
     internal void Clear()
     {
-        if (key is JsonMember { MayHideNull: true, HiddenField: { } field } member && owner!.Value is { } holder)
+        if (ShowsDefault())
         {
-            string? Shown() => JsonContract.Attempt(() => member.Render(member.Get!(holder)));
-            (string? before, object? held) = (Shown(), field.GetValue(holder));
-            field.SetValue(holder, null);
-            field.SetValue(holder, Shown() == before ? null : held);
+            ((JsonMember)key!).HiddenField!.SetValue(owner!.Value, null);
             owner._isChanged = true;
         }
     }
@@ -88,6 +102,9 @@ internal sealed class StatePart(JsonContract contract, StatePart? owner, object?
                 case (IList { IsReadOnly: false } list, int index):
                     list[index] = part.Value;
                     break;
+                case (_, int index) when Slice.Of(Value) is (Array array, var offset, _):
+                    array.SetValue(part.Value, offset + index);
+                    break;
                 default:
                     Refill(parts);
                     return;
@@ -100,7 +117,7 @@ internal sealed class StatePart(JsonContract contract, StatePart? owner, object?
         StatePart Item(object? item, object? at) => new(contract, this, at, shape.Item, item);
         if (shape.Kind != Shape.Map)
         {
-            return (Value as IEnumerable)?.Cast<object?>()
+            return Slice.ItemsOf(Value)?.Cast<object?>()
                 .Select((item, index) => Item(item, shape.Kind == Shape.Set ? item : index)) ?? [];
         }
 
@@ -125,6 +142,9 @@ internal sealed class StatePart(JsonContract contract, StatePart? owner, object?
             }
         }
     }
+
+    private string Render(object? part) => StateJson.SortedText(
+        JsonSerializer.SerializeToElement(part, contract.Reading.Options.GetTypeInfo(shape.Type!)), shape);
 
     private ulong Hash(object? part, Shape declared) => part is null || declared.Type is not { } type
         ? 0

@@ -2,8 +2,8 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using System.IO;
 using System.Linq;
-using System.Runtime.InteropServices;
 using System.Text.Json.Nodes;
 
 namespace CoreEngine.Typed.Json;
@@ -85,15 +85,38 @@ internal sealed class StateLinks
     {
         HashSet<string> differing = [.. links.Split('\n')];
         differing.SymmetricExceptWith(Find(copy).Split('\n'));
-        return differing.FirstOrDefault(static link => link.Length > 0)?.Split(' ')[0].Split('/') is { } path
-            ? _contract.Root.Type?.Name + string.Concat(path.Select(static step => step is ['[', ..] ? "[]" : step))
-                + " shares an array or JSON node, or has a null field, in a way that a snapshot cannot restore. Store "
-                + "a copy, in a property that keeps and returns its value unchanged."
+        return differing.FirstOrDefault(static link => link.Length > 0) is { } lost
+            ? $"{NameOf(lost)} shares an array or JSON node, or has a null field, in a way that a snapshot cannot "
+                + "restore. Store a copy, in a property that keeps and returns its value unchanged."
             : null;
     }
 
+    /// <summary>Refuses a migrated state that lacks a link and has values that it may belong to. Otherwise the
+    /// migration has deleted or replaced them.</summary>
+    internal object? RequireUnmoved(object? state, string links)
+    {
+        string[] lost = [.. links.Split('\n', StringSplitOptions.RemoveEmptyEntries).Except(Find(state).Split('\n'))];
+        List<StatePart> parts = lost is [] ? [] : Walk(state);
+        StatePart[] holders = [.. parts.Where(static part => StorageOf(part) is not null)];
+        StatePart[] apart = [.. holders.DistinctBy(StorageOf)];
+
+        // Whole arrays were shared only if they are equal. A slice or node can be any part of another.
+        bool mayShare = holders.All(static part => part.Value is Array)
+            ? apart.DistinctBy(static part => part.Json).Count() < apart.Length
+            : apart.Length > 1;
+        bool mayBeNull = parts.Exists(static part => part.Value is not null && part.ShowsDefault());
+        return Array.Find(lost, link => link.Contains(' ', StringComparison.Ordinal) ? mayShare : mayBeNull) is { } it
+            ? throw new InvalidDataException(
+                $"{NameOf(it)} shares an array or JSON node, or has a null field, and a migration may have moved it. "
+                + "Keep its stored name with [JsonPropertyName], and move it in OnVersionRaised instead.")
+            : state;
+    }
+
+    private string NameOf(string link) => _contract.Root.Type?.Name
+        + string.Concat(link.Split(' ')[0].Split('/').Select(static step => step is ['[', ..] ? "[]" : step));
+
     private static Type? ItemOfBuffer(Shape shape) => shape.Type == typeof(byte[]) ? typeof(byte)
-        : shape.Type?.Name is "Memory`1" or "ReadOnlyMemory`1" ? shape.Type.GenericTypeArguments[0]
+        : Slice.IsMemory(shape.Type) ? shape.Type.GenericTypeArguments[0]
         : null;
 
     private static bool IsNode(Shape shape) => typeof(JsonNode).IsAssignableFrom(shape.Type);
@@ -103,25 +126,14 @@ internal sealed class StateLinks
 
     private static object? StorageOf(StatePart part) => part.Shape == Shape.Any ? null
         : part.Value is JsonNode node and not JsonValue ? node.Root
-        : SliceOf(part.Value) is { Length: > 0 } slice ? slice.Array
+        : Slice.Of(part.Value) is { Length: > 0 } slice ? slice.Storage
         : null;
-
-    private static Slice SliceOf(object? value) => value is Array array
-        ? new(array, 0, array.Length)
-        : SliceOf<byte>(value) ?? SliceOf<int>(value) ?? SliceOf<long>(value) ?? SliceOf<float>(value)
-            ?? SliceOf<double>(value) ?? default;
-
-    /// <summary>The array is only compared and sliced again, with checked bounds.</summary>
-    private static Slice? SliceOf<T>(object? value) => value is Memory<T> or ReadOnlyMemory<T>
-        && MemoryMarshal.TryGetArray(value is Memory<T> memory ? memory : (ReadOnlyMemory<T>)value, out var segment)
-            ? new(segment.Array, segment.Offset, segment.Count)
-            : null;
 
     /// <summary>An interface is read as a list, so it is the last choice for the part that keeps the array.</summary>
     private static IEnumerable<string> LinkSlices(IEnumerable<StatePart> parts)
     {
         (string Path, Slice Slice) outer = ("", default);
-        foreach ((StatePart part, Slice slice) in parts.Select(static part => (Part: part, Slice: SliceOf(part.Value)))
+        foreach ((StatePart part, Slice slice) in parts.Select(static part => (Part: part, Slice: Slice.Of(part.Value)))
             .OrderBy(static each => (each.Slice.Offset, -each.Slice.Length, each.Part.Shape.Type!.IsInterface)))
         {
             int offset = slice.Offset - outer.Slice.Offset;
@@ -161,10 +173,10 @@ internal sealed class StateLinks
     private static object? Follow(object? target, string[] steps, StatePart part)
     {
         int[] at = Array.ConvertAll(steps, static step => int.Parse(step, CultureInfo.InvariantCulture));
-        (Array? array, int offset, _) = SliceOf(target);
+        (object? array, int offset, _) = Slice.Of(target);
         return target is JsonNode root ? at.Aggregate(root, static (node, position) => node[position]!)
             : part.Value is not ValueType ? array
-            : Activator.CreateInstance(part.Shape.Type!, array, offset + at[0], SliceOf(part.Value).Length);
+            : Activator.CreateInstance(part.Shape.Type!, array, offset + at[0], Slice.Of(part.Value).Length);
     }
 
     /// <summary>Lists each owner before its parts. JSON has no references to arrays and immutable collections.
@@ -186,6 +198,4 @@ internal sealed class StateLinks
 
         return parts;
     }
-
-    private readonly record struct Slice(Array? Array, int Offset, int Length);
 }

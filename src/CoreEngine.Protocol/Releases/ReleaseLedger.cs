@@ -100,10 +100,15 @@ internal sealed class ReleaseLedger
 
     internal LedgerMember? Find(uint replica) => PositionOf(replica) is >= 0 and int at ? _members[at] : null;
 
-    /// <summary>A replica that ran 0.3.0, if all current members have announced a later engine.</summary>
-    internal LedgerMember? FindOldFormerMember(uint[] current) =>
+    /// <summary>Announces a later engine for a former member that ran 0.3.0, if all current ones have announced one.
+    /// If it returns, it finds another boot ID there and announces itself again.</summary>
+    internal ReleaseEntry? FindRetirement(uint[] current) =>
         IsStrict && current is not [] && Array.TrueForAll(current, replica => Find(replica)?.Release.IsTagged == true)
-            ? _members.Find(static member => !member.Release.IsTagged)
+        && _members.Find(static member => !member.Release.IsTagged) is { Release: var old } former
+            ? new(ReleaseAction.Announce, former.Replica, former.Index)
+            {
+                Release = old with { BootId = ~old.BootId, Build = Release.Tag(old.Build) },
+            }
             : null;
 
     /// <summary>The next step that could make differing snapshots equal, or null if none is left.</summary>

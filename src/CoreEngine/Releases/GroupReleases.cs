@@ -54,12 +54,13 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
 
         Gate = machine.Attach(text => group.Report(LogEvent.CommandFailed, text), _skipped, group.Options.ProposalsMax);
         _outbox = new ReleaseOutbox(group, runtime.Driver);
-        _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox);
+        _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose);
         _comparison = new StateComparison(group, _outbox);
         _rebuilds = new RebuildRequests(group, runtime.Snapshots, _outbox, runtime.Driver);
         _snapshotAfter = group.Options.SkipCommands.Select(SkipToken.IndexOf).DefaultIfEmpty().Max();
         (_applier.Releases, _applier.Sessions.Rewritten) = (this, new());
         _applier.Stages = _applier.Stages.With(this);
+        machine.Rules = machine.Rules with { SignsSnapshots = group.Options.Protocol.CertifiesSnapshots };
         if (IsDisabled)
         {
             Gate.SetReaders(CommandReaders.Any, isStrict: false);
@@ -342,11 +343,17 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         }
     }
 
+    /// <summary>A HotStuff member may speak for another only to retire it. Unlike the configuration, the signers are
+    /// the same on all replicas when an entry is applied.</summary>
+    private bool MayAnyonePropose(ReleaseEntry entry) => _group.Options.Protocol.TrustsPeers
+        || (_ledger.FindRetirement(_runtime.Snapshots.Signed!.Signers) is { } due
+            && due.ToBytes().SequenceEqual(entry.ToBytes()));
+
     /// <returns>False if the replica has paused or stopped, and must not apply the entry.</returns>
     private bool TryExecute(in Entry record, ulong index, ulong term)
     {
         if (ReleaseEntry.Read(record.Payload) is not { } entry || !_ledger.Accepts(entry)
-            || (!_group.Options.Protocol.TrustsPeers && entry.Replica != record.Origin.Replica))
+            || (entry.Replica != record.Origin.Replica && !MayAnyonePropose(entry)))
         {
             return true;
         }
@@ -465,6 +472,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         {
             KeepsOldSql = _ledger.MayHaveOldEngine,
             SortsReplies = !_ledger.MayHaveOldEngine && _group.Options.Keys is not null,
+            SignsSnapshots = _group.Options.Protocol.CertifiesSnapshots,
         };
         _applier.Sessions.IsStrict = _ledger.IsStrict;
         _applier.Sessions.RepliesKeptAfter = _ledger.RepliesKeptAfter;

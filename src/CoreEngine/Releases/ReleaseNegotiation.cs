@@ -13,7 +13,8 @@ namespace CoreEngine.Releases;
 /// <summary>Announces this replica's release, proposes strict mode and higher versions once every member is ready for
 /// them, and opens the gate for typed calls.</summary>
 internal sealed class ReleaseNegotiation(
-    GroupContext group, IReleasedMachine machine, CommandGate gate, ReleaseOutbox outbox)
+    GroupContext group, IReleasedMachine machine, CommandGate gate, ReleaseOutbox outbox,
+    Func<ReleaseEntry, bool> mayPropose)
 {
     private readonly ShardContext _shard = group.Shard;
     private readonly Release _own = Describe(group, machine, gate);
@@ -38,8 +39,8 @@ internal sealed class ReleaseNegotiation(
     /// <summary>Every other member has announced itself after <see cref="_confirmAfter"/>.</summary>
     private bool _areOthersRunning;
 
-    /// <summary>A removed replica that ran 0.3.0, once no member does. HotStuff lets no member speak for it.</summary>
-    private LedgerMember? _former;
+    /// <summary>The entry for a removed replica that ran 0.3.0, once no member does.</summary>
+    private ReleaseEntry? _retirement;
 
     /// <summary>The replica has applied an announcement of its current start, and so all earlier entries.</summary>
     internal bool IsCaughtUp { get; private set; }
@@ -136,7 +137,7 @@ internal sealed class ReleaseNegotiation(
             ? known.Min(static member => member.Release.Version)
             : -1;
         TrackStarts(known);
-        _former = group.Options.Byzantine is null ? ledger.FindOldFormerMember(Members) : null;
+        _retirement = ledger.FindRetirement(Members);
         IsMixed = known.Any(member => member.Release.Build != _own.Build);
         gate.SetReaders(
             new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]),
@@ -162,17 +163,15 @@ internal sealed class ReleaseNegotiation(
         }
     }
 
-    /// <summary>Announces this engine in the former member's name, which all releases record alike. If it returns, it
-    /// finds another boot ID there and announces itself again.</summary>
     private bool RetireFormer()
     {
-        if (_former is { Release: var old } && outbox.IsDue(ReleaseAction.Announce, ~_former.Index))
+        bool isPending = _retirement is not null && mayPropose(_retirement);
+        if (isPending && outbox.IsDue(ReleaseAction.Announce, ~_retirement!.Basis))
         {
-            Release tagged = old with { BootId = ~old.BootId, Build = Release.Tag(old.Build) };
-            outbox.Propose(new(ReleaseAction.Announce, _former.Replica) { Release = tagged });
+            outbox.Propose(_retirement);
         }
 
-        return _former is not null;
+        return isPending;
     }
 
     /// <summary>Every member is ready for a step that has not been applied yet.</summary>

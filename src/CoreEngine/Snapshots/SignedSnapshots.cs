@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using CoreEngine.Protocol.Checkpoints;
 
 namespace CoreEngine.Snapshots;
@@ -16,6 +17,8 @@ internal sealed class SignedSnapshots(CheckpointLedger ledger, SnapshotAgreement
 
     /// <summary>The capture for a stale backup that is in progress, or null.</summary>
     internal StateExport? Export { get; set; }
+
+    internal uint[] Signers => [.. ledger.Signers.Ring.Members.Select(static member => member.Replica)];
 
     internal bool IsBusy => Export is not null || agreement?.IsPending == true;
 

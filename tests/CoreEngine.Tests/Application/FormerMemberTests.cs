@@ -1,3 +1,6 @@
+using System;
+using System.Collections.Concurrent;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Tests.Checkpoints;
@@ -29,6 +32,61 @@ public sealed class FormerMemberTests
             async () => await cluster[1].RemoveAsync(4), _ => cluster[1].Members.Members.Count == 3);
 
         await ReachAsync(2, 2);
+    }
+
+    /// <summary>Member 4 announces its current start as 0.3.0 would, and is then replaced.</summary>
+    [Fact]
+    public async Task HotStuff_members_speak_for_an_older_engine_only_once_it_is_removed()
+    {
+        await using var cluster = new SignedCluster { Machine = () => new Level() };
+        await cluster.StartAsync(1, 2, 3, 4);
+        async Task<long> LevelAsync(Func<long, bool> isDone) => (await cluster.RetryAsync(
+            () => cluster[1].As<Level>().ProposeAsync(0L),
+            result => result.Status == CommandStatus.Applied && isDone(result.Reply))).Reply;
+        void Announce(uint sender, ulong build)
+        {
+            Release release = new(cluster[4].Runtime.Context.BootId, 0, build, []);
+            byte[] entry = [.. new ReleaseEntry(ReleaseAction.Announce, 4) { Release = release }.ToBytes()];
+            Assert.True(cluster[sender].Runtime.Queue.TryEnqueue(int.MaxValue, ReleaseEntry.Identity, entry));
+        }
+
+        await cluster.UntilAsync(() => ((Level)cluster[4].Runtime.Machine).Rules.IsStrict);
+        _ = await LevelAsync(level => level == 2);
+
+        // Its real announcement may still be in flight in the first round.
+        for (int round = 0; round < 2; round++)
+        {
+            await cluster.RetryAsync(
+                async () =>
+                {
+                    Announce(4, 7);
+                    return await cluster[4].As<Level>().ProposeAsync(0L);
+                },
+                result => result is { Status: CommandStatus.Applied, Reply: 1 });
+        }
+
+        Announce(1, Release.Tag(7));
+        Assert.Equal(1, await LevelAsync(_ => true));
+
+        await cluster.StartAsync(5);
+        await cluster.ReconfigureAsync(cluster.Members(1, 2, 3, 5), 1, 2, 3);
+        _ = await LevelAsync(level => level == 2);
+    }
+
+    [Fact]
+    public async Task A_HotStuff_group_that_begins_beside_an_older_engine_warns()
+    {
+        ConcurrentQueue<string> log = [];
+        await using var cluster = new SignedCluster { Options = options => options with { Log = log.Enqueue } };
+        cluster.ChangeGroup = (replica, options) =>
+        {
+            cluster.Engine(replica).Host.Shards[0].Loop.Peers.RecordFeatures(9, features: 0);
+            return options;
+        };
+        await cluster.StartAsync(1, 2, 3, 4);
+        _ = await cluster.CommitAsync(cluster[1], 1);
+
+        await cluster.UntilAsync(() => log.Any(line => line.Contains("history 0", StringComparison.Ordinal)));
     }
 
     private sealed class Level() : StateMachine<long, long, long>(0, ListerJson.Default)

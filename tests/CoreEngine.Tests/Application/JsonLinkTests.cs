@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Collections.Immutable;
 using System.IO;
@@ -8,6 +9,7 @@ using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
+using CoreEngine.Tests.HotStuff;
 using CoreEngine.Typed;
 using Xunit;
 // Goal: a snapshot keeps shared buffers and nodes, and null fields. Method: restore one, and compare identities.
@@ -54,6 +56,78 @@ public sealed partial class JsonLinkTests
         (copy.Map["a"][2], copy.Slices[0].Span[0]) = (8, 9);
         Assert.Equal([2, 8], copy.View.ToArray());
         Assert.Equal([9, 4, 9, 6], copy.Slices.SelectMany(slice => slice.ToArray()));
+    }
+
+    [Fact]
+    public async Task Memories_of_any_type_and_their_items_stay_shared()
+    {
+        decimal[] prices = [1, 2];
+        State copy = await CopyAsync(new() { Prices = [prices, prices.AsMemory(1)], Pages = new([_page, _page]) });
+
+        copy.Prices[0].Span[1] = 7;
+        Assert.Equal(7, copy.Prices[1].Span[0]);
+        Assert.Same(copy.Pages.Span[0], copy.Pages.Span[1]);
+    }
+
+    [Fact]
+    public async Task A_memory_that_holds_a_mutable_object_twice_is_refused()
+    {
+        List<int> row = [1];
+        var error = await Assert.ThrowsAsync<InvalidDataException>(() => CopyAsync(new() { Rows = new([row, row]) }));
+        Assert.StartsWith("State.Rows[] ", error.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("Map", """{"a":"AQID","moved":"AQID"}""", true)]
+    [InlineData("Map", """{"b":"AQID","c":"AQID"}""", true)]
+    [InlineData("Map", """{"a":"AQID","b":"AQID"}""", false)]
+    [InlineData("Map", """{"a":"BwcH","b":"BwcH","c":"BwcH"}""", false)]
+    [InlineData("Seats", """[{"Owner":"ann"},{"Owner":""}]""", true)]
+    [InlineData("Seats", "[]", false)]
+    public async Task A_migration_that_moves_a_linked_value_is_refused(string member, string result, bool isRefused)
+    {
+        byte[] bytes = await WriteAsync(new() { Map = "abc".ToDictionary(k => $"{k}", _ => _page), Seats = [default] });
+        Task<State> reading = ReadAsync(bytes, json =>
+        {
+            json![member] = JsonNode.Parse(result);
+            return json;
+        });
+
+        if (isRefused)
+        {
+            var error = await Assert.ThrowsAsync<InvalidDataException>(() => reading);
+            Assert.StartsWith($"State.{member}[]", error.Message, StringComparison.Ordinal);
+        }
+        else
+        {
+            _ = Assert.Single((await reading).Map.Values.Distinct());
+        }
+    }
+
+    [Theory]
+    [InlineData(-1)]
+    [InlineData(int.MaxValue)]
+    public async Task Links_with_a_wrong_length_are_refused(int length)
+    {
+        byte[] bytes = [.. await WriteAsync(new()), .. "TSML"u8, .. BitConverter.GetBytes(length)];
+        _ = await Assert.ThrowsAsync<InvalidDataException>(() => ReadAsync(bytes));
+    }
+
+    /// <summary>One replica has copies, so it writes what older releases do. A differing replica would stop.</summary>
+    [Fact]
+    public async Task Signed_snapshots_have_the_bytes_of_older_releases_before_strict_mode()
+    {
+        int machines = 0;
+        ConcurrentQueue<string> log = [];
+        await using var cluster = new SignedCluster { Machine = () => new Pair(_page, shares: machines++ > 0) };
+        cluster.Options = options => options with { FeatureLevel = 3, Log = log.Enqueue };
+        await cluster.StartAsync(1, 2, 3, 4);
+        _ = await cluster.RetryAsync(
+            () => cluster[1].As<Pair>().ProposeAsync(0), result => result.Status == CommandStatus.Applied);
+
+        _ = await cluster.RetryAsync(() => cluster[1].SnapshotAsync(), it => it.IsTaken || cluster[1].Fault != null);
+        Assert.Null(cluster[1].Fault);
+        Assert.Contains(log, line => line.Contains("restores copies", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -158,6 +232,12 @@ public sealed partial class JsonLinkTests
 
         public List<Memory<byte>> Slices { get; set; } = [];
 
+        public List<Memory<decimal>> Prices { get; set; } = [];
+
+        public Memory<byte[]> Pages { get; set; }
+
+        public ReadOnlyMemory<List<int>> Rows { get; set; }
+
         public List<JsonNode> Nodes { get; set; } = [];
 
         public List<Seat> Seats { get; set; } = [];
@@ -168,6 +248,12 @@ public sealed partial class JsonLinkTests
         public string[] Names { get; set; } = [];
 
         public Ring? Next { get; set; }
+    }
+
+    private sealed class Pair(byte[] page, bool shares) : StateMachine<State, int, int>(
+        new() { Map = new() { ["a"] = page, ["b"] = shares ? page : [.. page] } }, LinkJson.Default)
+    {
+        protected override int Apply(int command, CommandContext context) => command;
     }
 
     [JsonSerializable(typeof(State))]

@@ -16,6 +16,7 @@ internal sealed class Configuration
     internal static readonly Configuration None = new(0, []);
 
     private readonly ConfigurationMember[] _members;
+    private Configuration? _formed;
 
     /// <param name="epoch">Index of its entry; <see cref="FirstEpoch"/> for the first one.</param>
     /// <param name="members">Distinct replicas, in any order, at most <see cref="Limits.ReplicasMax"/>.</param>
@@ -92,6 +93,12 @@ internal sealed class Configuration
         int member = IndexOf(replica);
         return member < 0 ? null : _members[member];
     }
+
+    /// <summary>Completes a plan. The groups that share the plan usually share the result, which saves memory.
+    /// </summary>
+    internal Configuration FormedBy(ConfigurationMember[] members) =>
+        _formed is { } last && last.Members.SequenceEqual(members) ? last
+        : _formed = new(FirstEpoch, members) { Level = Level, ElectionSize = ElectionSize, CommitSize = CommitSize };
 
     /// <summary>Copies the configuration to another epoch, optionally raising its feature level.</summary>
     internal Configuration At(ulong epoch, int level = 0) => new(epoch, _members)

@@ -252,12 +252,7 @@ internal static class Bootstrap
             Election.AdoptTerm(state, state.BootstrapTerm, 0, outputs);
         }
 
-        state.Log.Configurations.SetBase(new Configuration(Configuration.FirstEpoch, members)
-        {
-            Level = plan.Level,
-            ElectionSize = plan.ElectionSize,
-            CommitSize = plan.CommitSize,
-        });
+        state.Log.Configurations.SetBase(plan.FormedBy(members));
         (state.InitialIncarnations, state.IncarnationDigests) = (null, null);
         ConfigurationRule.Follow(state);
         Durability.WriteBootstrap(state, outputs);

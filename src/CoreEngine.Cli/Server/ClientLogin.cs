@@ -22,7 +22,7 @@ internal sealed class ClientLogin : IDisposable
     private readonly SslStream? _tls;
 
     /// <summary>Closes a connection that would occupy a slot without ever logging in.</summary>
-    private readonly Timer? _deadline;
+    private Timer? _deadline;
     private volatile bool _isHandshaking;
     private int _failures;
 
@@ -33,9 +33,7 @@ internal sealed class ClientLogin : IDisposable
         _network = new NetworkStream(socket, ownsSocket: false);
         _isHandshaking = server.Security.HasTls;
         _tls = _isHandshaking ? new SslStream(_network) : null;
-        _deadline = _isHandshaking || Access == Access.None
-            ? new Timer(_ => socket.Dispose(), null, server.Security.LoginTimeout, Timeout.InfiniteTimeSpan)
-            : null;
+        _deadline = _isHandshaking || Access == Access.None ? StartDeadline() : null;
     }
 
     internal Stream Stream => (Stream?)_tls ?? _network;
@@ -88,7 +86,12 @@ internal sealed class ClientLogin : IDisposable
     internal void SetName(ReadOnlySpan<byte> name) =>
         Name = name.IsEmpty ? null : name[..int.Min(name.Length, NameBytesMax)].ToArray();
 
-    internal void Reset() => (Access, Name) = (_server.Security.Anonymous, null);
+    /// <summary>A client that has not logged in cannot send RESET, so it cannot extend its deadline.</summary>
+    internal void Reset()
+    {
+        (Access, Name) = (_server.Security.Anonymous, null);
+        _deadline = Access == Access.None ? StartDeadline() : null;
+    }
 
     internal Task CloseTlsAsync() => _tls?.ShutdownAsync() ?? Task.CompletedTask;
 
@@ -123,6 +126,9 @@ internal sealed class ClientLogin : IDisposable
         _server.Log("auth", $"client {_socket.RemoteEndPoint} sent a wrong user name or password");
         return "WRONGPASS invalid username-password pair or user is disabled.";
     }
+
+    private Timer StartDeadline() =>
+        new(_ => _socket.Dispose(), null, _server.Security.LoginTimeout, Timeout.InfiniteTimeSpan);
 
     private void Grant(Access access)
     {

@@ -52,7 +52,7 @@ internal sealed class ClientSecurity
     };
 
     /// <summary>How long a connection may take for its TLS handshake and AUTH.</summary>
-    internal TimeSpan LoginTimeout { get; init; } = TimeSpan.FromSeconds(30);
+    internal TimeSpan LoginTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
     internal SslStreamCertificateContext? Certificate => Current().Certificate;
 

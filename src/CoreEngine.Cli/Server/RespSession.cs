@@ -362,6 +362,8 @@ internal sealed class RespSession : IDisposable
                 _transaction.Reset();
                 _connection.Reset();
                 _login.Reset();
+                _feed.Dispose();
+                _backup.Dispose();
                 _replies = _replies with { IsResp3 = false };
                 _replies.SimpleString("RESET"u8);
                 return true;

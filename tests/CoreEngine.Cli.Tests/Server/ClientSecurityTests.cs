@@ -76,6 +76,30 @@ public sealed class ClientSecurityTests : IDisposable
         Assert.True(error is null or IOException { Message: "the connection failed: ConnectionReset" }, $"{error}");
     }
 
+    [Fact]
+    public async Task AConnectionThatStaysLoggedOutAfterReset_IsClosed()
+    {
+        var security = new ClientSecurity(Load(Passwords), static _ => { });
+        await using ServedReplica replica = await ServedReplica.StartAsync(security: security);
+        using RespWire wire = replica.Connect();
+        Run(wire, "AUTH user > +OK | RESET > +RESET | RESET > -NOAUTH | AUTH user > +OK");
+        security.LoginTimeout = TimeSpan.FromMilliseconds(50);
+
+        // On a slow machine, the timer fires before the reply leaves.
+        Exception? error = Record.Exception(() => Assert.Contains("closed", new[] { wire.Call("RESET"), wire.Read() }));
+        Assert.True(error is null or IOException { Message: "the connection failed: ConnectionReset" }, $"{error}");
+    }
+
+    [Theory]
+    [InlineData("FEED AFTER now FOLLOW", "FEED NEXT")]
+    [InlineData("BACKUP", "BACKUP NEXT")]
+    public async Task Reset_EndsADownload(string start, string next)
+    {
+        await using ServedReplica replica = await ServedReplica.StartAsync();
+        using RespWire wire = replica.Connect();
+        Run(wire, $"CE.ADMIN {start} > +OK | RESET > +RESET | CE.ADMIN {next} > -ERR send | CE.ADMIN {start} > +OK");
+    }
+
     [Theory]
     [InlineData(Tls + Admin, "0.0.0.0:1", "not a loopback address")]
     [InlineData(Passwords, "0.0.0.0:1", "not a loopback address")]

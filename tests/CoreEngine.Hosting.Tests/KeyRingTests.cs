@@ -9,6 +9,7 @@ using System.Xml.Linq;
 using CoreEngine.Hosting.DataProtection;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.AspNetCore.DataProtection.KeyManagement.Internal;
 using Microsoft.AspNetCore.DataProtection.Repositories;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -283,6 +284,39 @@ public class KeyRingTests
         Assert.Equal("ada", Unprotect(cluster[1], Protect(cluster[2])));
     }
 
+    [Fact]
+    public async Task Two_unknown_keys_wait_at_a_time_and_each_only_once()
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddDataProtectionKeys());
+        await cluster.StartAllAsync();
+        _ = Protect(cluster[1]);
+        var group = new GatedGroup(cluster.Group<KeyRingMachine>());
+        IKeyRingProvider hosted = cluster[1].GetRequiredService<IKeyRingProvider>();
+        var repository = new KeyRepository(group);
+        await UntilAsync(() => repository.TryCatchUp() is null);
+        IKeyRing ring = new LiveKeyRing(repository, Keys(cluster[1]), new(), _ => hosted).GetCurrentKeyRing();
+        bool Waits(Guid key)
+        {
+            int before = group.Calls;
+            Assert.Null(ring.GetAuthenticatedEncryptorByKeyId(key, out _));
+            return group.Calls > before;
+        }
+
+        var released = new TaskCompletionSource();
+        (group.Gate, int calls) = (released.Task, group.Calls);
+        Task<bool>[] waiting = [Task.Run(() => Waits(Guid.NewGuid())), Task.Run(() => Waits(Guid.NewGuid()))];
+        await UntilAsync(() => group.Calls >= calls + 2);
+        group.Gate = Task.CompletedTask;
+        var third = Guid.NewGuid();
+        bool hasThirdWaited = Waits(third);
+        released.SetResult();
+        await Task.WhenAll(waiting);
+
+        Assert.False(hasThirdWaited);
+        Assert.True(Waits(third));
+        await UntilAsync(() => !Waits(third));
+    }
+
     /// <summary>The replica applies nothing until the result is released.</summary>
     private static async Task<SemaphoreSlim> HoldAsync(HostCluster cluster, int replica)
     {
@@ -310,5 +344,28 @@ public class KeyRingTests
         using var key = RSA.Create(2048);
         return new CertificateRequest("CN=keys", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)
             .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
+    }
+
+    /// <summary>Counts and holds the callers that need more than the local keys.</summary>
+    private sealed class GatedGroup(IGroup<KeyRingMachine> inner) : IGroup<KeyRingMachine>
+    {
+        private int _calls;
+
+        public KeyRingMachine Machine => inner.Machine;
+
+        public Group Group
+        {
+            get
+            {
+                Task gate = Gate;
+                Interlocked.Increment(ref _calls);
+                gate.Wait();
+                return inner.Group;
+            }
+        }
+
+        internal int Calls => Volatile.Read(ref _calls);
+
+        internal Task Gate { get; set; } = Task.CompletedTask;
     }
 }

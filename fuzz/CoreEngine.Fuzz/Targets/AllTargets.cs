@@ -30,6 +30,7 @@ internal static class AllTargets
         BackupTarget.Target,
         ContextTarget.Target,
         OutboxFeedTarget.Target,
+        CacheTarget.Target,
         ServerTarget.Create(),
         ApiTarget.Target,
         PeerTarget.Target,

@@ -101,6 +101,20 @@ public sealed class TransactionTests
     }
 
     [Fact]
+    public async Task ARepeatedReadBlockThatHasGrownTooLarge_DoesNotPassItsSequenceOn()
+    {
+        await using ServedReplica replica = await ServedReplica.StartAsync();
+        using RespWire wire = replica.Connect();
+        await EnableAsync(wire);
+        string reads = string.Join('|', Enumerable.Repeat("GET a", 30));
+        _ = wire.Call("SESSION", "OPEN");
+        Assert.Matches(@"^\[", Execute(wire, reads));
+        Run(wire, $"SET a {new string('v', 200_000)} > +OK | SESSION REPEAT 1 > +OK");
+        Assert.Matches("^-EXECABORT .* 4 MiB", Execute(wire, reads));
+        Run(wire, "INCR n > :1 | SESSION REPEAT 3 > +OK | INCR n > :1 | GET n > 1");
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task AFollower_EnablesTransactions_OnlyWhileEveryMemberIsSeen()
     {

@@ -73,6 +73,32 @@ public sealed class FullDiskTests
         AssertAllWrite(world);
     }
 
+    [Theory]
+    [InlineData(false, 3)]
+    [InlineData(true, 1)]
+    public void AFullLog_LimitsTheOpenBatchesToAMembersShareOfTheReserve(bool isFull, int expected)
+    {
+        using ByzantineWorld world = Start(takesSnapshots: false, 1, 2, 3, 4);
+        while (isFull && !world[2].Loop.Shard.Log.IsFull)
+        {
+            world.Commit(2, Padding);
+        }
+
+        // No batch leaves, so all stay open. Each exceeds the share, a twelfth of a segment.
+        world[2].Outgoing = static frame => frame.Type == Protocol.MessageType.HotStuffBatch ? null : frame;
+        ulong before = world[2].Driver.Batches.LastCreated;
+        var writes = new Task<Receipt>[3];
+        for (int i = 0; i < writes.Length; i++)
+        {
+            writes[i] = world.Clients.WriteAsync(world[2], 3 * Padding);
+            world.RunFor(5 * Bft.Millisecond);
+        }
+
+        Assert.Equal(expected, (int)(world[2].Driver.Batches.LastCreated - before));
+        world[2].Outgoing = null;
+        Assert.All(writes, write => Assert.Equal(Outcome.Committed, world.Await(write).Outcome));
+    }
+
     [Fact]
     public void Rotation_DoesNotWaitForAMemberThatTakesNoBlocks()
     {

@@ -14,14 +14,10 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
 {
     private const int RenewalMs = 30_000;
     private const int BrokenSlots = 1024;
-    private const int ServedSlots = 1 << 14;
 
     /// <summary>Requests whose connection broke, as by <c>Abort</c> when a token expired. If they are denied, their
     /// pages keep retrying for a while, because pages renew a token without calling <c>connect</c>.</summary>
     private readonly Broken?[] _broken = new Broken?[BrokenSlots];
-
-    /// <summary>Rooms that had connections here, by hash. One that is missing now was deleted.</summary>
-    private readonly string?[] _served = new string?[ServedSlots];
 
     internal static string? CheckName(string name) =>
         Encoding.UTF8.GetByteCount(name) is 0 or > RoomServer.NameBytesMax || !IsPrintable(name)
@@ -108,11 +104,10 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
             return await DenyAsync(context, hash, $"Access to room '{name}' is denied.").ConfigureAwait(false);
         }
 
-        int slot = name.GetHashCode(StringComparison.Ordinal) & (ServedSlots - 1);
-        bool existed = _served[slot] == name;
         if (await server.OpenAsync(name, access, context.RequestAborted).ConfigureAwait(false) is not { } store)
         {
-            if (!existed)
+            string path = YjsExtensions.DocumentPrefix + name;
+            if (!await server.Engine.Documents.IsDeletedAsync(path, context.RequestAborted).ConfigureAwait(false))
             {
                 return (404, $"Room '{name}' does not exist, and a read-only client cannot create it.");
             }
@@ -121,7 +116,6 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
             return await CloseAsync(context, CloseReason.RoomDeleted, "The room was deleted.").ConfigureAwait(false);
         }
 
-        _served[slot] = name;
         string? user = options.IdentifyUser(context);
         using var outbox = new SendQueue(options.MaxQueuedBytes, options.Timeouts.Close) { User = user };
         Room room = server.Join(name, store, outbox, authorized);

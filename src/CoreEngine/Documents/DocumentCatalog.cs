@@ -65,6 +65,15 @@ public sealed class DocumentCatalog
         return NamedDocuments.Exists(partition, name);
     }
 
+    /// <summary>Whether a document was deleted and not created again, as far as this replica knows.</summary>
+    /// <inheritdoc cref="FindAsync" path="/exception"/>
+    public async ValueTask<bool> IsDeletedAsync(string name, CancellationToken cancellationToken = default)
+    {
+        byte[] key = KeyOf(name);
+        Document partition = await PartitionAsync(ShardOf(key), cancellationToken).ConfigureAwait(false);
+        return NamedDocuments.Find(partition, name, key, out ulong generation) is null && generation > 0;
+    }
+
     /// <summary>Lists the named documents that exist on this replica, sorted by their UTF-8 bytes.</summary>
     /// <remarks>It takes time in proportion to all names, but does not delay writes. A document that is created or
     /// deleted during the call may or may not be listed.</remarks>

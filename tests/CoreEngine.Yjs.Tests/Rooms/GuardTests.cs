@@ -250,13 +250,18 @@ public sealed class GuardTests
     }
 
     [Fact]
-    public async Task A_reader_that_returns_to_a_deleted_room_is_told()
+    public async Task A_reader_of_a_deleted_room_is_told_by_every_replica_also_after_a_restart()
     {
-        await using Site site = await Site.StartAsync(1, ByQuery);
+        await using Site site = await Site.StartAsync(2, ByQuery);
         await site.Engine(1).ApplyYjsUpdateAsync("room", Typing("x"));
-        await (await site.JoinAsync(1, "room?as=ReadOnly")).LeaveAsync();
-        await site.Engine(1).Documents.DeleteAsync("yjs/room");
-        Assert.Equal(4404, await (await site.ConnectAsync(1, "room?as=ReadOnly")).ReadUntilClosedAsync());
+        await site.Engine(1).Documents.DeleteAsync("yjs/room", copies: 2);
+        await site.StopAsync(1);
+        await site.StartAsync(1u);
+        foreach (uint id in site.Replicas)
+        {
+            await UntilAsync(async () => (await site.ConnectAsync(id, "other?as=ReadOnly")).Status == 404);
+            Assert.Equal(4404, await (await site.ConnectAsync(id, "room?as=ReadOnly")).ReadUntilClosedAsync());
+        }
     }
 
     [Fact]

@@ -43,16 +43,25 @@ internal sealed class UpdateSet(bool keepsDeleted = false)
     internal bool Contains(ReadOnlySpan<byte> update) => !Merge(update, apply: false);
 
     /// <summary>Keeps the first version of each clock, as Yjs does.</summary>
+    /// <param name="update">The update.</param>
+    /// <param name="otherTexts">Gets the clients whose text differs. Other values may only be encoded differently.
+    /// </param>
     /// <returns>A valid update's new clocks and deletions, or null if it contradicts nothing.</returns>
-    internal byte[]? WithoutRewrites(ReadOnlySpan<byte> update)
+    internal byte[]? WithoutRewrites(ReadOnlySpan<byte> update, HashSet<long>? otherTexts = null)
     {
         List<Run> runs = [];
         _ = YjsUpdate.Read(update, runs, null);
         List<(Run Piece, Run? Held)> rewrites = [.. runs.SelectMany(Align)
             .Where(static it => it.Piece.Rewrites(it.Held) || it.Held?.Rewrites(it.Piece) == true)];
-        IEnumerable<long> reused = rewrites.Where(static it => !it.Piece.HasSplitPair && !it.Held!.HasSplitPair)
-            .Select(static it => it.Piece.Client);
-        return rewrites.Count == 0 ? null : NewIn(update, [.. reused]);
+        if (rewrites.Count == 0)
+        {
+            return null;
+        }
+
+        _ = rewrites.RemoveAll(static it => it.Piece.HasSplitPair || it.Held!.HasSplitPair);
+        otherTexts?.UnionWith(rewrites.Where(static it => it.Piece.Kind == Kind.String || it.Held!.Kind == Kind.String)
+            .Select(static it => it.Piece.Client));
+        return NewIn(update, [.. rewrites.Select(static it => it.Piece.Client)]);
     }
 
     /// <summary>Returns the clocks and deletions of a valid update that this set lacks.</summary>
@@ -118,11 +127,12 @@ internal sealed class UpdateSet(bool keepsDeleted = false)
     }
 
     /// <summary>Encodes each client's first missing clock.</summary>
-    internal byte[] StateVector()
+    internal byte[] StateVector(IReadOnlySet<long>? omitted = null)
     {
         var writer = new ArrayBufferWriter<byte>();
-        writer.WriteNumber(_clients.Values.Count(history => history.Clock > 0));
-        foreach ((long client, ClientHistory history) in _clients.Where(pair => pair.Value.Clock > 0))
+        var listed = _clients.Where(pair => pair.Value.Clock > 0 && omitted?.Contains(pair.Key) != true).ToList();
+        writer.WriteNumber(listed.Count);
+        foreach ((long client, ClientHistory history) in listed)
         {
             Write(writer, (client, history.Clock));
         }

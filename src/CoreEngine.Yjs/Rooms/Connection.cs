@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
+using System.Collections.Immutable;
 using System.Net.WebSockets;
 using System.Threading.Tasks;
 using CoreEngine.Yjs.Format;
@@ -22,6 +23,12 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
     private ArrayBufferWriter<byte> _message = new();
     private int _batchBytes;
 
+    /// <summary>The IDs under which this client has other text than the room.</summary>
+    private readonly HashSet<long> _reused = [];
+
+    /// <summary>The IDs that the last state vector omitted, and the number of state vectors without a reply.</summary>
+    private (ImmutableHashSet<long> Ids, int Pending) _requested = ([], 0);
+
     /// <summary>Whether the rest of the current message is discarded.</summary>
     private bool _isSkipping;
 
@@ -34,7 +41,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
             outbox.Add(room.Presence.EncodeAll());
             if (access == YjsAccess.ReadWrite)
             {
-                outbox.Add(Messages.StateVector(room.Store.Read(static content => content.StateVector())));
+                RequestMissing();
             }
 
             while (await ReceiveFrameAsync().ConfigureAwait(false))
@@ -152,7 +159,8 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         {
             case (MessageType.Sync, SyncStep.StateVector):
                 return AnswerAsync(payload);
-            case (MessageType.Sync, _):
+            case (MessageType.Sync, SyncStep step):
+                _requested.Pending -= step == SyncStep.Missing && _requested.Pending > 0 ? 1 : 0;
                 AddToBatch(payload);
                 break;
             case (MessageType.Awareness, _):
@@ -173,8 +181,28 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
             throw Messages.Refused(error);
         }
 
-        _batch.Add(update);
+        _batch.Add(access == YjsAccess.ReadWrite ? WithoutForeignDeletions(update) : update);
         _batchBytes += update.Length;
+    }
+
+    /// <summary>Omits the reused IDs, so that the reply shows which version of them the client has.</summary>
+    private void RequestMissing()
+    {
+        _requested = (room.Store.Reused.All, _requested.Pending + 1);
+        outbox.Add(Messages.StateVector(room.Store.Read(content => content.StateVector(_requested.Ids))));
+    }
+
+    /// <summary>Drops deletions that may mean another version's text. A pending reply repeats all deletions.</summary>
+    private byte[] WithoutForeignDeletions(byte[] update)
+    {
+        update = room.Store.Read(content => room.Store.KeepFirst(content, update, _reused));
+        if (room.Store.Reused.All.Count > _requested.Ids.Count)
+        {
+            RequestMissing();
+        }
+
+        HashSet<long> spared = _requested.Pending > 0 ? [.. _reused, .. _requested.Ids] : _reused;
+        return spared.Count == 0 ? update : room.Store.Read(content => content.NewIn(update, spared));
     }
 
     private byte[] MergeBatch()
@@ -187,7 +215,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         UpdateSet merged = new(room.Store.KeepsDeleted);
         foreach (byte[] update in _batch)
         {
-            _ = merged.Add(room.Store.KeepFirst(merged, update));
+            _ = merged.Add(access == YjsAccess.ReadWrite ? room.Store.KeepFirst(merged, update) : update);
         }
 
         return merged.Encode();

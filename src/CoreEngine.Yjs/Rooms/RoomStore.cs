@@ -10,6 +10,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Yjs.Format;
+using static CoreEngine.Yjs.Rooms.Outcomes;
 
 namespace CoreEngine.Yjs.Rooms;
 
@@ -58,6 +59,8 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
 
     internal bool KeepsDeleted => keepsDeleted;
 
+    internal ReusedIds Reused { get; } = new(document);
+
     internal long StoredBytes => Volatile.Read(ref _storedBytes);
 
     internal Group Control => document.Control;
@@ -93,13 +96,14 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
     }
 
     /// <summary>Returns the update, or reports a conflict and returns only what the content lacks.</summary>
-    internal byte[] KeepFirst(UpdateSet content, byte[] update)
+    internal byte[] KeepFirst(UpdateSet content, byte[] update, HashSet<long>? reused = null)
     {
-        if (content.WithoutRewrites(update) is not { } rest)
+        if (content.WithoutRewrites(update, reused ??= []) is not { } rest)
         {
             return update;
         }
 
+        Reused.Add(reused);
         onConflict?.Invoke();
         return rest;
     }
@@ -141,6 +145,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
             if (Volatile.Read(ref _hasConflict))
             {
                 Rebuild(await LoadAsync(default, token).ConfigureAwait(false));
+                await Reused.SaveAsync().ConfigureAwait(false);
             }
         }
 
@@ -150,6 +155,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         async Task RefreshAsync()
         {
             _ = await LoadAsync(default, token).ConfigureAwait(false);
+            await Reused.LoadAsync().ConfigureAwait(false);
             if (await LacksHistoryAsync(null).ConfigureAwait(false))
             {
                 throw new CloseException(CloseReason.Unavailable, HistoryBegan);
@@ -173,6 +179,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
     {
         int copies = int.Min(options.Copies, MemberCount);
         update = Read(content => KeepFirst(content, update));
+        await Reused.SaveAsync().ConfigureAwait(false);
         if (Read(content => content.Contains(update)))
         {
             // An earlier write may still lack its copies. A change without effect waits for those of the whole state.
@@ -240,24 +247,6 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
     private static string Hash(byte[] bytes) => Base64Url.EncodeToString(SHA256.HashData(bytes).AsSpan(0, 18));
 
     private static long NumberIn(string id, int at) => long.Parse(id.Split('.')[at], CultureInfo.InvariantCulture);
-
-    private static T? Granted<T>(Reading<T> read) => read.IsGranted ? read.Value : throw Failure(read.Refusal, null);
-
-    private static void Require(DocumentReceipt receipt)
-    {
-        if (receipt.Outcome is not (Outcome.Acknowledged or Outcome.Committed))
-        {
-            throw Failure(receipt.Refusal, $"The write failed: {receipt}");
-        }
-    }
-
-    private static CloseException Failure(Refusal refusal, string? outcome) => refusal.Code switch
-    {
-        RefusalCode.DocumentDeleted => new(CloseReason.RoomDeleted, "The room was deleted."),
-        RefusalCode.Closing => new(CloseReason.Stopping, "The replica is stopping."),
-        RefusalCode.TooFewCopies => new(CloseReason.Unavailable, outcome!) { IsStored = true },
-        _ => new(CloseReason.Unavailable, outcome ?? refusal.ToString()),
-    };
 
     /// <summary>Whether the room began to keep deleted content after this store was opened.</summary>
     private async Task<bool> LacksHistoryAsync(Func<bool>? turnsOn) =>

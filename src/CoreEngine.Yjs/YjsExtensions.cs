@@ -21,6 +21,9 @@ public static class YjsExtensions
 
     private const int UserLengthMax = 1024;
 
+    /// <summary>Keeps a burst of reads from filling the heap with copies that none of them can decode.</summary>
+    private static readonly SemaphoreSlim Reads = new(2);
+
     /// <summary>Maps the WebSocket endpoint. Call it once, on every replica. It needs no <c>UseWebSockets</c>.
     /// </summary>
     /// <param name="endpoints">An application whose services include an <see cref="Engine"/>.</param>
@@ -56,7 +59,8 @@ public static class YjsExtensions
     /// <returns>Null if the room does not exist.</returns>
     /// <exception cref="ArgumentException">The name is invalid.</exception>
     /// <exception cref="EngineOpenException">The replica has not joined the cluster in time.</exception>
-    /// <exception cref="System.IO.IOException">The room was deleted meanwhile, or cannot be read.</exception>
+    /// <exception cref="System.IO.IOException">The room was deleted meanwhile, does not fit in the free memory, or
+    /// cannot be read.</exception>
     public static async Task<byte[]?> ReadYjsRoomAsync(
         this Engine engine, string room, CancellationToken cancellationToken = default)
     {
@@ -69,8 +73,16 @@ public static class YjsExtensions
 
         bool keeps = await RoomStore.KeepsDeletedAsync(document, false, cancellationToken).ConfigureAwait(false);
         var store = new RoomStore(document, keepsDeleted: keeps);
-        _ = await store.LoadAsync(default, cancellationToken).ConfigureAwait(false);
-        return store.Read(static content => content.Encode());
+        await Reads.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            _ = await store.LoadAsync(default, cancellationToken).ConfigureAwait(false);
+            return store.Read(static content => content.Encode());
+        }
+        finally
+        {
+            _ = Reads.Release();
+        }
     }
 
     /// <summary>Stores an update and sends it to the room's clients, as if a client had made it. Creates the room if

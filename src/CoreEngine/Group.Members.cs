@@ -50,6 +50,24 @@ public sealed partial class Group
         return ChargeMemory(bytes);
     }
 
+    /// <summary>Reserves space in this replica's heap for a large temporary allocation, such as a read's result. It
+    /// may exceed the memory budget up to 90% of the heap limit. Never call it in Apply.</summary>
+    /// <param name="bytes">The most that will be allocated. Less than 1 MiB is always granted.</param>
+    /// <returns>Null if there is no space. Otherwise dispose it once the memory is allocated.</returns>
+    /// <exception cref="ArgumentOutOfRangeException">The size is negative.</exception>
+    public IDisposable? TryReserveMemory(long bytes)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(bytes);
+        var reservation = new HeapBudget.Reservation(_runtime.Context.EngineOptions.Budget);
+        if (reservation.TryTake(bytes))
+        {
+            return reservation;
+        }
+
+        reservation.Dispose();
+        return null;
+    }
+
     private Refusal ChargeMemory(int bytes)
     {
         HeapBudget? budget = _runtime.Context.EngineOptions.Budget;

@@ -63,11 +63,22 @@ internal sealed class FillingReplica(Engine engine, ShardedStore store, Document
             "append" => await ChangeAsync(
                 keys, (change, _) => change.Insert(document.List("list"), ItemId.New(), ItemPosition.Last(), value)),
             "list" => $"{(await document.List("list").ReadAsync()).Refusal.Code}",
+            "type" => await TypeAsync(batch),
+            "text" => $"{(await document.Text("text").ReadAsync()).Refusal.Code}",
+            "edit" => $"{(await document.Text("text").OpenAsync()).Refusal.Code}",
+            "compact" => $"{(await document.Text("text").CompactAsync()).Refusal.Code}",
             "hold" => Hold(batch),
             "live" => $"{GC.GetTotalMemory(forceFullCollection: true) >> 20}",
             "check" => await CheckOwnMachineAsync(),
             _ => await SnapshotAsync(),
         };
+    }
+
+    private async Task<string> TypeAsync(int mebibytes)
+    {
+        TextEditor editor = (await document.Text("text").OpenAsync()).Value!;
+        editor.Text.Insert(0, new string('x', mebibytes << 20));
+        return $"{(await editor.FlushAsync()).Refusal.Code}";
     }
 
     private string Hold(int mebibytes)

@@ -79,6 +79,25 @@ public sealed class FullHeapTests : IDisposable
     }
 
     [Theory]
+    [InlineData("text 0")]
+    [InlineData("edit 0")]
+    [InlineData("compact 0")]
+    public async Task A_text_is_not_decoded_unless_it_fits(string call)
+    {
+        await StartAsync(1, 16 << 10);
+        Assert.Equal("None", await AskAsync(_replicas[0], "type 6"));
+        for (int i = 0; i < 5; i++)
+        {
+            Assert.Equal("None", await AskAsync(_replicas[0], call));
+        }
+
+        await RestartAsync(16 << 10);
+        _ = await AskAsync(_replicas[0], "hold 180");
+        Assert.Equal("MemoryFull", await AskAsync(_replicas[0], call));
+        Assert.Equal("ok", await AskAsync(_replicas[0], "remove 0"));
+    }
+
+    [Theory]
     [InlineData("put")]
     [InlineData("set")]
     public async Task A_large_application_heap_leaves_the_data_an_eighth_of_the_budget(string write)

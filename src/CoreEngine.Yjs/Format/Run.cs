@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Text;
 
 namespace CoreEngine.Yjs.Format;
 
@@ -36,6 +37,13 @@ internal sealed record Run(long Client, int Start, int End, Kind Kind)
     internal int Offset { get; init; }
 
     internal int Length => End - Start;
+
+    internal int ContentLength => Kind > Kind.Deleted ? Length : 0;
+
+    /// <summary>An estimate, with a typical header.</summary>
+    internal long EncodedBytes => 12L + Parent.Length + (Kind == Kind.String
+        ? Encoding.UTF8.GetByteCount(Characters)
+        : Kind > Kind.Deleted ? ValuesAt(0, Length).Length : 0);
 
     internal ReadOnlySpan<char> Characters => Text.AsSpan(Offset, Length);
 

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
+using System.IO;
 using System.Linq;
 using System.Text;
 
@@ -8,8 +9,15 @@ namespace CoreEngine.Yjs.Format;
 
 /// <summary>The union of Yjs updates. Its encoding does not depend on their order, or on duplicates.</summary>
 /// <remarks>Not thread-safe. Keeps no reference to the bytes that it is given.</remarks>
-internal sealed class UpdateSet(bool keepsDeleted = false)
+/// <param name="keepsDeleted">Whether deleted content stays.</param>
+/// <param name="reserve">Reserves heap, or throws <see cref="IOException"/>, which leaves the set unchanged.</param>
+internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposable?>? reserve = null)
 {
+    /// <summary>The heap that encoding takes for each byte of its result.</summary>
+    internal const int EncodingFactor = 5;
+
+    private const int CollectingBytesPerRun = 80;
+    private const int SmallUpdateBytesMax = 4096;
     private const int RebuildBytesMin = 4096;
 
     /// <summary>In descending order, as in Yjs's own updates.</summary>
@@ -18,29 +26,35 @@ internal sealed class UpdateSet(bool keepsDeleted = false)
 
     private long _bytesUntilRebuild = RebuildBytesMin;
 
+    /// <summary>The structs that were merged since the last rebuild, including its own.</summary>
+    internal long MergedRuns { get; private set; }
+
+    private long RunCount => _clients.Values.Sum(static history => history.Runs.Count());
+
     /// <summary>Adds an update that passed validation. Returns false if it brought nothing new.</summary>
     internal bool Add(ReadOnlySpan<byte> update)
     {
-        bool changed = Merge(update, apply: true);
-        if (changed)
+        bool changed;
+        using (ReserveFor(update))
         {
-            _bytesUntilRebuild -= update.Length;
+            changed = Merge(update, apply: true);
+            _bytesUntilRebuild -= changed ? update.Length : 0;
         }
 
         if (_bytesUntilRebuild < 0)
         {
-            // Joins runs and frees deleted content. The bytes added since the last rebuild pay for this one.
-            byte[] merged = Encode();
-            _clients.Clear();
-            Merge(merged, apply: true);
-            _bytesUntilRebuild = RebuildBytesMin + (2L * merged.Length);
+            Rebuild();
         }
 
         return changed;
     }
 
     /// <summary>Returns true if an update that passed validation would bring nothing new.</summary>
-    internal bool Contains(ReadOnlySpan<byte> update) => !Merge(update, apply: false);
+    internal bool Contains(ReadOnlySpan<byte> update)
+    {
+        using IDisposable? memory = ReserveFor(update);
+        return !Merge(update, apply: false);
+    }
 
     /// <summary>Keeps the first version of each clock, as Yjs does.</summary>
     /// <param name="update">The update.</param>
@@ -49,6 +63,7 @@ internal sealed class UpdateSet(bool keepsDeleted = false)
     /// <returns>A valid update's new clocks and deletions, or null if it contradicts nothing.</returns>
     internal byte[]? WithoutRewrites(ReadOnlySpan<byte> update, HashSet<long>? otherTexts = null)
     {
+        using IDisposable? memory = ReserveFor(update);
         List<Run> runs = [];
         _ = YjsUpdate.Read(update, runs, null);
         List<(Run Piece, Run? Held)> rewrites = [.. runs.SelectMany(Align)
@@ -69,10 +84,11 @@ internal sealed class UpdateSet(bool keepsDeleted = false)
     /// <param name="reused">Clients whose known clocks mean other content in the update, and are not deleted.</param>
     internal byte[] NewIn(ReadOnlySpan<byte> update, HashSet<long> reused)
     {
+        using IDisposable? memory = ReserveFor(update);
         List<Run> runs = [];
         List<(long, int, int)> deletions = [];
         _ = YjsUpdate.Read(update, runs, deletions);
-        UpdateSet rest = new(keepsDeleted);
+        UpdateSet rest = new(keepsDeleted, reserve);
         foreach ((Run piece, Run? held) in runs.SelectMany(Align))
         {
             if (held is null)
@@ -101,7 +117,8 @@ internal sealed class UpdateSet(bool keepsDeleted = false)
     /// <summary>Forgets the items of deleted types, as a Yjs client does when it loads them.</summary>
     internal void Collect()
     {
-        Dictionary<Run, bool> isOrphan = new(ReferenceEqualityComparer.Instance);
+        using IDisposable? memory = reserve?.Invoke(CollectingBytesPerRun * RunCount);
+        Dictionary<Run, bool> isOrphan = new((int)RunCount, ReferenceEqualityComparer.Instance);
         List<Run> siblings = [];
         foreach (Run first in keepsDeleted ? [] : _clients.Values.SelectMany(static history => history.Runs))
         {
@@ -162,6 +179,27 @@ internal sealed class UpdateSet(bool keepsDeleted = false)
         return reader.Error is null;
     }
 
+    private IDisposable? ReserveFor(ReadOnlySpan<byte> update) =>
+        update.Length > SmallUpdateBytesMax ? reserve?.Invoke(YjsUpdate.DecodedBytes(update)) : null;
+
+    /// <summary>Joins runs and frees deleted content. The bytes added since the last rebuild pay for it.</summary>
+    private void Rebuild()
+    {
+        try
+        {
+            byte[] merged = Encode();
+            _clients.Clear();
+            MergedRuns = 0;
+            Merge(merged, apply: true);
+            _bytesUntilRebuild = RebuildBytesMin + (2L * merged.Length);
+        }
+        catch (IOException)
+        {
+            // The content is the same without a rebuild, so it can wait for memory.
+            _bytesUntilRebuild = RebuildBytesMin + RunCount;
+        }
+    }
+
     private IEnumerable<(Run Piece, Run? Held)> Align(Run run) =>
         HistoryOf(run.Client, create: false)?.Align(run) ?? [(run, null)];
 
@@ -181,7 +219,9 @@ internal sealed class UpdateSet(bool keepsDeleted = false)
         bool changed = false;
         foreach (Run run in runs)
         {
-            changed |= HistoryOf(run.Client, apply)?.Merge(run, apply) ?? true;
+            bool isNew = HistoryOf(run.Client, apply)?.Merge(run, apply) ?? true;
+            MergedRuns += isNew && apply ? 1 : 0;
+            changed |= isNew;
         }
 
         foreach ((long client, int start, int end) in deletions)
@@ -217,6 +257,8 @@ internal sealed class UpdateSet(bool keepsDeleted = false)
         List<List<Run>> missing = [.. _clients
             .Select(pair => pair.Value.From(known.GetValueOrDefault(pair.Key)).ToList())
             .Where(runs => runs.Count > 0)];
+        using IDisposable? memory =
+            reserve?.Invoke(EncodingFactor * missing.Sum(static runs => runs.Sum(static run => run.EncodedBytes)));
         writer.WriteNumber(missing.Count);
         foreach (List<Run> runs in missing)
         {

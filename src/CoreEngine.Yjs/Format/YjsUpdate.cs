@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
-using System.Linq;
 using System.Text;
 using System.Text.Json;
 
@@ -23,6 +22,8 @@ internal static class YjsUpdate
     internal const string TooManyParts = "it has more than 1,000,000 clients, structs and deleted ranges";
 
     internal const string TooDeep = "a value is nested too deeply";
+
+    internal const int DecodedPartBytes = 256;
 
     private const byte BytesTag = 116;
     private const byte ArrayTag = 117;
@@ -58,15 +59,28 @@ internal static class YjsUpdate
     /// <summary>Validates an update, and counts the clocks whose content it holds.</summary>
     internal static long CountContent(ReadOnlySpan<byte> update, out string? error)
     {
-        List<Run> runs = [];
-        error = Read(update, runs, null);
-        return runs.Sum(static run => run.Kind > Kind.Deleted ? run.Length : 0L);
+        long parts = long.MaxValue;
+        error = Read(update, null, null, ref parts, out long clocks);
+        return clocks;
+    }
+
+    /// <summary>Roughly the heap that an update takes once it is decoded and merged.</summary>
+    internal static long DecodedBytes(ReadOnlySpan<byte> update)
+    {
+        long left = long.MaxValue;
+        _ = Read(update, null, null, ref left, out _);
+        return (2L * update.Length) + (DecodedPartBytes * (long.MaxValue - left));
     }
 
     /// <summary>Adds the update's structs and deleted ranges to the lists. Returns the error, if any.</summary>
     internal static string? Read(
-        ReadOnlySpan<byte> update, List<Run>? runs, List<(long, int, int)>? deletions, long parts = long.MaxValue)
+        ReadOnlySpan<byte> update, List<Run>? runs, List<(long, int, int)>? deletions, long parts = long.MaxValue) =>
+        Read(update, runs, deletions, ref parts, out _);
+
+    private static string? Read(
+        ReadOnlySpan<byte> update, List<Run>? runs, List<(long, int, int)>? deletions, ref long parts, out long clocks)
     {
+        clocks = 0;
         var reader = new Lib0Reader(update);
         HashSet<long> clients = [];
         for (int left = reader.ReadCount(); left > 0 && reader.Error is null; left--)
@@ -76,10 +90,11 @@ internal static class YjsUpdate
             reader.Require(clients.Add(client), "a client's structs are listed twice");
             for (; structs > 0 && reader.Error is null; structs--)
             {
-                Run run = ReadStruct(ref reader, client, clock);
+                Run run = ReadStruct(ref reader, client, clock, keepsText: runs is not null);
                 clock = run.End;
                 if (run.Kind != Kind.Skip)
                 {
+                    clocks += run.ContentLength;
                     runs?.Add(run);
                 }
             }
@@ -121,7 +136,7 @@ internal static class YjsUpdate
         return reader.Error is null ? start + (int)length : start;
     }
 
-    private static Run ReadStruct(ref Lib0Reader reader, long client, int clock)
+    private static Run ReadStruct(ref Lib0Reader reader, long client, int clock, bool keepsText)
     {
         byte info = reader.ReadByte();
         var kind = (Kind)(info & 0x1F);
@@ -136,16 +151,17 @@ internal static class YjsUpdate
         bool hasParent = (info & (OriginFlag | RightOriginFlag)) == 0;
         bool hasKey = hasParent && (info & KeyFlag) != 0;
         byte[] parent = hasParent ? ReadParent(ref reader, client, clock, hasKey) : [];
-        string text = kind == Kind.String ? Encoding.UTF8.GetString(reader.ReadString()) : "";
+        ReadOnlySpan<byte> text = kind == Kind.String ? reader.ReadString() : default;
+        int units = Encoding.UTF8.GetCharCount(text);
         (byte[] values, int[] bounds) = kind is Kind.String or Kind.Deleted ? ([], []) : ReadValues(ref reader, kind);
-        long length = kind == Kind.Deleted ? reader.ReadNumber() : Math.Max(text.Length, bounds.Length - 1);
+        long length = kind == Kind.Deleted ? reader.ReadNumber() : Math.Max(units, bounds.Length - 1);
         return new Run(client, clock, EndOf(ref reader, clock, length), kind)
         {
             Origin = origin,
             RightOrigin = right,
             Parent = parent,
             HasKey = hasKey,
-            Text = text,
+            Text = keepsText ? Encoding.UTF8.GetString(text) : "",
             Values = values,
             Bounds = bounds,
         };

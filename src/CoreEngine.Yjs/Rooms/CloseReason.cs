@@ -23,6 +23,6 @@ internal sealed class CloseException(CloseReason reason, string message) : IOExc
 {
     internal CloseReason Reason => reason;
 
-    /// <summary>The write is on this replica's disk, and lacks only its copies.</summary>
+    /// <summary>The write is on this replica's disk, and lacks only its copies or the memory to merge it.</summary>
     internal bool IsStored { get; init; }
 }

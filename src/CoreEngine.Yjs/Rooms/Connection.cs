@@ -102,6 +102,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         catch (CloseException closure)
         {
             outbox.Close(closure);
+            ResetMessage();
             RemovePresence();
         }
 
@@ -130,6 +131,12 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
         else if (_message.WrittenCount > roomBytes + Messages.HeaderBytesMax)
         {
             throw new CloseException(CloseReason.TooLarge, $"An update exceeds {roomBytes} bytes (MaxRoomBytes).");
+        }
+        else if (_message.FreeCapacity < BufferBytes)
+        {
+            // The buffer doubles, and its content is copied at the end.
+            using IDisposable? memory = room.Store.Control.Reserve(4L * _message.Capacity);
+            _ = _message.GetMemory(BufferBytes);
         }
     }
 
@@ -212,7 +219,7 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
             return _batch[0];
         }
 
-        UpdateSet merged = new(room.Store.KeepsDeleted);
+        UpdateSet merged = new(room.Store.KeepsDeleted, room.Store.Control.Reserve);
         foreach (byte[] update in _batch)
         {
             _ = merged.Add(access == YjsAccess.ReadWrite ? room.Store.KeepFirst(merged, update) : update);
@@ -224,9 +231,9 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
     private async Task AnswerAsync(byte[] vector)
     {
         await FlushAsync().ConfigureAwait(false);
-        outbox.Add(Messages.Missing(room.Store.Read(content => content.TryEncodeSince(vector, out byte[] missing)
-            ? missing
-            : throw Messages.Malformed("the state vector is invalid"))));
+        outbox.Add(room.Store.Read(content => content.TryEncodeSince(vector, out byte[] missing)
+            ? Messages.Missing(missing)
+            : throw Messages.Malformed("the state vector is invalid")));
     }
 
     private async Task FlushAsync()
@@ -236,11 +243,9 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
             return;
         }
 
-        byte[] update = MergeBatch();
-        _batch.Clear();
-        _batchBytes = 0;
         try
         {
+            byte[] update = MergeBatch();
             if (access == YjsAccess.ReadWrite)
             {
                 await room.AddAsync(update, outbox.User).ConfigureAwait(false);
@@ -260,6 +265,9 @@ internal sealed class Connection(WebSocket socket, SendQueue outbox, Room room, 
             room.Server.Telemetry.RoomFailed(error, room.Name);
             outbox.Close(new(CloseReason.RoomFailed, "The write failed. The replica's log has the cause."));
         }
+
+        _batch.Clear();
+        _batchBytes = 0;
     }
 
     private void UpdatePresence(byte[] states)

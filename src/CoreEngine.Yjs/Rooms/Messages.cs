@@ -68,9 +68,9 @@ internal static class Messages
 
     private static byte[] Write(ReadOnlySpan<byte> type, ReadOnlySpan<byte> payload)
     {
-        var writer = new ArrayBufferWriter<byte>(payload.Length + HeaderBytesMax);
+        var writer = new ArrayBufferWriter<byte>(2 * HeaderBytesMax);
         writer.Write(type);
-        writer.WriteBytes(payload);
-        return writer.WrittenSpan.ToArray();
+        writer.WriteNumber(payload.Length);
+        return [.. writer.WrittenSpan, .. payload];
     }
 }

@@ -40,7 +40,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
     private readonly DocumentFields _fields = document.Fields(FieldsName);
 
     /// <summary>Holds only what is stored: an update that it contains need not be stored again.</summary>
-    private UpdateSet _content = new(keepsDeleted);
+    private UpdateSet _content = new(keepsDeleted, document.Control.Reserve);
 
     /// <summary>The stored entries that <see cref="_content"/> includes, with their bytes and clocks of content.
     /// </summary>
@@ -201,6 +201,11 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
                 throw new CloseException(
                     CloseReason.TooLarge, $"The room would exceed {options.MaxRoomBytes} bytes (MaxRoomBytes).");
             }
+
+            // A room must not grow beyond what the replica can load and send to a new client.
+            long needed = (UpdateSet.EncodingFactor * (_encoded.Size + _encoded.Added + update.Length))
+                + (YjsUpdate.DecodedPartBytes * _content.MergedRuns);
+            Control.RequireFree((onlyDeletes ? 0 : needed) + YjsUpdate.DecodedBytes(update));
         }
 
         // An update without deletions ends with zero.
@@ -226,6 +231,9 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         (byte[]? union, string[] replaced) = PlanCompaction(isLast);
         if (union is not null && !await LacksHistoryAsync(wantsHistory).ConfigureAwait(false))
         {
+            // The union is stored, collected from its parts and decoded before any entry is freed.
+            Control.RequireFree((4L * union.Length) + YjsUpdate.DecodedBytes(union));
+
             // The key depends on those that it replaces, so concurrent compactions never replace each other's result.
             byte[] keys = Encoding.UTF8.GetBytes(string.Concat(replaced.Order(StringComparer.Ordinal)));
             string id = UnionKind + Hash([.. SHA256.HashData(union), .. keys]);
@@ -293,7 +301,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         }
 
         // The update may repeat much of the room, as a client's saved copy does.
-        UpdateSet union = new(keepsDeleted);
+        UpdateSet union = new(keepsDeleted, document.Control.Reserve);
         _ = union.Add(current);
         _ = union.Add(update);
         return union.Encode().Length <= limit;
@@ -329,7 +337,14 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
                 throw new CloseException(CloseReason.Unavailable, "Storing a large update took too long.");
             }
 
-            Apply(key, part);
+            try
+            {
+                Apply(key, part);
+            }
+            catch (CloseException lack)
+            {
+                throw new CloseException(lack.Reason, lack.Message) { IsStored = true };
+            }
         }
     }
 
@@ -375,7 +390,8 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         lock (_gate)
         {
             Action<byte[]>? relay = _relay;
-            (_relay, _content, _encoded, _storedBytes, _hasConflict) = (null, new(keepsDeleted), default, 0, false);
+            _content = new(keepsDeleted, Control.Reserve);
+            (_relay, _encoded, _storedBytes, _hasConflict) = (null, default, 0, false);
             _entries.Clear();
             _parts.Clear();
             ApplyInOrder(all);
@@ -385,6 +401,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
 
     private void ApplyInOrder(IReadOnlyDictionary<string, byte[]> all)
     {
+        using IDisposable? memory = Control.ReserveToLoad(all.Where(it => !_entries.ContainsKey(it.Key)));
         foreach (string key in all.Keys.Order(StringComparer.Ordinal))
         {
             Apply(key, all[key]);
@@ -405,11 +422,14 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
             {
                 SortedList<string, byte[]> parts = _parts.GetValueOrDefault(id) ?? new(StringComparer.Ordinal);
                 parts[key] = value;
-                _parts[id] = parts;
                 if (id == key || parts.Count == NumberIn(id, CountField))
                 {
                     Include(parts);
                     _ = _parts.Remove(id);
+                }
+                else
+                {
+                    _parts[id] = parts;
                 }
             }
         }
@@ -434,7 +454,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
 
     private void Include(SortedList<string, byte[]> parts)
     {
-        byte[] update = parts.Count == 1 ? parts.Values[0] : [.. parts.Values.SelectMany(static part => part)];
+        byte[] update = Control.Join(parts.Values);
         long clocks = YjsUpdate.CountContent(update, out string? error);
         if (error is not null)
         {

@@ -14,6 +14,9 @@ internal sealed class SendQueue(int bytesMax, TimeSpan closeTimeout) : IDisposab
     private const int OverheadBytes = 32;
     private const int CloseTextBytesMax = 123;
 
+    /// <summary>The socket makes a copy of each frame.</summary>
+    private const int FrameBytesMax = 64 << 10;
+
     private readonly Lock _gate = new();
     private readonly Channel<byte[]> _messages = Channel.CreateUnbounded<byte[]>(new() { SingleReader = true });
     private readonly CancellationTokenSource _abort = new();
@@ -77,8 +80,14 @@ internal sealed class SendQueue(int bytesMax, TimeSpan closeTimeout) : IDisposab
             while (await _messages.Reader.WaitToReadAsync().ConfigureAwait(false) && Closure is null)
             {
                 _ = _messages.Reader.TryRead(out byte[]? message);
-                await socket.SendAsync(message.AsMemory(), WebSocketMessageType.Binary, true, Aborted)
-                    .ConfigureAwait(false);
+                for (Memory<byte> rest = message; !rest.IsEmpty;)
+                {
+                    Memory<byte> frame = rest[..int.Min(rest.Length, FrameBytesMax)];
+                    rest = rest[frame.Length..];
+                    await socket.SendAsync(frame, WebSocketMessageType.Binary, rest.IsEmpty, Aborted)
+                        .ConfigureAwait(false);
+                }
+
                 lock (_gate)
                 {
                     _bytes -= message!.Length + OverheadBytes;

@@ -39,6 +39,7 @@ internal sealed class HeapBudget(long? configuredBytes)
 
     private readonly Lock _gate = new();
     private long _used;
+    private long _reserved;
     private long _unmeasured = SampleBytes;
 
     /// <summary>The smallest heap since the last full collection that this class started.</summary>
@@ -94,7 +95,7 @@ internal sealed class HeapBudget(long? configuredBytes)
         lock (_gate)
         {
             long live = SurelyFits(bytes) ? 0 : MeasureLive(isShort: true);
-            percent = PercentOf(live + bytes);
+            percent = PercentOf(live + _reserved + long.Min(bytes, long.MaxValue / 2));
             return Fits(live, bytes);
         }
     }
@@ -148,7 +149,8 @@ internal sealed class HeapBudget(long? configuredBytes)
         return (blocking.Index > background.Index ? blocking : background).PromotedBytes;
     }
 
-    private bool Fits(long heap, long bytes) => bytes < MiB || heap + bytes <= long.Max(CeilingBytes, Bytes);
+    private bool Fits(long heap, long bytes) =>
+        bytes < MiB || heap + Volatile.Read(ref _reserved) <= long.Max(CeilingBytes, Bytes) - bytes;
 
     private long MeasureLive(bool isShort)
     {
@@ -168,5 +170,42 @@ internal sealed class HeapBudget(long? configuredBytes)
         }
 
         return long.Min(heap, SurvivedBytes());
+    }
+
+    /// <summary>Keeps concurrent calls from counting on the same free memory. Thread-safe.</summary>
+    /// <param name="budget">Null if anything fits.</param>
+    internal sealed class Reservation(HeapBudget? budget) : IDisposable
+    {
+        private const long Disposed = -1;
+
+        private long _bytes;
+        private int _percent;
+
+        /// <summary>The percentage that a refused allocation would have used.</summary>
+        internal int Percent => _percent;
+
+        public void Dispose()
+        {
+            if (Interlocked.Exchange(ref _bytes, Disposed) is > 0 and long held)
+            {
+                _ = Interlocked.Add(ref budget!._reserved, -held);
+            }
+        }
+
+        /// <summary>Call it once. It fails after disposal, which a cancelled read can outlive.</summary>
+        internal bool TryTake(long bytes)
+        {
+            if (budget is null)
+            {
+                return true;
+            }
+
+            lock (budget._gate)
+            {
+                bool fits = budget.Fits(bytes, out _percent) && Interlocked.CompareExchange(ref _bytes, bytes, 0) == 0;
+                _ = Interlocked.Add(ref budget._reserved, fits ? bytes : 0);
+                return fits;
+            }
+        }
     }
 }

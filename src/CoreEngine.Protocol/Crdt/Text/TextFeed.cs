@@ -46,7 +46,25 @@ internal sealed record TextFeed(List<TextEntry> Entries, bool IsComplete, TextPo
     /// <param name="since">Default to read everything.</param>
     /// <param name="known">The hashes of the keys that the reader has, to use instead of its vector.</param>
     internal static TextFeed Read(
-        DocumentState state, int row, TextPosition since = default, HashSet<ulong>? known = null)
+        DocumentState state, int row, TextPosition since = default, HashSet<ulong>? known = null) =>
+        TryRead(state, row, since, known) ?? Read(state, row, since with { Vector = null });
+
+    /// <summary>The size of a text's entries, plus that of its largest snapshot before compression.</summary>
+    internal static long BytesOf(DotStore store, int row)
+    {
+        (long entries, long body) = (0, 0);
+        for (int slot = row < 0 ? -1 : store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
+        {
+            bool startsSnapshot = store.ElementOf(slot) is [TextKey.Part, .., 0, 0];
+            body = long.Max(body, startsSnapshot ? TextSnapshot.BodyBytesOf(store.ValueOf(slot)) : 0);
+            entries += store[slot].Length;
+        }
+
+        return entries + body;
+    }
+
+    /// <summary>Null if the reader cannot continue from its position, and needs a complete feed.</summary>
+    internal static TextFeed? TryRead(DocumentState state, int row, TextPosition since, HashSet<ulong>? known = null)
     {
         (DotStore store, VersionVector closed) = (state.Store, state.Closed);
         var entries = new List<TextEntry>();
@@ -69,7 +87,7 @@ internal sealed record TextFeed(List<TextEntry> Entries, bool IsComplete, TextPo
         var position = new TextPosition(new VersionVector(state.Vector), digest, since.Editor);
         return isComplete || (reached == digest && Continues(entries, since))
             ? new TextFeed(entries, isComplete, position, SumOf(closed))
-            : Read(state, row, since with { Vector = null });
+            : null;
     }
 
     /// <summary>Merges a complete feed. The result depends only on the set of entries.</summary>

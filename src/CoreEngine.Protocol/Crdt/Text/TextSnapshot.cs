@@ -70,6 +70,12 @@ internal static class TextSnapshot
         return text;
     }
 
+    /// <summary>The size before compression, from a snapshot's first bytes.</summary>
+    internal static long BodyBytesOf(ReadOnlySpan<byte> start) =>
+        start is [Tag, ..] && new ByteReader(start[1..]).TryVarint(out ulong length) && length <= BodyBytesMax
+            ? (long)length
+            : 0;
+
     /// <summary>Reads what is inside the compressed block.</summary>
     internal static TextSequence? ReadBody(ReadOnlySpan<byte> body, EditorTable editors)
     {

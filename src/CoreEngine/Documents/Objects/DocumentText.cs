@@ -2,8 +2,10 @@ using System;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.Documents;
 using CoreEngine.Model;
+using CoreEngine.Model.Guarantees;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Text;
 
@@ -12,6 +14,10 @@ namespace CoreEngine;
 /// <summary>A text in a document. Concurrent insertions all remain and do not interleave. Thread-safe.</summary>
 public readonly record struct DocumentText : IDocumentObject, IHasHandle
 {
+    // The heap that each stored byte takes while the text is decoded or compacted.
+    private const int DecodingFactor = 10;
+    private const int CompactionFactor = 16;
+
     internal DocumentText(Document? document, byte[] path) => Handle = new ObjectHandle(document, path);
 
     ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
@@ -24,7 +30,8 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
     public async ValueTask<Reading<string>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default)
     {
-        Reading<TextFeed> feed = await FeedAsync(default, read, cancellationToken).ConfigureAwait(false);
+        using HeapBudget.Reservation memory = NewReservation();
+        Reading<TextFeed> feed = await FeedAsync(default, memory, read, cancellationToken).ConfigureAwait(false);
         return With(feed, feed.Value?.Build(new EditorTable(), out _).ToString());
     }
 
@@ -50,7 +57,9 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
         ulong editor, DocumentRead read, CancellationToken cancellationToken)
     {
         var session = new TextSession(editor);
-        Reading<TextFeed> feed = await FeedAsync(session.Position, read, cancellationToken).ConfigureAwait(false);
+        using HeapBudget.Reservation memory = NewReservation();
+        Reading<TextFeed> feed =
+            await FeedAsync(session.Position, memory, read, cancellationToken).ConfigureAwait(false);
         if (feed.Value is not null)
         {
             session.Pull(feed.Value, null);
@@ -59,18 +68,35 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
         return With(feed, feed.IsGranted ? new TextEditor(this, session) : null);
     }
 
-    internal ValueTask<Reading<TextFeed>> FeedAsync(
-        TextPosition since, DocumentRead read, CancellationToken cancellationToken)
+    internal HeapBudget.Reservation NewReservation() => new(Handle.Document.Replication.Loop.Shard.Options.Budget);
+
+    /// <summary>Refuses a complete feed unless it can reserve the memory to decode it.</summary>
+    internal async ValueTask<Reading<TextFeed>> FeedAsync(
+        TextPosition since,
+        HeapBudget.Reservation memory,
+        DocumentRead read,
+        CancellationToken token,
+        int factor = DecodingFactor)
     {
         Document document = Handle.Document;
-        return document.ReadAsync(
-            Handle.Path, (_, row) => TextFeed.Read(document.State, row, since), read, cancellationToken);
+        Reading<TextFeed> feed = await document
+            .ReadAsync(Handle.Path, (store, row) => Added(row) ?? All(store, row)!, read, token).ConfigureAwait(false);
+        var full = new Refusal(RefusalCode.MemoryFull, document.Control.Replica, (ulong)memory.Percent);
+        return feed is { IsGranted: true, Value: null } ? new(null, default, Guarantee.Bottom, full) : feed;
+
+        TextFeed? Added(int row) => since.Vector is null ? null : TextFeed.TryRead(document.State, row, since);
+
+        TextFeed? All(DotStore store, int row) => memory.TryTake(factor * TextFeed.BytesOf(store, row))
+            ? TextFeed.Read(document.State, row, since with { Vector = null })
+            : null;
     }
 
     /// <returns>Null if there is nothing to compact.</returns>
     internal async ValueTask<DocumentReceipt?> CompactCoreAsync(CancellationToken cancellationToken)
     {
-        Reading<TextFeed> feed = await FeedAsync(default, default, cancellationToken).ConfigureAwait(false);
+        using HeapBudget.Reservation memory = NewReservation();
+        Reading<TextFeed> feed =
+            await FeedAsync(default, memory, default, cancellationToken, CompactionFactor).ConfigureAwait(false);
         if (feed.Value is null)
         {
             return new DocumentReceipt { Outcome = Outcome.Refused, Refusal = feed.Refusal };

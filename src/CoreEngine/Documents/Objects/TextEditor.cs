@@ -4,6 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Text;
@@ -97,8 +98,9 @@ public sealed class TextEditor
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(true);
         try
         {
+            using HeapBudget.Reservation memory = _target.NewReservation();
             Reading<TextFeed> feed =
-                await _target.FeedAsync(_session.Position, default, cancellationToken).ConfigureAwait(true);
+                await _target.FeedAsync(_session.Position, memory, default, cancellationToken).ConfigureAwait(true);
             feed = reached.Value && feed.IsGranted ? feed with { Guarantee = reached.Guarantee } : feed;
             List<TextPatch>? patches = null;
             if (feed.Value is not null)
@@ -117,6 +119,7 @@ public sealed class TextEditor
     /// <summary>Pulls whenever the text changes in the document, and yields the patches of each pull that changed
     /// <see cref="Text"/>. The sequence ends when the document stops.</summary>
     /// <remarks>The text changes only while the next element is awaited. A slow consumer loses nothing.</remarks>
+    /// <exception cref="InsufficientMemoryException">A pull was refused with MemoryFull.</exception>
     public async IAsyncEnumerable<IReadOnlyList<TextPatch>> WatchAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -126,7 +129,13 @@ public sealed class TextEditor
         {
             do
             {
-                if ((await PullAsync(default, cancellationToken).ConfigureAwait(true)).Value is { Count: > 0 } patches)
+                var pull = await PullAsync(default, cancellationToken).ConfigureAwait(true);
+                if (pull.Refusal.Code == RefusalCode.MemoryFull)
+                {
+                    throw new InsufficientMemoryException($"Cannot pull the text: {pull.Refusal}");
+                }
+
+                if (pull.Value is { Count: > 0 } patches)
                 {
                     yield return patches;
                 }

@@ -253,12 +253,14 @@ internal sealed class UpdateSet(bool keepsDeleted = false, Func<long, IDisposabl
 
     private byte[] Encode(Dictionary<long, int> known)
     {
-        var writer = new ArrayBufferWriter<byte>();
         List<List<Run>> missing = [.. _clients
             .Select(pair => pair.Value.From(known.GetValueOrDefault(pair.Key)).ToList())
             .Where(runs => runs.Count > 0)];
-        using IDisposable? memory =
-            reserve?.Invoke(EncodingFactor * missing.Sum(static runs => runs.Sum(static run => run.EncodedBytes)));
+        long bytes = missing.Sum(static runs => runs.Sum(static run => run.EncodedBytes));
+        using IDisposable? memory = reserve?.Invoke(EncodingFactor * bytes);
+
+        // The margin for clients and deletions usually saves the buffer from doubling.
+        var writer = new ArrayBufferWriter<byte>((int)(bytes * 9 / 8) + 1);
         writer.WriteNumber(missing.Count);
         foreach (List<Run> runs in missing)
         {

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.Linq;
 using System.Net;
 using System.Runtime.CompilerServices;
 using System.Threading;
@@ -157,7 +158,7 @@ public sealed partial class Group
         MemberChange wanted = new()
         {
             ExpectedEpoch = change.ExpectedEpoch,
-            Set = [.. RowsOf(change.Set)],
+            Set = [.. change.Set.Select(Member.RowOf)],
             Remove = [.. change.Remove],
             ElectionSize = change.ElectionSize,
             CommitSize = change.CommitSize,
@@ -237,33 +238,6 @@ public sealed partial class Group
         }
 
         return RequestAsync(_runtime.Driver.ForceRecovery, cancellationToken);
-    }
-
-    private static IEnumerable<ConfigurationMember> RowsOf(IReadOnlyList<Member> members)
-    {
-        foreach (Member member in members)
-        {
-            if (member.Address is { } address && MemberAddress.IsWildcard(address))
-            {
-                throw new ArgumentException(
-                    $"Replica {member.Replica} has the wildcard address {address}. Use an address that the other "
-                    + "replicas can connect to.",
-                    nameof(members));
-            }
-
-            bool votes = member.Kind is MemberKind.Voter or MemberKind.Witness;
-            yield return new ConfigurationMember
-            {
-                Replica = member.Replica,
-                Kind = member.Kind,
-                Incarnation = member.Incarnation,
-                Priority = member.Priority,
-                Weight = votes ? member.Weight : 0,
-                Domain = member.Domain,
-                Address = member.EndPoint?.ToString() ?? string.Empty,
-                IsPromoted = member.IsPromoted,
-            };
-        }
     }
 
     private async Task<GroupEvents.State> WaitForAsync(

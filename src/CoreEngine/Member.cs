@@ -57,6 +57,29 @@ public sealed record Member
         IsOutgoing = row.IsOutgoingVoter,
         Key = row.Key,
     };
+
+    internal static Protocol.Membership.ConfigurationMember RowOf(Member member)
+    {
+        if (member.Address is { } address && MemberAddress.IsWildcard(address))
+        {
+            throw new System.ArgumentException(
+                $"Replica {member.Replica} has the wildcard address {address}. Use an address that the other "
+                + "replicas can connect to.",
+                nameof(member));
+        }
+
+        return new()
+        {
+            Replica = member.Replica,
+            Kind = member.Kind,
+            Incarnation = member.Incarnation,
+            Priority = member.Priority,
+            Weight = member.Kind is MemberKind.Voter or MemberKind.Witness ? member.Weight : 0,
+            Domain = member.Domain,
+            Address = member.EndPoint?.ToString() ?? string.Empty,
+            IsPromoted = member.IsPromoted,
+        };
+    }
 }
 
 /// <summary>A group's configuration.</summary>

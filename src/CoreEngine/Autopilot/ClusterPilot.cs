@@ -172,10 +172,9 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
     }
 
     private string? DescribeExclusion(Intent[] running) =>
-        Array.FindAll(running, it => it.Replica != _self && host.Roster.Contains(it.Replica)) is [_, ..] members
-        && members.All(static it => it.Excludes)
-        && SpanningGroups().All(static it => it is { Status.Leader: 0, HasLeft: false })
-            ? "the running members do not list this data directory. If it was replaced or retired, empty it to rejoin"
+        2 * running.Count(it => it.Excludes && host.Roster.Contains(it.Replica)) > host.Members.Length
+        && !SpanningGroups().Any(static it => it.HasLeft)
+            ? "most members do not list this data directory. If it was replaced or retired, empty it to rejoin"
             : null;
 
     private void Publish(string? problem)

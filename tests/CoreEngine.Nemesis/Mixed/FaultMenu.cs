@@ -214,11 +214,7 @@ internal sealed class FaultMenu(
         try
         {
             ballast.AddRange(victims.Select(static one => new Ballast(Path.GetDirectoryName(one.DataDirectory)!)));
-            await Task.WhenAll(victims.Select(victim => Cluster.CallAsync(victim, ["CE.ADMIN", "STATUS"], reply =>
-            {
-                JsonNode status = JsonNode.Parse(reply.Text.Span)!;
-                return (string?)status["failing"] == "room" || (ulong)status["trimmed"]! > start;
-            })));
+            await Task.WhenAll(victims.Select(victim => AwaitFullLogAsync(victim, start)));
         }
         finally
         {
@@ -226,6 +222,22 @@ internal sealed class FaultMenu(
         }
 
         return string.Join(", ", victims.Select(Name));
+    }
+
+    /// <summary>The load first fills the allocated segments, so the timeout restarts while it makes progress.</summary>
+    private async Task AwaitFullLogAsync(ServerProcess victim, ulong start)
+    {
+        const ulong Entries = 2000;
+        bool isFull = false;
+        for (ulong goal = start + Entries; !isFull; goal += Entries)
+        {
+            _ = await Cluster.CallAsync(victim, ["CE.ADMIN", "STATUS"], reply =>
+            {
+                JsonNode status = JsonNode.Parse(reply.Text.Span)!;
+                isFull = (string?)status["failing"] == "room" || (ulong)status["trimmed"]! > start;
+                return isFull || (ulong)status["committed"]! >= goal;
+            });
+        }
     }
 
     /// <summary>The equivocator keeps its key, so that the initial keys verify the evidence against it.</summary>

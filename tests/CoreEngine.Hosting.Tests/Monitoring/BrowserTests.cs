@@ -192,7 +192,8 @@ public sealed class BrowserTests : IAsyncLifetime
 
     private async Task OpenAsync(MonitoredCluster cluster)
     {
-        await cluster.ServeAsync(static app => app.MapCoreEngineDashboard());
+        await cluster.ServeAsync(
+            static app => app.MapCoreEngineDashboard().RequireAuthorization(static it => it.RequireRole("operator")));
         await _page.GoToAsync($"{cluster.Url}coreengine");
     }
 

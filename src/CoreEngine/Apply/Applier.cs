@@ -470,7 +470,8 @@ internal sealed class Applier(
 
     private void Fail(Exception error)
     {
-        if (Store?.Fault is null && Stages.TryHandle(error, _first + (ulong)_count - 1))
+        // A durable machine can fail while it opens, before any batch.
+        if (Store?.Fault is null && _first > 0 && Stages.TryHandle(error, _first + (ulong)_count - 1))
         {
             return;
         }

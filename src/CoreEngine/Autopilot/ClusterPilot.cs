@@ -7,6 +7,7 @@ using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Peers;
+using CoreEngine.Protocol.Membership;
 using CoreEngine.Raft;
 using CoreEngine.Reconfiguration;
 
@@ -83,7 +84,8 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
             _attempts[replica] = (Now, result.Outcome == Outcome.Committed ? null : result.Message);
         }
 
-        var plan = new MembershipPlan(Asks ? [] : host.Roster.Rows, _intents.Current, Now);
+        Intent[] running = _intents.Current;
+        var plan = new MembershipPlan(Asks ? [] : RowsFor(running), running, Now);
         uint[] wanted = [.. plan.Add.Where(layout.HasAddress), .. plan.Retire];
         if (IsStuck(changes.Pending) && (wanted is not [] || changes.Pending is { IsAutomatic: true, Add: [] }))
         {
@@ -94,6 +96,12 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
         _intents.Obstacles = plan.Obstacles;
         Publish(Describe(plan));
     }
+
+    /// <summary>The members, under the incarnations of their directories.</summary>
+    private ConfigurationMember[] RowsFor(Intent[] running) => Array.ConvertAll(host.Roster.Rows, row =>
+        Array.Find(running, it => host.Roster.Names(row, it.Replica, it.Incarnation)) is { } intent
+            ? row with { Incarnation = intent.Incarnation }
+            : row);
 
     /// <summary>Its replica is gone, or two changes that began out of each other's reach wait for each other.
     /// </summary>

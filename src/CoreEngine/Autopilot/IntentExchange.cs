@@ -117,7 +117,7 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas) : IShardServ
     private void Send(uint replica, ulong incarnation)
     {
         bool excludes = _shard.Roster!.Rows is [_, ..] rows
-            && !rows.Any(row => row.Replica == replica && row.Incarnation == incarnation);
+            && !rows.Any(row => _shard.Roster.Names(row, replica, incarnation));
         ushort flags = (ushort)((Asks ? AsksFlag : 0) | (excludes ? ExcludesFlag : 0));
         var header = new FrameHeader(
             (byte)MessageType.Intent, flags, 0, _shard.Replica, replica, incarnation, (ulong)replicas,

@@ -5,6 +5,7 @@ using System.Net;
 using System.Runtime.InteropServices;
 using System.Threading;
 using CoreEngine.Protocol.Membership;
+using CoreEngine.Protocol.Raft;
 
 namespace CoreEngine.Context;
 
@@ -16,6 +17,9 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
     private readonly Dictionary<ConfigurationMember, int> _uses = [];
     private volatile ConfigurationMember[] _rows = [];
     private volatile uint[] _voters = [];
+
+    /// <summary>The epochs of the groups' forced recoveries.</summary>
+    private volatile ulong[] _forcedEpochs = [];
 
     /// <summary>In order of ID. A replica has several rows while the groups differ. A change replaces the array.
     /// </summary>
@@ -54,6 +58,12 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
 
     internal bool Contains(uint replica) => _rows.Any(row => row.Replica == replica);
 
+    /// <summary>Whether a row means a directory. Forced recovery lists its survivor under a derived incarnation.
+    /// </summary>
+    internal bool Names(ConfigurationMember row, uint replica, ulong incarnation) => row.Replica == replica
+        && (row.Incarnation == incarnation
+            || _forcedEpochs.Any(epoch => row.Incarnation == ForcedRecovery.IncarnationAfter(incarnation, epoch)));
+
     internal EndPoint? AddressOf(uint replica) =>
         _rows.FirstOrDefault(row => row.Replica == replica) is { } row ? Member.Of(row).EndPoint : null;
 
@@ -67,6 +77,7 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
 
         lock (_gate)
         {
+            _forcedEpochs = after.ForcedEpoch == 0 ? _forcedEpochs : [.. _forcedEpochs.Union([after.ForcedEpoch])];
             bool hasChanged = false;
             foreach (ConfigurationMember row in after.Members)
             {

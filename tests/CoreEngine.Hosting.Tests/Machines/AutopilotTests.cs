@@ -66,6 +66,11 @@ public sealed class AutopilotTests
 
         _ = await cluster.Engine(3).ForceRecoverAsync(acceptDataLoss: true);
         await ExpectAsync(cluster, 2, [1, 2, 3]);
+
+        // The others list the survivor under a derived incarnation, and must still recognize it.
+        await cluster.StopAsync(3);
+        await StartAsync(cluster, 3);
+        await ExpectAsync(cluster, 3, [1, 2, 3]);
     }
 
     [Fact]

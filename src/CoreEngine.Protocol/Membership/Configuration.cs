@@ -74,6 +74,10 @@ internal sealed class Configuration
         return new Configuration(FirstEpoch, members) { Level = level };
     }
 
+    /// <summary>The incarnation under which a forced recovery at an epoch lists its survivor.</summary>
+    internal static ulong SurvivorIncarnation(ulong incarnation, ulong epoch) =>
+        unchecked(incarnation ^ (epoch * 0x9E3779B97F4A7C15UL)) | 1;
+
     /// <summary>The replica's member index; -1 for a non-member.</summary>
     internal int IndexOf(uint replica)
     {

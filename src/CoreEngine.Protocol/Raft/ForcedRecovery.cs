@@ -100,5 +100,5 @@ internal static class ForcedRecovery
 
     /// <summary>Derives a new, nonzero incarnation for the same data directory.</summary>
     internal static ulong IncarnationAfter(ulong incarnation, ulong epoch) =>
-        unchecked(incarnation ^ (epoch * 0x9E3779B97F4A7C15UL)) | 1;
+        Configuration.SurvivorIncarnation(incarnation, epoch);
 }

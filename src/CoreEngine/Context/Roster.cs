@@ -5,7 +5,6 @@ using System.Net;
 using System.Runtime.InteropServices;
 using System.Threading;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Raft;
 
 namespace CoreEngine.Context;
 
@@ -62,7 +61,7 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
     /// </summary>
     internal bool Names(ConfigurationMember row, uint replica, ulong incarnation) => row.Replica == replica
         && (row.Incarnation == incarnation
-            || _forcedEpochs.Any(epoch => row.Incarnation == ForcedRecovery.IncarnationAfter(incarnation, epoch)));
+            || _forcedEpochs.Any(epoch => row.Incarnation == Configuration.SurvivorIncarnation(incarnation, epoch)));
 
     internal EndPoint? AddressOf(uint replica) =>
         _rows.FirstOrDefault(row => row.Replica == replica) is { } row ? Member.Of(row).EndPoint : null;

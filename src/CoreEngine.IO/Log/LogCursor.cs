@@ -158,7 +158,7 @@ internal sealed class LogCursor : IDisposable
                 return true;
             }
 
-            if (State == CursorState.Faulted)
+            if (State is CursorState.Faulted or CursorState.Idle)
             {
                 break;
             }
@@ -453,6 +453,13 @@ internal sealed class LogCursor : IDisposable
 
     private void Fail(PageFinding finding, ulong lsn, int errno)
     {
+        if (!_log.Index.TryFind(_group, _wanted, out LogExtent _))
+        {
+            // A trim or a snapshot has removed the entry since the seek, so nothing is missing.
+            State = CursorState.Idle;
+            return;
+        }
+
         ulong pageLsn = lsn / LogFormat.StreamBytes * LogFormat.StreamBytes;
         Fault = new CursorFault(
             _group, _wanted, _segment.Sequence, LogFormat.FileOffset(_segment.Base, pageLsn), finding, errno);

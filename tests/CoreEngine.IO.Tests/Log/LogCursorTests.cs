@@ -43,6 +43,36 @@ public class LogCursorTests
     }
 
     [Fact]
+    public void Io_CursorThatATrimOvertakesReportsNoCorruption()
+    {
+        MemoryIoRing ring = LogHarness.Formatted();
+        using SegmentedLog log = LogHarness.MustOpen(ring, new RecordCollector());
+        ulong last = 0;
+        while (log.Segments.Count < 2)
+        {
+            LogHarness.AppendDurably(log, ring, LogHarness.Entry(++last, 6000));
+        }
+
+        // The cursor is in the second segment, but the index reaches its next entry from the first.
+        LogCursor cursor = log.TryOpenCursor()!;
+        Assert.True(cursor.Seek(LogHarness.Group, last));
+        Assert.Single(LogHarness.ReadAll(log, ring, cursor));
+        for (int i = 0; i < 60; i++)
+        {
+            LogHarness.AppendDurably(log, ring, LogHarness.Entry(++last, 6000));
+        }
+
+        LogHarness.AppendDurably(log, ring, LogHarness.Entry(last - 1, 0, type: RecordType.Trim));
+        log.RequestTrim();
+        LogHarness.Flush(log, ring);
+        LogHarness.Settle(log, ring);
+        Assert.Equal(1, log.Segments.Count);
+        Assert.False(log.Index.TryFind(LogHarness.Group, cursor.NextIndex, out ulong _));
+        Assert.Empty(LogHarness.ReadAll(log, ring, cursor));
+        Assert.Equal(CursorState.Idle, cursor.State);
+    }
+
+    [Fact]
     public void Io_CursorShowsNothingThatIsNotDurable()
     {
         MemoryIoRing ring = LogHarness.Formatted();

@@ -46,6 +46,7 @@ internal static class Catalogue
         new("Raft_S18", 3, DamageScenarios.RotIsFetched, "RotCutAsTornTail"),
         new("Raft_S18", 2, DamageScenarios.LaterRotIsNotSettled, "SettledForAll"),
         new("Raft_S18", 5, DamageScenarios.RotIsMetWhileRunning, "UnreadableLeads"),
+        new("Raft_S18", 3, DamageScenarios.SoleVoterReplacesRot),
         new("Raft_S18", 2, ScrubScenarios.UnreadRotIsRepaired, "FoundRotIgnored"),
         new("Raft_S18", 3, ScrubScenarios.CachedRotIsRewritten, "FoundRotIgnored"),
         new("Raft_S18", 2, DamageScenarios.DamagedVoter, "ClaimsLeftOutOfVote", "LeadsDamaged", "VotesInDoubt"),

@@ -100,6 +100,40 @@ internal static class DamageScenarios
             new WorldOptions { Seed = seed, SuffixBytes = 64 * 1024, Snapshots = WorldOptions.NoSnapshots });
         SimulatedReplica rotten = script[1];
         script[3].Kill();
+        RotUncachedEntries(script, rotten, seed);
+        script.Free();
+        script[3].Start();
+        script.Until(() => rotten.IsCorrupt, "the damage is met");
+        script.Until(() => rotten.Core.Repair.Repaired > 0 && !rotten.IsCorrupt, "what was lost is fetched");
+        script.UntilEqual();
+        script.Holds(rotten.Runtime.Fault is null, $"the group stopped: {rotten.Runtime.Fault?.Reason}");
+        script.Restart(1);
+        script.UntilEqual();
+        _ = script.Commit(1);
+    }
+
+    /// <summary>S18: a sole voter cannot read what a newcomer lacks, and sends a snapshot instead.</summary>
+    internal static void SoleVoterReplacesRot(ulong seed)
+    {
+        using Script script = Script.Started(new WorldOptions
+        {
+            Seed = seed,
+            Founders = 1,
+            Replicas = 2,
+            SuffixBytes = 64 * 1024,
+            Snapshots = WorldOptions.NoSnapshots,
+        });
+        RotUncachedEntries(script, script[1], seed);
+        _ = script.Change(1, ChangeScenarios.Learn(2));
+        script.Until(() => script[2].Runtime.Snapshots.Installed > 0, "the newcomer has a snapshot");
+        _ = script.Commit(1);
+        script.UntilEqual();
+        script.Restart(1);
+        script.UntilEqual();
+    }
+
+    private static void RotUncachedEntries(Script script, SimulatedReplica rotten, ulong seed)
+    {
         for (int round = 0; round < 20; round++)
         {
             for (int i = 0; i < 150; i++)
@@ -117,15 +151,6 @@ internal static class DamageScenarios
         int end = OfflineDisk.EndOfData(segment);
         segment.FlipBit(chance.Between(end / 8, end / 4) * 8);
         segment.FlipBit(chance.Between(end / 4, end / 2) * 8);
-        script.Free();
-        script[3].Start();
-        script.Until(() => rotten.IsCorrupt, "the damage is met");
-        script.Until(() => rotten.Core.Repair.Repaired > 0 && !rotten.IsCorrupt, "what was lost is fetched");
-        script.UntilEqual();
-        script.Holds(rotten.Runtime.Fault is null, $"the group stopped: {rotten.Runtime.Fault?.Reason}");
-        script.Restart(1);
-        script.UntilEqual();
-        _ = script.Commit(1);
     }
 
     /// <summary>S18: one of the two replicas that hold committed entries cannot read them. By what it claims, or

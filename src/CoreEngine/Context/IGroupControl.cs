@@ -6,6 +6,9 @@ internal interface IGroupControl
     /// <summary>Stops the group and ends its pending calls. The rest of the shard continues.</summary>
     void Fail(EngineFault fault);
 
+    /// <summary>Trims the log through an entry, after a snapshot if needed. False if none can cover it.</summary>
+    bool TryReplaceWithSnapshot(ulong index);
+
     /// <summary>Any thread: includes the group in the next turn, without waking the shard.</summary>
     void Signal();
 

@@ -176,6 +176,18 @@ internal sealed class GroupRuntime : IGroupControl
 
     public void Fail(EngineFault fault) => _loop.Fail(this, fault);
 
+    public bool TryReplaceWithSnapshot(ulong index)
+    {
+        if (!Snapshots.IsSupported || index > Frontiers.Applied)
+        {
+            return false;
+        }
+
+        Snapshots.Reclaim(ulong.Max(index, Snapshots.ReclaimIndex), maySnapshot: true);
+        Signal();
+        return true;
+    }
+
     public void Signal() => _loop.Schedule.Signal(this);
 
     public void RequestArrived() => _loop.Parking.RequestArrived(this);

@@ -170,12 +170,18 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
         }
     }
 
-    /// <summary>Asks the core to fetch a corrupt entry from peers. If it cannot, stops the group.</summary>
+    /// <summary>Fetches a corrupt entry from peers, or covers it with a snapshot, or stops the group.</summary>
     private void ReportUnreadable(CursorFault fault)
     {
         if (group.Core.Unreadable(Last + 1, _wanted, group.Outputs))
         {
             group.Report(LogEvent.CorruptionFound, $"an entry is unreadable and is fetched from peers: {fault}");
+            return;
+        }
+
+        if (peer != 0 && group.Control.TryReplaceWithSnapshot(Last + 1))
+        {
+            group.Report(LogEvent.CorruptionFound, $"an entry is unreadable, and a snapshot takes its place: {fault}");
             return;
         }
 

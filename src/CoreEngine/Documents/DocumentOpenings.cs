@@ -31,6 +31,7 @@ internal sealed class DocumentOpenings
     /// <summary>Counts first openings: while they complete, the others are queued rather than stalled.</summary>
     private long _created;
     private Task<ControlGroup>? _control;
+    private RetirementFence? _fence;
 
     internal DocumentOpenings(IEngineHost host, ShardPlacement placement)
     {
@@ -39,6 +40,9 @@ internal sealed class DocumentOpenings
     }
 
     internal DocumentCatalog Catalog { get; }
+
+    internal RetirementFence Fence =>
+        LazyInitializer.EnsureInitialized(ref _fence, () => new(_host.Options, _host.Loop.Shard.FreshNow()));
 
     /// <summary>The control group is open, and this replica is no member of it.</summary>
     internal bool IsExcluded => _control is { IsCompletedSuccessfully: true, Result.Group.Members.IsRemoved: true };
@@ -131,10 +135,10 @@ internal sealed class DocumentOpenings
     private async Task<ControlGroup> OpenControlAsync()
     {
         GroupOptions options = ControlGroup.Options with { RemovedAt = Retirement.EpochOf(_host.Options) };
-        Group group = await _host.OpenGroupAsync(ControlGroup.Name, new ControlMachine(), options, default)
-            .ConfigureAwait(false);
+        var machine = new ControlMachine { Fence = Fence };
+        Group group = await _host.OpenGroupAsync(ControlGroup.Name, machine, options, default).ConfigureAwait(false);
         var control = new ControlGroup(group) { Verdict = Retirement.AwaitVerdictAsync(group, _host.Options) };
-        _ = Retirement.RecordAsync(group, _host.Options, options.RemovedAt);
+        _ = Retirement.RecordAsync(group, Fence, _host.Options, options.RemovedAt);
         _host.Loop.Post(() =>
         {
             DocumentTurns turns = _host.Loop.Service<DocumentTurns>();

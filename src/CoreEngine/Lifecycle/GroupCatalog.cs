@@ -8,6 +8,13 @@ using CoreEngine.Recovery;
 
 namespace CoreEngine.Lifecycle;
 
+/// <summary>A group or document that is stored, but not open.</summary>
+internal sealed record UnopenedGroup(uint Id, string Name, bool IsDropped)
+{
+    /// <summary>The name that the application knows.</summary>
+    internal string Label => GroupCatalog.StoreOf(Name, Id) ?? Name;
+}
+
 /// <summary>Lists, closes and deletes the application's groups in one shard. Shard's thread only.</summary>
 /// <param name="remove">Takes a stopped group out of the shard.</param>
 internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Action<GroupRuntime> remove) : IShardService
@@ -31,8 +38,12 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
     /// </summary>
     internal HashSet<uint> Dropped { get; } = [];
 
-    internal string[] DroppedNames() =>
-        [.. from id in Unopened.Intersect(Dropped) let name = NameOf(id) ?? $"{id}" select StoreOf(name, id) ?? name];
+    internal UnopenedGroup[] ListUnopened() =>
+    [
+        .. from id in Unopened
+           let name = NameOf(id) ?? $"{id}"
+           select new UnopenedGroup(id, name, Dropped.Contains(id)),
+    ];
 
     public bool Turn()
     {

@@ -27,7 +27,7 @@ internal interface IEngineShard
     /// <summary>All open groups, with the control group and the logs of documents.</summary>
     IEnumerable<GroupRuntime> ObservedGroups { get; }
 
-    Task<string[]> ListDroppedAsync(CancellationToken token);
+    Task<UnopenedGroup[]> ListUnopenedAsync(CancellationToken token);
 
     /// <summary>Closes the log of an open document.</summary>
     Task CloseDocumentAsync(uint id);

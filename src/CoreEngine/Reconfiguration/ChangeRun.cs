@@ -66,7 +66,7 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
         _degraded = [.. replies.SelectMany(static reply => reply.Groups)];
         _dropped = string.Join("', '", replies.SelectMany(static reply => reply.Dropped ?? []).Distinct().Order());
         string? obstacle = ObstacleIn(replies) ?? FindUnopened([.. replies.SelectMany(static reply => reply.Joins)]);
-        return obstacle ?? await CheckGroupsAsync(hasBegun).ConfigureAwait(false);
+        return obstacle ?? FindClosed(replies) ?? await CheckGroupsAsync(hasBegun).ConfigureAwait(false);
     }
 
     /// <summary>Takes the next steps after a check, and returns what is left, or null.</summary>
@@ -202,6 +202,13 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
             ?? GroupSteps.GroupsOf(host).FirstOrDefault(it => it.Number == missing)?.Name;
         return $"group '{name ?? $"{missing}"}' is not running on replica {at}. Open it there, or retire that replica";
     }
+
+    /// <summary>What runs nowhere cannot move, so retirements would take its copies one by one.</summary>
+    private string? FindClosed(ChangeReply[] replies) => replies.SelectMany(static reply => reply.Closed ?? [])
+        .ExceptBy(_surveys.Values.SelectMany(static it => it.Groups.Concat(it.Documents ?? [])), static it => it.Group)
+        .Select(static it => $"replica {it.Replica} stores {(it.Group == 0 ? "documents" : $"'{it.Name}'")}, which no "
+            + $"replica has open. Open or delete that first. To give up replica {it.Replica}'s copy, stop the replica")
+        .FirstOrDefault();
 
     private async Task<string?> CheckGroupsAsync(bool hasBegun)
     {

@@ -37,9 +37,10 @@ internal static class DocumentSteps
             return null;
         }
 
+        int fence = openings.Fence.Raise(host.Loop.Shard.FreshNow());
         uint[] heirs = [.. request.Running.Intersect(request.Members).Where(id => !request.Plan.Retires(id)).Order()];
         IEnumerable<uint> finished = host.Shards.ToArray()
-            .SelectMany(shard => shard.Loop.Service<DocumentTurns>().Handover.Poll(heirs));
+            .SelectMany(shard => shard.Loop.Service<DocumentTurns>().Handover.Poll(fence, heirs));
 
         // A document that has stopped can send nothing.
         uint[] left =

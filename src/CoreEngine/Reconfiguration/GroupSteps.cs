@@ -66,16 +66,7 @@ internal sealed class GroupSteps(
 
         if (request.Stage == ChangeStage.Check)
         {
-            string[][] dropped = await Task.WhenAll(host.Shards.ToArray()
-                .Select(shard => shard.ListDroppedAsync(cancellationToken))).ConfigureAwait(false);
-            return new(
-                CheckReplica(caller, groups) ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
-                [.. groups.Where(IsDegraded).Select(static group => group.Number)],
-                [.. from it in groups
-                    where !Roster.Spans(it.Runtime.Options)
-                    from newcomer in NewcomersOf(it)
-                    select new GroupJoin(newcomer.Replica, it.Number, it.Name)],
-                [.. dropped.SelectMany(static names => names)]);
+            return await CheckAsync(caller, groups).ConfigureAwait(false);
         }
 
         host.Roster.WasAdded |= request.Stage == ChangeStage.Remove && _plan.Adds(_self);
@@ -84,6 +75,27 @@ internal sealed class GroupSteps(
         string[] left = [.. (await Task.WhenAll(groups.Select(StepAsync)).ConfigureAwait(false)).OfType<string>()];
         string? obstacle = left is [_, _, ..] ? $"{left[0]} (and {left.Length - 1} more)" : left.FirstOrDefault();
         return new(obstacle, isForced ? [.. groups.Select(static group => group.Number)] : [], []);
+    }
+
+    private async Task<ChangeReply> CheckAsync(uint caller, Group[] groups)
+    {
+        UnopenedGroup[][] shards = await Task.WhenAll(host.Shards.ToArray()
+            .Select(shard => shard.ListUnopenedAsync(cancellationToken))).ConfigureAwait(false);
+        UnopenedGroup[] unopened = [.. shards.SelectMany(static shard => shard)];
+        return new(
+            CheckReplica(caller, groups) ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
+            [.. groups.Where(IsDegraded).Select(static group => group.Number)],
+            [.. from it in groups
+                where !Roster.Spans(it.Runtime.Options)
+                from newcomer in NewcomersOf(it)
+                select new GroupJoin(newcomer.Replica, it.Number, it.Name)],
+            [.. unopened.Where(static it => it.IsDropped).Select(static it => it.Label)],
+            Closed:
+            [
+                .. from it in unopened
+                   where _plan.Retires(_self) && !it.IsDropped && host.Owners.Of(it.Name) is null
+                   select new GroupJoin(_self, it.Id, it.Label),
+            ]);
     }
 
     private TypedGroup[] SurveyTyped() =>

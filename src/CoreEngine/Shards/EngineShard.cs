@@ -115,8 +115,8 @@ internal sealed class EngineShard : IEngineShard
     internal Task<StoredGroup[]> MarkDroppedAsync(Predicate<StoredGroup> isDropped, CancellationToken token) =>
         Loop.Requests.CallAsync(() => Loop.Service<GroupCatalog>().MarkDropped(isDropped), static () => [], token);
 
-    public Task<string[]> ListDroppedAsync(CancellationToken token) =>
-        Loop.Requests.CallAsync(Loop.Service<GroupCatalog>().DroppedNames, static () => [], token);
+    public Task<UnopenedGroup[]> ListUnopenedAsync(CancellationToken token) =>
+        Loop.Requests.CallAsync(Loop.Service<GroupCatalog>().ListUnopened, static () => [], token);
 
     /// <summary>Any thread: closes or deletes a group.</summary>
     internal Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken) =>

@@ -51,10 +51,36 @@ public sealed class EndedIdentityTests
         await Polling.UntilAsync(() => change.IsCompleted
             || cluster.Engine(1).PendingReplicaChange?.Status.Contains("handing", StringComparison.Ordinal) == true);
         Assert.Equal(RefusalCode.Closing, (await documents[1].Counter("n").AddAsync(1)).Refusal.Code);
+        await cluster.StopAsync([1, 2], losesDisks: false);
+        await cluster.StartAsync(2);
+        Assert.Equal(RefusalCode.Closing, (await (await OpenAsync(2)).Counter("n").AddAsync(1)).Refusal.Code);
+        await cluster.StartAsync(1);
         Document heir = await OpenAsync(1);
 
-        Assert.Equal(Outcome.Committed, (await change).Outcome);
+        await Polling.UntilAsync(() => Fleet.VotersOf(heir.Control) is [1]);
         Assert.Equal(7, (await heir.Counter("n").ReadAsync()).Value);
+
+        async Task<Document> OpenAsync(int id) =>
+            await cluster.Engine(id).OpenDocumentAsync("notes", new DocumentOptions { Number = 7 });
+    }
+
+    [Fact]
+    public async Task A_replica_is_not_retired_with_what_is_closed_everywhere()
+    {
+        await using var cluster = new HostCluster(2, static _ => { });
+        await cluster.StartAllAsync();
+        Document[] documents = await Task.WhenAll(OpenAsync(1), OpenAsync(2));
+        await documents[0].CloseAsync();
+        Assert.Equal(Outcome.Acknowledged, (await documents[1].Counter("n").AddAsync(7)).Outcome);
+        await documents[1].CloseAsync();
+
+        ReplicaChangeResult refused = await cluster.TryChangeAsync(1, [], [2]);
+        Assert.Equal(Outcome.Refused, refused.Outcome);
+        Assert.Contains("replica 2 stores 'notes'", refused.Message, StringComparison.Ordinal);
+
+        documents = await Task.WhenAll(OpenAsync(1), OpenAsync(2));
+        _ = await cluster.ChangeAsync(1, [], [2]);
+        Assert.Equal(7, (await documents[0].Counter("n").ReadAsync()).Value);
 
         async Task<Document> OpenAsync(int id) =>
             await cluster.Engine(id).OpenDocumentAsync("notes", new DocumentOptions { Number = 7 });

@@ -136,7 +136,8 @@ internal sealed class Coordinator(Site site, Node self, MembershipMonitor monito
     /// </summary>
     private string? Serve(Node node, ChangeRequest request)
     {
-        Task<ChangeReply> reply = new GroupSteps(node, node.Changes, null!, request, default).ServeAsync(self.Id);
+        Task<ChangeReply> reply =
+            new GroupSteps(node, node.Changes, node.Documents, request, default).ServeAsync(self.Id);
         node.Server.Wake();
         return reply.IsCompleted ? reply.GetAwaiter().GetResult().Obstacle : $"replica {node.Id} takes a step";
     }

@@ -217,7 +217,9 @@ internal sealed class LayoutSimulation(Site site, string home)
         {
             MembershipMonitor.Require(site.Now < start + (90 * Second), lack);
             Run(Second / 4, site.Heal, writes: false);
-            Array.ForEach([.. Running.Except(_members)], node => _writers.Monitor.LoseDisk(node.Server));
+
+            // An operator's removal does not wait for a replica that is unreachable. Shrinking excuses nothing.
+            Array.ForEach([.. _monitor.Removed], node => _writers.Monitor.LoseDisk(node.Server));
             ReplaceByCommand();
         }
 

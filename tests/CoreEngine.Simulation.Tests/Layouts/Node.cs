@@ -6,6 +6,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Autopilot;
 using CoreEngine.Context;
+using CoreEngine.Documents;
 using CoreEngine.IO.Ring;
 using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
@@ -17,7 +18,7 @@ using CoreEngine.Simulation.Tests.Restores;
 namespace CoreEngine.Simulation.Tests.Layouts;
 
 /// <summary>A server that began empty and runs the product's <see cref="ClusterPilot"/>.</summary>
-/// <remarks>Only the file that remembers a cluster is in a real directory.</remarks>
+/// <remarks>Only the files that remember a cluster and a retirement are in a real directory.</remarks>
 internal sealed class Node : IEngineHost, IEngineShard
 {
     private readonly Site _site;
@@ -76,6 +77,8 @@ internal sealed class Node : IEngineHost, IEngineShard
 
     internal ClusterPilot Pilot { get; private set; } = null!;
 
+    internal DocumentOpenings Documents { get; private set; } = null!;
+
     internal uint Id => Server.Id;
 
     internal int Replicas { get; private set; }
@@ -88,7 +91,7 @@ internal sealed class Node : IEngineHost, IEngineShard
 
     public uint[] ConfiguredReplicas() => [.. Roster.Configured.Union(Members.Select(static it => it.Replica))];
 
-    public Task<string[]> ListDroppedAsync(CancellationToken token) => Task.FromResult<string[]>([]);
+    public Task<UnopenedGroup[]> ListUnopenedAsync(CancellationToken token) => Task.FromResult<UnopenedGroup[]>([]);
 
     public Task CloseDocumentAsync(uint id) => throw new NotSupportedException();
 
@@ -120,6 +123,8 @@ internal sealed class Node : IEngineHost, IEngineShard
     private void Start(Action openGroups)
     {
         Loop.Services.Add(new IntentExchange(Loop, Replicas));
+        Documents = new DocumentOpenings(this, new(1));
+        Server.Fence = Documents.Fence;
         Pilot = new ClusterPilot(this, Changes, Layout);
         Pilot.Start();
         Changes.Resume();

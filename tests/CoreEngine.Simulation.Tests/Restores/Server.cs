@@ -49,6 +49,8 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
 
     internal Func<EngineOptions, EngineOptions> Configure { get; init; } = static options => options;
 
+    internal RetirementFence? Fence { get; set; }
+
     /// <summary>Runs at each start, and gets the action that opens the groups.</summary>
     internal Action<Action> OnStart { get; init; } = static open => open();
 
@@ -208,7 +210,7 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
     private void OpenGroups(GroupRecovery recovery)
     {
         Journal = Open(recovery, "journal", new JournalMachine(), GroupOptions.Raft());
-        Control = Open(recovery, ControlGroup.Name, new ControlMachine(), ControlGroup.Options);
+        Control = Open(recovery, ControlGroup.Name, new ControlMachine { Fence = Fence }, ControlGroup.Options);
         Loop.Service<DocumentTurns>().Serve(Control.Runtime);
 
         var document = new DocumentOptions { Number = DocumentPart.Number };

@@ -102,7 +102,7 @@ internal static class SimulatedBackup
 
         public IEnumerable<GroupRuntime> ObservedGroups => Loop.Groups.ToArray();
 
-        public Task<string[]> ListDroppedAsync(CancellationToken token) => throw new NotSupportedException();
+        public Task<UnopenedGroup[]> ListUnopenedAsync(CancellationToken token) => throw new NotSupportedException();
 
         public Task CloseDocumentAsync(uint id) => throw new NotSupportedException();
     }

@@ -36,7 +36,9 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     private ulong SavedIndex => loop.Shard.Snapshots.Newest(control.Id)?.Manifest.Index ?? 0;
 
     /// <summary>Monotonic nanoseconds.</summary>
-    internal long DeadlineNs => long.Min(_members.DeadlineNs, _unsaved == 0 ? long.MaxValue : _saveAtNs);
+    internal long DeadlineNs => long.Min(
+        long.Min(_members.DeadlineNs, _unsaved == 0 ? long.MaxValue : _saveAtNs),
+        _machine.Fence?.DeadlineNs ?? long.MaxValue);
 
     /// <summary>Registers another shard that has documents, to be signalled after control commands.</summary>
     internal void Add(ControlLink shard)
@@ -61,6 +63,11 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
         if (_unsaved != 0 && loop.Shard.Now >= _saveAtNs)
         {
             Save(state);
+        }
+
+        if (loop.Shard.Now >= _machine.Fence?.DeadlineNs)
+        {
+            _machine.Fence.Review(new Group(control), loop.Shard.Now);
         }
     }
 

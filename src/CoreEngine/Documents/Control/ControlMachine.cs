@@ -24,6 +24,9 @@ internal sealed class ControlMachine : IStateMachine
 
     internal ControlState State { get; private set; } = new();
 
+    /// <summary>Null where the replica has no directory to be retired from, as in most simulations.</summary>
+    internal RetirementFence? Fence { get; init; }
+
     /// <summary>The index of the last command in the restored snapshot; 0 if none was restored.</summary>
     internal ulong RestoredIndex { get; private set; }
 

@@ -24,7 +24,7 @@ internal static class Retirement
     }
 
     /// <summary>Records each removal, until the group stops.</summary>
-    internal static async Task RecordAsync(Group control, EngineOptions options, ulong recorded)
+    internal static async Task RecordAsync(Group control, RetirementFence fence, EngineOptions options, ulong recorded)
     {
         while (options.Memory is null && await control.Runtime.Events
             .WaitAsync(state => state.Values.HasLeft && Epoch() > recorded, default).ConfigureAwait(false) is not null)
@@ -32,6 +32,7 @@ internal static class Retirement
             try
             {
                 DurableFile.Write(options.Directory, FileName, $"{recorded = Epoch()}");
+                fence.Lift();
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {

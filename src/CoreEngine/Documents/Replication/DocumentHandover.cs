@@ -6,25 +6,19 @@ using CoreEngine.Protocol.Crdt;
 namespace CoreEngine.Documents;
 
 /// <summary>Keeps a replica that is being retired from taking the only copy of a change with it.</summary>
-/// <remarks>The shard's documents stop acknowledging changes, so what they hold after that is all that they owe.
-/// </remarks>
+/// <remarks>Behind the <see cref="RetirementFence"/>, what a shard's documents hold is all that they owe.</remarks>
 internal sealed class DocumentHandover(EngineLoop loop)
 {
-    /// <summary>Changes are accepted again this long after the last poll, since a retirement can be abandoned.
-    /// </summary>
-    private const long LeaseNs = 30_000_000_000;
-
     private volatile Attempt? _attempt;
 
-    /// <summary>Any thread: no change may be acknowledged.</summary>
-    internal bool IsActive => _attempt is { } attempt && loop.Shard.FreshNow() < attempt.UntilNs;
-
-    /// <summary>Any thread: begins or prolongs the handover, and returns the documents that have finished it.</summary>
+    /// <summary>Any thread: begins or continues the handover, and returns the documents that have finished.</summary>
+    /// <param name="fence">The result of <see cref="RetirementFence.Raise"/>.</param>
     /// <param name="heirs">The running replicas that stay. A majority of them must have what a document owes.</param>
-    internal uint[] Poll(uint[] heirs)
+    internal uint[] Poll(int fence, uint[] heirs)
     {
-        Progress progress = IsActive && _attempt!.Heirs.SequenceEqual(heirs) ? _attempt.Progress : new();
-        _attempt = new(loop.Shard.FreshNow() + LeaseNs, heirs, progress);
+        Attempt? last = _attempt;
+        Progress progress = last?.Fence == fence && last.Heirs.SequenceEqual(heirs) ? last.Progress : new();
+        _attempt = new(fence, heirs, progress);
         loop.Post(() => Check(progress, heirs), static () => { });
         return progress.Finished;
     }
@@ -56,7 +50,7 @@ internal sealed class DocumentHandover(EngineLoop loop)
         progress.Finished = [.. finished];
     }
 
-    private sealed record Attempt(long UntilNs, uint[] Heirs, Progress Progress);
+    private sealed record Attempt(int Fence, uint[] Heirs, Progress Progress);
 
     private sealed class Progress
     {

@@ -121,8 +121,8 @@ internal sealed class DocumentReplication : ISyncPort
     internal IReadOnlyList<SyncPeer> Peers => _sync.Peers;
 
     /// <summary>Any thread: why no change may be acknowledged here, or default.</summary>
-    internal Refusal Departure => Control.Context.HasLeft ? Control.Context.Removal
-        : _turns.Handover.IsActive ? new(RefusalCode.Closing) : default;
+    internal Refusal Departure => ControlMachine.Fence is { IsRaised: true } && !Control.Context.HasLeft
+        ? new(RefusalCode.Closing) : Control.Context.HasLeft ? Control.Context.Removal : default;
 
     /// <summary>Any thread. Created on first use.</summary>
     internal DeferredCompactions Compactions => LazyInitializer.EnsureInitialized(ref _compactions, static () => new());

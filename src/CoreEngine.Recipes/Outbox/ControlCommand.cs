@@ -34,7 +34,11 @@ internal readonly record struct DispatcherEpoch(ulong Term, ulong Rewinds)
 }
 
 /// <summary>Parks an effect, or acknowledges it together with the earlier effects of its key.</summary>
-internal readonly record struct DeliveryReport(EffectPosition Position, long SinkCount, Parking? Parking = null);
+internal readonly record struct DeliveryReport(EffectPosition Position, long SinkCount, Parking? Parking = null)
+{
+    /// <summary>Not replicated: <see cref="DeliveryResult.Database"/>.</summary>
+    internal string? Database { get; init; }
+}
 
 /// <summary>The outbox's own commands, which share the log with the application's.</summary>
 internal abstract record ControlCommand
@@ -86,6 +90,9 @@ internal abstract record ControlCommand
         /// <summary>That many fit in one entry even if each has the longest reason.</summary>
         internal const int ReportsMax = 512;
 
+        /// <summary>Replaces <see cref="DeliveryHistory.Pins"/> unless it is empty.</summary>
+        internal EffectPosition[] Pins { get; init; } = [];
+
         private protected override CommandKind Kind => CommandKind.Report;
 
         internal static Report Read(ref WireReader reader)
@@ -95,7 +102,7 @@ internal abstract record ControlCommand
             int bytes = (int)reader.ReadVarint(OutboxLimits.BytesMax);
             DeliveryReport[] reports = reader.ReadList(ReportsMax, static (ref WireReader item) => new DeliveryReport(
                 EffectPosition.Read(ref item), (long)item.ReadVarint(long.MaxValue), Parking.Read(ref item)));
-            return new(epoch, effects, bytes, reports);
+            return new(epoch, effects, bytes, reports) { Pins = DatabasePins.Read(ref reader) };
         }
 
         private protected override void WriteFields(IBufferWriter<byte> writer)
@@ -110,6 +117,8 @@ internal abstract record ControlCommand
                 writer.WriteVarint((ulong)report.SinkCount);
                 Parking.Write(report.Parking, writer);
             }
+
+            DatabasePins.Write(Pins, writer);
         }
     }
 

@@ -29,6 +29,9 @@ internal sealed class DeliveryHistory
 
     internal IEnumerable<StoredEffect> Retained => _retained;
 
+    /// <summary>With several databases, the latest effect of each, which is never evicted.</summary>
+    internal HashSet<EffectPosition> Pins { get; private set; } = [];
+
     /// <summary>The highest count that the sink has reported since the last rewind.</summary>
     internal long SinkCount { get; private set; }
 
@@ -41,7 +44,8 @@ internal sealed class DeliveryHistory
     internal LostRange Lost { get; private set; }
 
     internal ulong Digest => unchecked(
-        (((((_digest * 31) + (ulong)SinkCount) * 31) + (ulong)_evicted.SinkCount) * 31) + Rewinds + (ulong)Lost.Count);
+        (((((_digest * 31) + (ulong)SinkCount) * 31) + (ulong)_evicted.SinkCount) * 31) + Rewinds + (ulong)Lost.Count
+        + ((ulong)Pins.Count << 32));
 
     internal void Add(StoredEffect effect)
     {
@@ -51,11 +55,18 @@ internal sealed class DeliveryHistory
         _digest = unchecked(_digest + effect.Summand);
     }
 
-    internal void Trim(int effects, int bytes)
+    internal void Trim(int effects, int bytes, EffectPosition[] pins)
     {
-        while (Count > effects || _bytes > bytes)
+        Pins = pins is [] ? Pins : [.. pins];
+        for (int left = Count; left > 0 && (Count > effects || _bytes > bytes); left--)
         {
             StoredEffect effect = Dequeue();
+            if (Pins.Contains(effect.Position))
+            {
+                Add(effect);
+                continue;
+            }
+
             _evicted = (
                 long.Max(_evicted.SinkCount, effect.SinkCount), EffectPosition.Max(_evicted.Position, effect.Position));
         }
@@ -81,7 +92,9 @@ internal sealed class DeliveryHistory
         if (_evicted.SinkCount > sinkCount)
         {
             Lost = new(_evicted.SinkCount - sinkCount, oldest, _evicted.Position);
-            _evicted.SinkCount = sinkCount;
+
+            // The count may be another database's, which can still lose those effects.
+            _evicted.SinkCount = Pins.Count > 1 ? _evicted.SinkCount : sinkCount;
         }
 
         SinkCount = long.Min(SinkCount, sinkCount);
@@ -100,6 +113,8 @@ internal sealed class DeliveryHistory
         {
             Add(StoredEffect.Read(ref reader));
         }
+
+        Pins = [.. DatabasePins.Read(ref reader)];
     }
 
     internal void Write(IBufferWriter<byte> writer)
@@ -116,6 +131,8 @@ internal sealed class DeliveryHistory
         {
             effect.Write(writer);
         }
+
+        DatabasePins.Write(Pins, writer);
     }
 
     private StoredEffect Dequeue()

@@ -32,6 +32,7 @@ internal sealed class DeliveryLoop(
     private ControlCommand.Rewind? _rewind;
     private TimeSpan _nextProbe;
     private TimeSpan _nextReport;
+    private int _checkedPins;
 
     private TimeSpan Now => Stopwatch.GetElapsedTime(_started);
 
@@ -161,6 +162,15 @@ internal sealed class DeliveryLoop(
 
     private void StartCalls(CancellationToken cancellationToken)
     {
+        // A new leader or connection string pins a database again. A check reveals which pins are then redundant.
+        int pins = backlog.Read(static (_, history) => history.Pins.Count);
+        _checkedPins = int.Min(_checkedPins, pins);
+        if (pins > _checkedPins && _calls.Count < sink.CallsMax && _calls.TrueForAll(static it => it.Effects.Count > 0))
+        {
+            _checkedPins = pins;
+            Start([], cancellationToken);
+        }
+
         while (_calls.Count < sink.CallsMax && _schedule.TakeBatch(Now) is { Count: > 0 } effects)
         {
             Start(effects, cancellationToken);
@@ -228,8 +238,11 @@ internal sealed class DeliveryLoop(
         }
 
         _nextReport = _schedule.Reports.Count > 0 ? Now : Now + ReportInterval;
-        var command = new ControlCommand.Report(
-            _epoch, options.RetainedEffects, options.RetainedBytes, [.. reports.Select(static item => item.Report)]);
+        DeliveryReport[] batch = [.. reports.Select(static item => item.Report)];
+        var command = new ControlCommand.Report(_epoch, options.RetainedEffects, options.RetainedBytes, batch)
+        {
+            Pins = _databases.ChoosePins(batch),
+        };
         _recording = (reports, WakeAfter(CommitAsync(command, cancellationToken)));
     }
 

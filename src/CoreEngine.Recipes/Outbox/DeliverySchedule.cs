@@ -161,7 +161,7 @@ internal sealed class DeliverySchedule(
                 lane.Delivered = run.Last().Position;
                 lane.Standing = elapsed > options.DeliveryTimeout / 100 ? Standing.Slow : Standing.Healthy;
                 _slots.KeepsReserve |= lane.Standing == Standing.Healthy;
-                Reports.Enqueue((lane.Key, new(lane.Delivered, result.SinkCount)));
+                Reports.Enqueue((lane.Key, new(lane.Delivered, result.SinkCount) { Database = result.Database }));
                 Release(lane.Key, now);
             }
             else

@@ -19,6 +19,7 @@ internal sealed class SinkDatabases(EffectBacklog backlog, OutboxOptions options
 
     /// <summary>By connection string, the databases that were found complete, and the latest effect of each.</summary>
     private readonly ConcurrentDictionary<string, (long Count, StoredEffect? Latest)> _known = [];
+    private readonly DatabasePins _pins = new(backlog);
     private volatile Horizon? _horizon;
     private int _untilHorizon;
 
@@ -30,7 +31,11 @@ internal sealed class SinkDatabases(EffectBacklog backlog, OutboxOptions options
 
     /// <summary>The least count that shows a database to have every effect that a horizon relies on.</summary>
     internal long Expected(EffectBatch batch, string database) => batch.ProbedCount ?? CountOf(database)
-        ?? _known.Aggregate(backlog.SinkCount, static (highest, item) => long.Max(highest, item.Value.Count));
+        ?? Latest().Aggregate(backlog.SinkCount, static (highest, effect) => long.Max(highest, effect.SinkCount));
+
+    /// <remarks>A complete database with a lower count than the group's shows that there is another.</remarks>
+    internal EffectPosition[] ChoosePins(DeliveryReport[] reports) =>
+        _pins.Choose(reports, _known.Count > 1 || _known.Any(item => item.Value.Count < backlog.SinkCount));
 
     /// <summary>Delivers effects, or checks the databases if there are none.</summary>
     internal async Task<(DeliveryResult, Task?)> DeliverAsync(
@@ -53,10 +58,11 @@ internal sealed class SinkDatabases(EffectBacklog backlog, OutboxOptions options
             (result, abandoned) = await call(batch).ConfigureAwait(false);
         }
         else if (result is { RestoredTo: not null, Database: { } database, SinkCount: long count }
-            && Latest().Concat(backlog.Read(static (_, all) => all.Retained.ToArray())).ToList() is [_, ..] delivered)
+            && (Latest().Any() || backlog.Read(static (_, all) => all.Count > 0)))
         {
             // If the application refuses a probe, the database counts as restored. That only repeats deliveries.
-            DeliveryResult probed = await ProbeAsync(delivered.Where(e => e.SinkCount > count)).ConfigureAwait(false);
+            DeliveryResult probed = await ProbeAsync(Latest(), static all => all.Retained, count, ProbeOneAsync)
+                .ConfigureAwait(false);
             result = probed.Status == DeliveryStatus.Unavailable ? probed : result;
             if (probed.Status == DeliveryStatus.Applied)
             {
@@ -67,25 +73,44 @@ internal sealed class SinkDatabases(EffectBacklog backlog, OutboxOptions options
 
         // An empty batch reaches only one of several databases.
         Record(effects, result);
-        bool checksOthers = effects.Count == 0 && result.Status == DeliveryStatus.Applied;
-        return (checksOthers ? await ProbeAsync(Latest(result.Database)).ConfigureAwait(false) : result, abandoned);
-
-        // Highest count first, so the first probe that a database passes proves it complete.
-        async Task<DeliveryResult> ProbeAsync(IEnumerable<StoredEffect> probes)
+        if (effects.Count == 0 && result.Status == DeliveryStatus.Applied)
         {
-            foreach (StoredEffect effect in probes.OrderByDescending(e => e.SinkCount).DistinctBy(e => e.Key))
+            result = await ProbeAsync(Latest(result.Database), Pinned, 0, ProbeOneAsync).ConfigureAwait(false);
+        }
+
+        return (result, abandoned);
+
+        Task<(DeliveryResult, Task?)> ProbeOneAsync(StoredEffect effect) =>
+            call(new([certify(effect)]) { Databases = this, ProbedCount = effect.SinkCount });
+    }
+
+    private static IEnumerable<StoredEffect> Pinned(DeliveryHistory history) =>
+        history.Retained.Where(effect => history.Pins.Contains(effect.Position)).Take(history.Pins.Count);
+
+    /// <summary>Highest count first, so the first probe that a database passes proves it complete.</summary>
+    private async Task<DeliveryResult> ProbeAsync(
+        IEnumerable<StoredEffect> latest, Func<DeliveryHistory, IEnumerable<StoredEffect>> select, long above,
+        Func<StoredEffect, Task<(DeliveryResult, Task?)>> probe)
+    {
+        StoredEffect[] retained = backlog.Read((_, history) => select(history).ToArray());
+        ILookup<string, StoredEffect> byKey = retained.ToLookup(static effect => effect.Key);
+        IEnumerable<StoredEffect> probes = latest.Concat(retained).Where(effect => effect.SinkCount > above);
+        foreach (StoredEffect effect in probes.OrderByDescending(e => e.SinkCount).DistinctBy(e => e.Key))
+        {
+            (DeliveryResult answer, _) = await probe(effect).ConfigureAwait(false);
+            Record([effect], answer);
+            if (answer.Status != DeliveryStatus.Applied)
             {
-                (DeliveryResult answer, _) = await call(
-                    new([certify(effect)]) { Databases = this, ProbedCount = effect.SinkCount }).ConfigureAwait(false);
-                Record([effect], answer);
-                if (answer.Status != DeliveryStatus.Applied)
-                {
-                    return answer;
-                }
+                return answer;
             }
 
-            return DeliveryResult.Applied;
+            if (answer.Database is { } database)
+            {
+                _pins.Locate(byKey[effect.Key], database);
+            }
         }
+
+        return DeliveryResult.Applied;
     }
 
     private IEnumerable<StoredEffect> Latest(string? except = null) => _known

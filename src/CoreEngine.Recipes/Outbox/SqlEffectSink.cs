@@ -73,9 +73,10 @@ public sealed class SqlEffectSink : IEffectSink
     {
         ArgumentNullException.ThrowIfNull(batch);
         // The database has passed a probe with a higher count.
-        if (batch.ProbedCount is { } count && batch.Databases!.CountOf(_database) > count)
+        string latest = _database;
+        if (batch.ProbedCount is { } count && batch.Databases!.CountOf(latest) is { } known && known > count)
         {
-            return DeliveryResult.Applied;
+            return DeliveryResult.Applied with { Database = latest, SinkCount = known };
         }
 
         if (batch.ProbedCount is null && FindInvalidCertificate(batch) is { } reason)

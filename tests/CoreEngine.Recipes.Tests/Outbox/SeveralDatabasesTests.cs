@@ -22,11 +22,16 @@ public sealed class SeveralDatabasesTests : IDisposable
 
     private ulong Restores => _log.Backlog.Read((_, history) => history.Rewinds);
 
+    private int Pins => _log.Backlog.Read((_, history) => history.Pins.Count);
+
     [Theory]
-    [InlineData(1, 10_000)]
-    [InlineData(16, 10_000)]
-    [InlineData(1, 1)]
-    public async Task No_restore_is_reported_while_the_databases_overtake_each_other(int concurrency, int retained)
+    [InlineData(1, 10_000, false)]
+    [InlineData(16, 10_000, false)]
+    [InlineData(1, 1, false)]
+    [InlineData(1, 1, true)]
+    [InlineData(16, 4, true)]
+    public async Task No_restore_is_reported_while_the_databases_overtake_each_other(
+        int concurrency, int retained, bool allowsPins)
     {
         var random = new Random(39);
         List<string> texts = [];
@@ -36,12 +41,14 @@ public sealed class SeveralDatabasesTests : IDisposable
             string[] emitted = [.. Enumerable.Range(texts.Count, 10).Select(i => $"{keys[random.Next(5)]}{i}")];
             texts.AddRange(emitted);
             _log.TakeOver();
+            _log.Backlog.AllowsPins = allowsPins;
             _log.Emit(emitted);
             await _log.LeadUntilAsync(CreateRouter(concurrency), Compacting with { RetainedEffects = retained });
         }
 
         AssertApplied(texts);
         Assert.Equal(0UL, Restores);
+        Assert.Equal(allowsPins, Pins > 0);
     }
 
     [Fact]
@@ -139,6 +146,73 @@ public sealed class SeveralDatabasesTests : IDisposable
         Assert.Null(status.Lost);
     }
 
+    /// <summary>Later leaders use only the other database, until the lost effects are beyond the retention.</summary>
+    [Theory]
+    [InlineData('a', 'b', 0)]
+    [InlineData('a', 'b', 1)]
+    [InlineData('b', 'a', 0)]
+    [InlineData('b', 'a', 1)]
+    public async Task A_new_leader_reports_what_a_quiet_database_has_lost(char quiet, char busy, int saved)
+    {
+        MailDatabase restored = quiet == 'a' ? _first : _second;
+        for (int i = 0; i < 9; i++)
+        {
+            restored.Copy("mail", $"backup{i}");
+            await LeadTermAsync($"{(i < 3 ? quiet : busy)}{i}");
+        }
+
+        Assert.Equal(0UL, Restores);
+        restored.Copy($"backup{saved}", "mail");
+        await LeadTermAsync($"{quiet}9");
+        await LeadTermAsync();
+
+        Assert.Equal(1UL, Restores);
+        Assert.InRange(_log.Backlog.Read((_, history) => history.Lost.Count), 2 - saved, 6);
+        Assert.Equal([$"{quiet}2", $"{quiet}9"], restored.Texts.Skip(saved));
+    }
+
+    [Theory]
+    [InlineData("acacacac", 0)]
+    [InlineData("abcdefgh", 2)]
+    public async Task Only_several_databases_are_pinned_and_each_once(string keys, int pins)
+    {
+        foreach (char key in keys)
+        {
+            await LeadTermAsync($"{key}1");
+        }
+
+        Assert.Equal(pins, Pins);
+        Assert.Equal(2, _log.Backlog.Read((_, history) => history.Count));
+        Assert.Equal(_log.Backlog.Digest, EffectBacklog.Parse(_log.Backlog.ToBytes()).Digest);
+    }
+
+    [Fact]
+    public async Task A_typed_group_pins_on_every_replica_and_finds_a_loss_while_idle()
+    {
+        await using OutboxCluster cluster = await StartAsync(3);
+        EffectBacklog[] backlogs = [.. cluster.Groups.Values.Select(it => ((IOutboxMachine)it.Machine).Backlog)];
+        DelegateSink router = Route(_first.CreateSink(cluster.Id), _second.CreateSink(cluster.Id));
+        _second.Copy("mail", "empty");
+        cluster.Dispatch(router, Fast with { RetainedEffects = 2 });
+        await UntilAsync(async () =>
+        {
+            await cluster.SendAsync("a1");
+            return backlogs.All(backlog => backlog.AllowsPins);
+        });
+        await cluster.SendAsync("b1", "b2");
+        _ = await cluster.DrainAsync();
+        await cluster.SendAsync("a2", "a3", "a4");
+        _ = await cluster.DrainAsync();
+        await Task.WhenAll(cluster.Dispatchers.Values.Select(dispatcher => dispatcher.DisposeAsync().AsTask()));
+
+        _second.Copy("empty", "mail");
+        cluster.Dispatch(router);
+
+        _ = await cluster.UntilStatusAsync(now => now is { Lost: not null, PendingEffects: 0 });
+        _second.AssertApplied("b2");
+        await UntilAsync(() => backlogs.DistinctBy(backlog => backlog.Digest).Count() == 1);
+    }
+
     /// <summary>The databases take turns, so a horizon that came with every second batch would miss one.</summary>
     [Fact]
     public async Task Every_database_is_compacted()
@@ -201,6 +275,16 @@ public sealed class SeveralDatabasesTests : IDisposable
         {
             MaxConcurrency = concurrency,
         };
+
+    private Task LeadTermAsync(params string[] texts)
+    {
+        ulong before = Restores;
+        _log.TakeOver();
+        _log.Backlog.AllowsPins = true;
+        _log.Emit(texts);
+        return _log.LeadUntilAsync(
+            CreateRouter(), Compacting with { RetainedEffects = 2 }, () => _log.Pending == 0 || Restores > before);
+    }
 
     private DelegateSink CreateRouter(int concurrency = 1) =>
         Route(_first.CreateSink(_log.Source.Cluster), _second.CreateSink(_log.Source.Cluster), concurrency);

@@ -5,8 +5,8 @@ namespace CoreEngine.Model;
 /// <remarks>
 /// Level 1 is the base format. Level 2 records the level in the configuration and lets a departing leader return
 /// forwarded proposals. Level 3 compresses large commands. Level 4 lets idempotency keys expire in any order. Level 5
-/// checks the releases of typed state machines and allows larger key tables. A build refuses to open a group whose
-/// level it does not support.
+/// checks the releases of typed state machines and allows larger key tables. Level 6 stores zones and grid quorums. A
+/// build refuses to open a group whose level it does not support.
 /// </remarks>
 public static class FeatureLevels
 {
@@ -32,6 +32,10 @@ public static class FeatureLevels
     /// </summary>
     public const int Releases = 5;
 
+    /// <summary>The first level at which a configuration holds zones and grid quorums. A group enters it only when a
+    /// membership change names a zone or a grid.</summary>
+    public const int Zones = 6;
+
     /// <summary>The highest level that this build supports, including levels that groups enter on demand.</summary>
-    public static int Highest => Releases;
+    public static int Highest => Zones;
 }

@@ -37,6 +37,9 @@ public sealed record EngineOptions
     /// <summary>Whether a host derived <see cref="Advertise"/> from its peers, and the user did not set it.</summary>
     internal bool IsAdvertiseDerived { get; init; }
 
+    /// <summary>This replica's <see cref="Member.Zone"/>, such as <c>eu-west/a</c>. The default is null.</summary>
+    public string? Zone { get; init; }
+
     /// <summary>The certificates for mutual TLS 1.3, set on all replicas or none. The default, null, uses plaintext and
     /// allows only loopback addresses, unless <see cref="TrustedNetwork"/> is set.</summary>
     public TransportSecurity? TransportSecurity { get; init; }

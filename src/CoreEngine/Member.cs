@@ -26,6 +26,12 @@ public sealed record Member
     /// <summary>The failure domain, or 0 (the default) for none. No quorum may lie within one domain.</summary>
     public uint Domain { get; init; }
 
+    /// <summary>The member's zone, such as <c>eu-west/a</c>, or null. The part before the slash is its region. In a
+    /// change, null keeps the current zone and an empty string removes it.</summary>
+    /// <remarks>A zone has up to 64 printable ASCII characters, without spaces. It needs
+    /// <see cref="FeatureLevels.Zones"/>.</remarks>
+    public string? Zone { get; init; }
+
     /// <summary>The host name or IP address, with the port, at which other replicas reach it. Null keeps the current
     /// or configured address.</summary>
     /// <exception cref="System.ArgumentException">It is neither an IP endpoint nor a valid host name.</exception>
@@ -52,6 +58,7 @@ public sealed record Member
         Priority = row.Priority,
         Weight = row.Weight,
         Domain = row.Domain,
+        Zone = row.Zone,
         EndPoint = MemberAddress.Parse(row.Address),
         IsPromoted = row.IsPromoted,
         IsOutgoing = row.IsOutgoingVoter,
@@ -76,6 +83,7 @@ public sealed record Member
             Priority = member.Priority,
             Weight = member.Kind is MemberKind.Voter or MemberKind.Witness ? member.Weight : 0,
             Domain = member.Domain,
+            Zone = member.Zone,
             Address = member.EndPoint?.ToString() ?? string.Empty,
             IsPromoted = member.IsPromoted,
         };
@@ -97,11 +105,19 @@ public sealed record Membership(
     uint ElectionSize,
     uint CommitSize,
     ulong ForcedEpoch,
-    bool IsRemoved);
+    bool IsRemoved)
+{
+    /// <summary>The number of zones that the group's grid quorums may lose, or null if it has no grid. See
+    /// <see cref="MembershipChange.GridFailures"/>.</summary>
+    public int? GridFailures { get; init; }
+}
 
 /// <summary>A membership change. It uses joint consensus unless all old and new quorums intersect.</summary>
 public sealed record MembershipChange
 {
+    /// <summary>The value of <see cref="GridFailures"/> that returns a group to majorities.</summary>
+    public const int NoGrid = -1;
+
     /// <summary>If nonzero, the change is refused unless <see cref="Membership.Epoch"/> has this value.</summary>
     public ulong ExpectedEpoch { get; init; }
 
@@ -116,6 +132,13 @@ public sealed record MembershipChange
 
     /// <summary>The new weight of a commit quorum. Null keeps it, and 0 means a majority.</summary>
     public uint? CommitSize { get; init; }
+
+    /// <summary>Selects grid quorums that survive the loss of F of the voters' Z zones. A commit then needs a majority
+    /// in each of F + 1 zones, and an election in each of Z - F. Null keeps the rule, and <see cref="NoGrid"/> ends it.
+    /// </summary>
+    /// <remarks>Every voter needs a <see cref="Member.Zone"/>, Z must exceed 2F, and both quorum sizes must be 0. With
+    /// F = 0, the loss of any zone prevents elections and can lose committed entries.</remarks>
+    public int? GridFailures { get; init; }
 
     /// <summary>Whether to remain in joint consensus until a change sets <see cref="Leave"/>.</summary>
     public bool StaysJoint { get; init; }

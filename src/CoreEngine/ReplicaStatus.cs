@@ -11,6 +11,9 @@ namespace CoreEngine;
 /// </param>
 public sealed record ReplicaStatus(uint Replica, bool IsReachable, DateTimeOffset Since)
 {
+    /// <summary>The peer's <see cref="Member.Zone"/>, or null if it has none or it is not known.</summary>
+    public string? Zone { get; init; }
+
     /// <summary>The recent round trip, including both replicas' delay in answering, up to two seconds. Null if the peer
     /// is unreachable, has not answered yet, or runs 0.3.0 or earlier.</summary>
     public TimeSpan? RoundTrip { get; init; }

@@ -55,6 +55,9 @@ internal sealed class Configuration
     /// <summary>The weight needed to commit an entry or confirm a read; 0 for a majority.</summary>
     internal uint CommitSize { get; init; }
 
+    /// <summary>The number of zones that a grid may lose; null if quorums are counted by weight alone.</summary>
+    internal int? GridFailures { get; init; }
+
     /// <summary>The epoch of the latest forced recovery, or 0. Later configurations inherit it.</summary>
     internal ulong ForcedEpoch { get; init; }
 
@@ -112,6 +115,7 @@ internal sealed class Configuration
         ForcedEpoch = ForcedEpoch,
         ElectionSize = ElectionSize,
         CommitSize = CommitSize,
+        GridFailures = GridFailures,
         OutgoingElectionSize = OutgoingElectionSize,
         OutgoingCommitSize = OutgoingCommitSize,
     };

@@ -30,6 +30,9 @@ internal sealed record ConfigurationMember
     /// <summary>The failure domain; 0: not declared.</summary>
     internal uint Domain { get; init; }
 
+    /// <summary>The zone, such as eu-west/a, or null. In a change, null keeps the zone and empty removes it.</summary>
+    internal string? Zone { get; init; }
+
     /// <summary>The replication endpoint as host:port; empty if the application connects the replicas itself.</summary>
     internal string Address { get; init; } = string.Empty;
 

@@ -47,6 +47,10 @@ public enum QuorumRule : byte
 
     /// <summary>More than two thirds of the voters.</summary>
     Supermajority = 2,
+
+    /// <summary>A majority within each of several zones. A membership change selects it, so it has the fingerprint of
+    /// <see cref="Majority"/>.</summary>
+    Grid = 3,
 }
 
 /// <summary>How a replica gains the right to append.</summary>
@@ -120,6 +124,13 @@ public sealed record Contract
 
     internal static ulong HotStuffFingerprint { get; } = HotStuff.Fingerprint();
 
+    /// <summary>A grid's zones, and how many of them a commit and an election need. Not in the fingerprint.</summary>
+    internal (ulong Total, ulong Commit, ulong Election) Zones { get; init; }
+
+    private string GridDetails => Quorum != QuorumRule.Grid ? string.Empty
+        : $" (majorities in {Zones.Commit} of {Zones.Total} zones commit, in {Zones.Election} elect"
+            + (Zones.Commit == 1 ? "; losing a zone prevents elections and can lose committed entries)" : ")");
+
     /// <summary>The same contract with leases.</summary>
     public Contract WithLease(long durationNs, ClockBound clock)
     {
@@ -130,8 +141,14 @@ public sealed record Contract
 
     /// <summary>Returns the number of voters in a quorum.</summary>
     /// <param name="voters">Voters of the configuration, at least one.</param>
+    /// <exception cref="InvalidOperationException">The rule is a grid, whose quorums have no fixed size.</exception>
     public int QuorumSize(int voters)
     {
+        if (Quorum == QuorumRule.Grid)
+        {
+            throw new InvalidOperationException("A grid's quorums depend on the voters' zones. See Group.Members.");
+        }
+
         Invariant.Holds(voters > 0);
         Invariant.Holds(Quorum is QuorumRule.Majority or QuorumRule.Supermajority);
         return Quorum == QuorumRule.Majority ? (voters / 2) + 1 : voters - ((voters - 1) / 3);
@@ -159,7 +176,7 @@ public sealed record Contract
 
     /// <summary>Returns a readable description of all fields.</summary>
     public string Describe() =>
-        $"faults {Faults}, storage {Storage}, network {Network}, timing {Timing}, quorum {Quorum}, "
+        $"faults {Faults}, storage {Storage}, network {Network}, timing {Timing}, quorum {Quorum}{GridDetails}, "
         + $"authority {Authority}, acknowledgement {this}, apply {(ApplyBeyondCommit ? "beyond" : "at")} commit"
         + (LeaseNs == 0 ? string.Empty : $", leases of {LeaseNs / 1_000_000} ms under clocks within {Clock}");
 
@@ -170,6 +187,7 @@ public sealed record Contract
         {
             Durability.Memory => "memory",
             Durability.LocalDurable => "local",
+            _ when Quorum == QuorumRule.Grid => $"grid({Zones.Commit} of {Zones.Total} zones)",
             _ => "quorum",
         };
         string medium = Medium switch
@@ -192,7 +210,7 @@ public sealed record Contract
         fields[1] = (byte)Storage;
         fields[2] = (byte)Network;
         fields[3] = (byte)Timing;
-        fields[4] = (byte)Quorum;
+        fields[4] = (byte)(Quorum == QuorumRule.Grid ? QuorumRule.Majority : Quorum);
         fields[5] = (byte)Authority;
         fields[6] = (byte)Durability;
         fields[7] = (byte)Medium;

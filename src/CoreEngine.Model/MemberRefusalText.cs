@@ -66,6 +66,29 @@ internal static class MemberRefusalText
             "the loss of a quorum", "nothing: this replica leads",
             "what a quorum has acknowledged",
             "this replica leads term {0} with a quorum; use a normal membership change"),
+        _ => OfZones(code),
+    };
+
+    private static RefusalText OfZones(RefusalCode code) => code switch
+    {
+        RefusalCode.FeatureLevelTooLow => new(
+            "every member's confirmation of the feature level", "whether all members could read the configuration",
+            "mixed releases",
+            "the change needs feature level {1}, which replica {0} has not confirmed; start it, upgrade it or raise "
+            + "its FeatureLevel, then retry"),
+        RefusalCode.ZoneMissing => new(
+            "the zone of every voter", "where its vote would count",
+            "quorum intersection",
+            "replica {0} has no zone, which every voter of a grid needs; set its Zone"),
+        RefusalCode.TooFewZones => new(
+            "voters in enough zones", "whether the group survives the loss of the zones",
+            "quorum intersection and the declared zone failures",
+            "a grid of {0} zones cannot lose {1}: the rest could not commit, and two election quorums would not "
+            + "intersect; keep voters in more than twice as many zones as may fail, or lower GridFailures"),
+        RefusalCode.GridWithQuorumSizes => new(
+            "one quorum rule", "which rule is meant",
+            "an operator's intent",
+            "a grid cannot have ElectionSize {0} and CommitSize {1}; set both to 0, or end the grid"),
         _ => DocumentRefusalText.Of(code),
     };
 }

@@ -334,6 +334,19 @@ public enum RefusalCode : byte
 
     /// <summary>No voter that the change keeps can apply the log. Argument: a removed replica that can.</summary>
     LastServingMember = 196,
+
+    /// <summary>A member has not confirmed the feature level that the change needs. Arguments: that replica, the level.
+    /// </summary>
+    FeatureLevelTooLow = 85,
+
+    /// <summary>A voter of a grid would have no zone. Argument: that replica.</summary>
+    ZoneMissing = 86,
+
+    /// <summary>A grid would have too few zones. Arguments: the zones with voters, the number that may fail.</summary>
+    TooFewZones = 87,
+
+    /// <summary>A grid cannot have quorum sizes. Arguments: the election size, the commit size.</summary>
+    GridWithQuorumSizes = 88,
 }
 
 /// <summary>Explains why a request had no effect.</summary>

@@ -15,7 +15,7 @@ internal static class TransientRefusals
         ChangeInProgress, LearnerLags, TransferInProgress, TransferTargetSilent, TransferTimedOut, LeadershipMoved,
         NoActorNumber, Behind, OrderContended, RightsExpired,
         FeedSnapshotLost, TooManyFeedConsumers,
-        NotDeployed, ReplicaPaused,
+        NotDeployed, ReplicaPaused, FeatureLevelTooLow,
     ];
 
     internal static bool Contains(RefusalCode code) => Codes.Contains(code);

@@ -229,7 +229,8 @@ internal sealed class HealedQuorum
         ConfigurationMember[] rows = configuration.Members.ToArray();
         for (int i = 0; i < rows.Length; i++)
         {
-            bool isSoon = rows[i].IsPromoted && !IsLost(_world[rows[i].Replica], rows[i]);
+            bool isSoon = rows[i].IsPromoted && !IsLost(_world[rows[i].Replica], rows[i])
+                && (configuration.GridFailures is null || rows[i].Zone is not null);
             rows[i] = isSoon ? rows[i] with { Kind = MemberKind.Voter, Weight = 1, IsPromoted = false } : rows[i];
         }
 
@@ -241,6 +242,8 @@ internal sealed class HealedQuorum
             CommitSize = configuration.CommitSize,
             OutgoingElectionSize = configuration.OutgoingElectionSize,
             OutgoingCommitSize = configuration.OutgoingCommitSize,
+            GridFailures = configuration.GridFailures,
+            OutgoingGridFailures = configuration.OutgoingGridFailures,
         };
     }
 

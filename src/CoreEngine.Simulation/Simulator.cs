@@ -92,6 +92,8 @@ internal sealed class Simulator : IDisposable
             return drawn with { Founders = plan.Founders, Spares = spares, Network = plan.Network, Disk = plan.Disk };
         }
 
+        drawn = options.HasZones ? drawn.WithZones() : drawn;
+
         // The trace specification does not model membership changes.
         return options.Protocol is null ? drawn : drawn with { Spares = 0, ChangePeriodNs = 0 };
     }

@@ -50,6 +50,9 @@ internal sealed record SimulatorOptions
     /// <summary>Every replica has a document, and clients change it.</summary>
     internal bool HasDocument { get; init; }
 
+    /// <summary>Operators assign zones and grid quorums, and whole zones fail.</summary>
+    internal bool HasZones { get; init; }
+
     /// <summary>Creates the user's state machine at each replica start; null uses only the journal.</summary>
     internal Func<HostedMachine>? Machine { get; init; }
 

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
-using System.Linq;
 using System.Net;
 using System.Runtime.CompilerServices;
 using System.Threading;
@@ -29,7 +28,10 @@ public sealed partial class Group
                 configuration.ElectionSize,
                 configuration.CommitSize,
                 configuration.ForcedEpoch,
-                _runtime.View.Read().Status.IsRemoved);
+                _runtime.View.Read().Status.IsRemoved)
+            {
+                GridFailures = configuration.GridFailures,
+            };
         }
     }
 
@@ -155,17 +157,7 @@ public sealed partial class Group
         MembershipChange change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);
-        MemberChange wanted = new()
-        {
-            ExpectedEpoch = change.ExpectedEpoch,
-            Set = [.. change.Set.Select(Member.RowOf)],
-            Remove = [.. change.Remove],
-            ElectionSize = change.ElectionSize,
-            CommitSize = change.CommitSize,
-            IsExplicit = change.StaysJoint,
-            IsLeave = change.Leave,
-            MayLag = change.AllowLagging,
-        };
+        MemberChange wanted = MembershipChange.RequestOf(change);
         return new RemovalGuard(_runtime.Context, GroupReleases.Of(_runtime)).RunAsync(
             change,
             () => RequestAsync(done => _runtime.Driver.ChangeMembers(wanted, done), cancellationToken),

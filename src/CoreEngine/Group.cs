@@ -77,16 +77,17 @@ public sealed partial class Group
 
     /// <summary>The assumptions under which the group commits. Its certificates carry the fingerprint.</summary>
     /// <remarks>All replicas have the same. <see cref="Durability"/> tells what this one's storage provides.</remarks>
-    public Contract Contract => _runtime.Contract;
+    public Contract Contract => Protocol.Membership.QuorumSystem.InForce(_runtime.Contract, _runtime.Configuration);
 
-    /// <summary>The default durability level and the storage class, for example <c>quorum/power</c>.</summary>
-    public string Durability => new Contract
+    /// <summary>The default durability level and the storage class, for example <c>quorum/power</c> or
+    /// <c>grid(2 of 3 zones)/power</c>.</summary>
+    public string Durability => (Contract with
     {
         Durability = _runtime.Options.Durability,
         Medium = _runtime.Options.Durability == Model.Durability.Memory
             ? MediumClass.Process
             : _runtime.Medium,
-    }.ToString();
+    }).ToString();
 
     /// <summary>This replica's appended, durable, applied, committed and trimmed indexes.</summary>
     public FrontierValues Frontiers => _runtime.View.Read().Frontiers;

@@ -1,6 +1,9 @@
+using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Net;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine;
 
@@ -34,7 +37,7 @@ public sealed record Member
 
     /// <summary>The host name or IP address, with the port, at which other replicas reach it. Null keeps the current
     /// or configured address.</summary>
-    /// <exception cref="System.ArgumentException">It is neither an IP endpoint nor a valid host name.</exception>
+    /// <exception cref="ArgumentException">It is neither an IP endpoint nor a valid host name.</exception>
     public EndPoint? EndPoint { get; init => field = IO.Transport.PeerAddress.Normalize(value); }
 
     /// <summary>The <see cref="EndPoint"/> if it is an IP address, otherwise null. Setting it replaces the
@@ -50,7 +53,7 @@ public sealed record Member
     /// <summary>The member's public key in a HotStuff group.</summary>
     public Model.Signing.MemberKey? Key { get; init; }
 
-    internal static Member Of(Protocol.Membership.ConfigurationMember row) => new()
+    internal static Member Of(ConfigurationMember row) => new()
     {
         Replica = row.Replica,
         Kind = row.Kind,
@@ -65,13 +68,21 @@ public sealed record Member
         Key = row.Key,
     };
 
-    internal static Protocol.Membership.ConfigurationMember RowOf(Member member)
+    internal static ConfigurationMember RowOf(Member member)
     {
         if (member.Address is { } address && MemberAddress.IsWildcard(address))
         {
-            throw new System.ArgumentException(
+            throw new ArgumentException(
                 $"Replica {member.Replica} has the wildcard address {address}. Use an address that the other "
                 + "replicas can connect to.",
+                nameof(member));
+        }
+
+        if (!ConfigurationCheck.IsValidZone(member.Zone))
+        {
+            throw new ArgumentException(
+                $"Replica {member.Replica} has an invalid zone. Use up to {ConfigurationCheck.ZoneLengthMax} printable "
+                + "ASCII characters without spaces, such as eu-west/a.",
                 nameof(member));
         }
 
@@ -116,7 +127,7 @@ public sealed record Membership(
 public sealed record MembershipChange
 {
     /// <summary>The value of <see cref="GridFailures"/> that returns a group to majorities.</summary>
-    public const int NoGrid = -1;
+    public const int NoGrid = MemberChange.NoGrid;
 
     /// <summary>If nonzero, the change is refused unless <see cref="Membership.Epoch"/> has this value.</summary>
     public ulong ExpectedEpoch { get; init; }
@@ -149,6 +160,32 @@ public sealed record MembershipChange
     /// <summary>Whether to add voters that have not caught up, or to keep only voters that have paused. The group may
     /// stall until they have caught up.</summary>
     public bool AllowLagging { get; init; }
+
+    /// <inheritdoc cref="MemberChange.IsReplacement"/>
+    internal bool IsReplacement { get; init; }
+
+    internal static MemberChange RequestOf(MembershipChange change)
+    {
+        if (change.GridFailures is < NoGrid or > ConfigurationCheck.GridFailuresMax)
+        {
+            throw new ArgumentOutOfRangeException(
+                nameof(change), $"GridFailures must be from 0 to {ConfigurationCheck.GridFailuresMax}, or NoGrid.");
+        }
+
+        return new()
+        {
+            ExpectedEpoch = change.ExpectedEpoch,
+            Set = [.. change.Set.Select(Member.RowOf)],
+            Remove = [.. change.Remove],
+            ElectionSize = change.ElectionSize,
+            CommitSize = change.CommitSize,
+            GridFailures = change.GridFailures,
+            IsExplicit = change.StaysJoint,
+            IsLeave = change.Leave,
+            MayLag = change.AllowLagging,
+            IsReplacement = change.IsReplacement,
+        };
+    }
 }
 
 /// <summary>The result of a membership change.</summary>

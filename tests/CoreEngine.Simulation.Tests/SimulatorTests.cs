@@ -44,6 +44,16 @@ public sealed class SimulatorTests
         Assert.True(result.Failure is null, $"{result.Failure}");
     }
 
+    public static TheoryData<int> ZoneRuns => [.. Enumerable.Range(1, 12)];
+
+    [Theory]
+    [MemberData(nameof(ZoneRuns))]
+    public void GridsAndZoneOutages_BreakNoRule(int seed)
+    {
+        SeedResult result = Simulator.Run(new() { Seed = (ulong)seed, FaultsNs = 10 * Second, HasZones = true });
+        Assert.True(result.Failure is null, $"{result.Failure}");
+    }
+
     [Fact]
     public void TheSameSeed_GivesTheSameHash()
     {

@@ -13,6 +13,8 @@ namespace CoreEngine.Fuzz.Targets;
 /// <summary>What replicas tell each other, and what stands in entries and snapshots.</summary>
 internal static class ProtocolTargets
 {
+    private const byte MemberChangeIndex = 16;
+
     /// <summary>The first byte of an input chooses.</summary>
     private static readonly Decoder[] Bodies =
     [
@@ -40,7 +42,7 @@ internal static class ProtocolTargets
     internal static IReadOnlyList<Target> List { get; } =
     [
         new("bodies", Body, BodySeeds()),
-        new("configuration", ConfigurationPayload, [ThreeMembers()]),
+        new("configuration", ConfigurationPayload, [ThreeMembers(), JointGrid()]),
         new("sessions", Sessions, [TableBytes(new()), TableBytes(HotStuffTargets.SignedSessions())]),
         new("proposals", Proposals, [ProposalBatch()]),
         new("tree-clock", TreeClock, [ClockBytes()]),
@@ -57,6 +59,8 @@ internal static class ProtocolTargets
             seeds.Add([i, .. new byte[96]]);
         }
 
+        var change = new MemberChange { Set = [new() { Replica = 1, Zone = "eu/a" }], GridFailures = 1 };
+        seeds.Add([MemberChangeIndex, .. MemberChangeBody.ToBytes(change)]);
         return seeds;
     }
 
@@ -109,6 +113,14 @@ internal static class ProtocolTargets
     }
 
     private static byte[] ThreeMembers() => ConfigurationBody.ToBytes(Configuration.OfVoters([1, 2, 3]));
+
+    private static byte[] JointGrid() => ConfigurationBody.ToBytes(new Configuration(
+        3, [new() { Replica = 1, Zone = "a", OutgoingKind = MemberKind.Voter, OutgoingWeight = 1, OutgoingZone = "b" }])
+    {
+        Level = FeatureLevels.Zones,
+        GridFailures = 0,
+        OutgoingGridFailures = 0,
+    });
 
     private static bool Sessions(ReadOnlySpan<byte> bytes)
     {

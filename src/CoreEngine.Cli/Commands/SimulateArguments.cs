@@ -35,6 +35,9 @@ internal sealed class SimulateArguments
     internal Option<bool> Documents { get; } =
         Syntax.Option<bool>("--documents", "Every replica has a document as well, and clients change it.");
 
+    internal Option<bool> Zones { get; } =
+        Syntax.Option<bool>("--zones", "Replicas get zones and grid quorums, and whole zones fail.");
+
     internal Option<bool> Byzantine { get; } =
         Syntax.Option<bool>("--byzantine", "Runs HotStuff clusters in which some replicas lie.");
 
@@ -62,7 +65,7 @@ internal sealed class SimulateArguments
     {
         Option[] one = [Seed, Plan, Shrink, Steps, Trace, HashEvery, Protocol];
         Option[] many =
-            [Seeds, First, Seconds, Documents, Byzantine, RealLinks, Minutes, Jobs, Save, Gate, Notes, Hours];
+            [Seeds, First, Seconds, Documents, Zones, Byzantine, RealLinks, Minutes, Jobs, Save, Gate, Notes, Hours];
         foreach (Option option in (Option[])[.. one, .. many])
         {
             command.Options.Add(option);

@@ -28,7 +28,7 @@ internal static class SimulateCommand
     /// <summary>The command that replays a seed.</summary>
     internal static string Replay(SimulatorOptions options) =>
         $"coreengine simulate --seed {options.Seed} --seconds {options.FaultsNs / Second}"
-        + $"{DocumentsFlag(options)} --trace";
+        + $"{DocumentsFlag(options)}{(options.HasZones ? " --zones" : "")} --trace";
 
     /// <summary>The flag that enables documents; empty if the run had none.</summary>
     internal static string DocumentsFlag(SimulatorOptions options) => options.HasDocument ? " --documents" : "";
@@ -102,6 +102,7 @@ internal static class SimulateCommand
         Option[] excluded =
         [
             arguments.Plan, arguments.Shrink, arguments.Steps, arguments.Protocol, arguments.Documents, arguments.Gate,
+            arguments.Zones,
             .. hasRealLinks ? (Option[])[arguments.Byzantine, arguments.Seconds] : [],
         ];
         Option? given = Array.Find(excluded, option => parsed.GetResult(option) is { Implicit: false });
@@ -129,6 +130,7 @@ internal static class SimulateCommand
             Seed = start,
             FaultsNs = faultSeconds * Second,
             HasDocument = parsed.GetValue(arguments.Documents),
+            HasZones = parsed.GetValue(arguments.Zones),
         };
         TimeSpan limit = soak is { } minutes ? TimeSpan.FromMinutes(minutes) : TimeSpan.MaxValue;
         int jobs = parsed.GetValue(arguments.Jobs);
@@ -152,6 +154,7 @@ internal static class SimulateCommand
         return one is null ? null : one with
         {
             HasDocument = parsed.GetValue(arguments.Documents),
+            HasZones = parsed.GetValue(arguments.Zones),
             EventsMax = parsed.GetValue(arguments.Steps) ?? long.MaxValue,
             HashEvery = hashEvery,
             HashWriter = static (events, hash) => Console.WriteLine(

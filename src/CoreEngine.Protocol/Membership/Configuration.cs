@@ -65,6 +65,11 @@ internal sealed class Configuration
 
     internal uint OutgoingCommitSize { get; init; }
 
+    internal int? OutgoingGridFailures { get; init; }
+
+    /// <summary>Whether any member has a zone, in either half.</summary>
+    internal bool HasZones => Array.Exists(_members, static row => (row.Zone ?? row.OutgoingZone) is not null);
+
     /// <summary>The first configuration of a group of equal voters.</summary>
     internal static Configuration OfVoters(ReadOnlySpan<uint> voters, int level = FeatureLevels.Newest)
     {
@@ -118,5 +123,6 @@ internal sealed class Configuration
         GridFailures = GridFailures,
         OutgoingElectionSize = OutgoingElectionSize,
         OutgoingCommitSize = OutgoingCommitSize,
+        OutgoingGridFailures = OutgoingGridFailures,
     };
 }

@@ -1,3 +1,4 @@
+using System;
 using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Membership;
@@ -7,6 +8,36 @@ internal static class ConfigurationCheck
 {
     /// <summary>Keeps sums of weights from overflowing.</summary>
     internal const uint WeightMax = 1_000_000;
+
+    internal const int ZoneLengthMax = 64;
+    internal const int GridFailuresMax = (Limits.ReplicasMax - 1) / 2;
+
+    /// <summary>Checks that a grid survives what it declares, and then the quorums of any configuration.</summary>
+    /// <remarks>A replacement can leave a grid short of zones. Later changes may not make that worse.</remarks>
+    internal static Refusal ValidateChange(Configuration before, Configuration after, bool isReplacement = false)
+    {
+        if (after.GridFailures is not { } failures)
+        {
+            return Validate(after);
+        }
+
+        if ((after.ElectionSize | after.CommitSize) != 0)
+        {
+            return new Refusal(RefusalCode.GridWithQuorumSizes, after.ElectionSize, after.CommitSize);
+        }
+
+        if (Array.Find(after.Members.ToArray(), static row => row is { IsVoter: true, Zone: null }) is { } voter)
+        {
+            return new Refusal(RefusalCode.ZoneMissing, voter.Replica);
+        }
+
+        ulong zones = QuorumSystem.IncomingOf(after).Total;
+        bool mayBeShort = before.GridFailures == failures
+            && (isReplacement || zones >= QuorumSystem.IncomingOf(before).Total);
+        return zones > 2 * (ulong)failures || mayBeShort
+            ? Validate(after)
+            : new Refusal(RefusalCode.TooFewZones, zones, (ulong)failures);
+    }
 
     /// <summary>
     /// Checks that quorums are reachable and intersect, that voters with data can elect a leader by themselves, and
@@ -54,6 +85,10 @@ internal static class ConfigurationCheck
         && member.Kind is MemberKind.Voter or MemberKind.Learner or MemberKind.Witness
         && member.IsVoter == (member.Weight > 0)
         && member.Weight <= WeightMax;
+
+    /// <summary>Also true for no zone.</summary>
+    internal static bool IsValidZone(ReadOnlySpan<char> zone) =>
+        zone.Length <= ZoneLengthMax && !zone.ContainsAnyExceptInRange('!', '~');
 
     private static Refusal ValidateDomains(Configuration configuration, VoterSet voters)
     {

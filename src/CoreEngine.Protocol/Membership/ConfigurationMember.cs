@@ -33,6 +33,9 @@ internal sealed record ConfigurationMember
     /// <summary>The zone, such as eu-west/a, or null. In a change, null keeps the zone and empty removes it.</summary>
     internal string? Zone { get; init; }
 
+    /// <summary>The zone in which it votes in the outgoing half, if that is a grid.</summary>
+    internal string? OutgoingZone { get; init; }
+
     /// <summary>The replication endpoint as host:port; empty if the application connects the replicas itself.</summary>
     internal string Address { get; init; } = string.Empty;
 
@@ -50,4 +53,7 @@ internal sealed record ConfigurationMember
     /// <summary>Whether it holds data and votes in either half.</summary>
     internal bool MayLead => Kind == MemberKind.Voter
         || (OutgoingKind == MemberKind.Voter && Kind != MemberKind.Witness);
+
+    internal ConfigurationMember WithoutOutgoingRole() =>
+        this with { OutgoingKind = MemberKind.None, OutgoingWeight = 0, OutgoingZone = null };
 }

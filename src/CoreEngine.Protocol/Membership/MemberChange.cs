@@ -1,3 +1,4 @@
+using System;
 using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Membership;
@@ -5,6 +6,8 @@ namespace CoreEngine.Protocol.Membership;
 /// <summary>A requested membership change.</summary>
 internal sealed record MemberChange
 {
+    internal const int NoGrid = -1;
+
     /// <summary>The change is refused unless this is the current epoch (Raft S34). 0 accepts any.</summary>
     internal ulong ExpectedEpoch { get; init; }
 
@@ -22,6 +25,14 @@ internal sealed record MemberChange
     /// <summary>The new commit quorum weight; null keeps it, and 0 means a majority.</summary>
     internal uint? CommitSize { get; init; }
 
+    /// <summary>The number of zones that a grid may lose; null keeps the rule, and <see cref="NoGrid"/> ends it.
+    /// </summary>
+    internal int? GridFailures { get; init; }
+
+    /// <summary>The removed replica is added again next, so a grid may lack its zone until then. Not forwarded.
+    /// </summary>
+    internal bool IsReplacement { get; init; }
+
     /// <summary>Keeps the joint configuration until a change with <see cref="IsLeave"/> ends it.</summary>
     internal bool IsExplicit { get; init; }
 
@@ -32,6 +43,11 @@ internal sealed record MemberChange
     /// Allows new voters that are not caught-up learners. The group may stall until they have the log.
     /// </summary>
     internal bool MayLag { get; init; }
+
+    internal bool NamesZones => GridFailures is not null || Array.Exists(Set, static row => row.Zone is not null);
+
+    internal int? GridFailuresAfter(Configuration before) =>
+        GridFailures == NoGrid ? null : GridFailures ?? before.GridFailures;
 }
 
 /// <summary>The epoch and term of the appended configuration, or zeros and a refusal.</summary>

@@ -5,8 +5,8 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Membership;
 
 /// <summary>
-/// Decides whether members form a quorum: by weight of the whole membership, and in both halves of a joint
-/// configuration (Raft thesis, 4.3).
+/// Decides whether members form a quorum: by weight of the whole membership or by zones, and in both halves of a
+/// joint configuration (Raft thesis, 4.3).
 /// </summary>
 /// <remarks>Immutable. Bit i of a mask is the member at index i. Learners have an index but no weight.</remarks>
 internal sealed class QuorumSystem
@@ -68,6 +68,34 @@ internal sealed class QuorumSystem
         return _outgoing is null ? reached : ulong.Min(reached, _outgoing.Reached(values));
     }
 
+    /// <inheritdoc cref="VoterSet.ToleranceOf"/>
+    internal int ToleranceOf(Func<ConfigurationMember, bool> isRunning)
+    {
+        ulong running = 0;
+        for (int i = 0; i < Count; i++)
+        {
+            running |= isRunning(_configuration.Members[i]) ? 1UL << i : 0;
+        }
+
+        return int.Min(_incoming.ToleranceOf(running), _outgoing?.ToleranceOf(running) ?? int.MaxValue);
+    }
+
+    /// <summary>Whether the running members can both commit and elect a leader. Allocates.</summary>
+    internal static bool HasQuorum(Configuration configuration, Func<ConfigurationMember, bool> isRunning) =>
+        new QuorumSystem(configuration).ToleranceOf(isRunning) >= 0;
+
+    /// <summary>Adds the configuration's grid, if it has one, to a contract.</summary>
+    internal static Contract InForce(Contract contract, Configuration configuration)
+    {
+        if (configuration.GridFailures is null)
+        {
+            return contract;
+        }
+
+        VoterSet grid = IncomingOf(configuration);
+        return contract with { Quorum = QuorumRule.Grid, Zones = (grid.Total, grid.CommitSize, grid.ElectionSize) };
+    }
+
     /// <summary>The voters that remain after a joint configuration ends.</summary>
     internal static VoterSet IncomingOf(Configuration configuration)
     {
@@ -78,7 +106,9 @@ internal sealed class QuorumSystem
             weights[i] = configuration.Members[i].IsVoter ? configuration.Members[i].Weight : 0;
         }
 
-        return new VoterSet(weights, configuration.ElectionSize, configuration.CommitSize);
+        return configuration.GridFailures is { } failures
+            ? new VoterSet(weights, ZonesOf(configuration, static row => row.Zone), failures)
+            : new VoterSet(weights, configuration.ElectionSize, configuration.CommitSize);
     }
 
     /// <summary>Whether the old and new quorums intersect, so that the joint configuration can be skipped.</summary>
@@ -95,8 +125,13 @@ internal sealed class QuorumSystem
             weights[i] = member.IsOutgoingVoter ? member.OutgoingWeight : 0;
         }
 
-        return new VoterSet(weights, configuration.OutgoingElectionSize, configuration.OutgoingCommitSize);
+        return configuration.OutgoingGridFailures is { } failures
+            ? new VoterSet(weights, ZonesOf(configuration, static row => row.OutgoingZone), failures)
+            : new VoterSet(weights, configuration.OutgoingElectionSize, configuration.OutgoingCommitSize);
     }
+
+    private static string?[] ZonesOf(Configuration configuration, Converter<ConfigurationMember, string?> zoneOf) =>
+        Array.ConvertAll(configuration.Members.ToArray(), zoneOf);
 
     private bool HasMembersOnly(ulong bitmap) => Count == 64 || (bitmap >> Count) == 0;
 }

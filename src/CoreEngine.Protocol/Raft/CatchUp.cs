@@ -54,7 +54,8 @@ internal static class CatchUp
         for (int i = 0; i < state.Configuration.Members.Length; i++)
         {
             ConfigurationMember member = state.Configuration.Members[i];
-            if (member.IsPromoted && IsReady(state, member.Replica))
+            bool lacksZone = member.Zone is null && state.Configuration.GridFailures is not null;
+            if (member.IsPromoted && !lacksZone && IsReady(state, member.Replica))
             {
                 return i;
             }

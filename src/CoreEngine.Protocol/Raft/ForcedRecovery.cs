@@ -39,13 +39,14 @@ internal static class ForcedRecovery
         ulong first = state.LastIndex + 1;
         ulong epoch = ulong.Max(first, Configuration.FirstEpoch + 1);
 
-        // Drop the failure domain: a quorum within one domain would make every later change invalid.
+        // Drop the failure domain and any grid: one voter satisfies neither, so later changes would be invalid.
         var alone = new ConfigurationMember
         {
             Replica = own.Replica,
             Incarnation = IncarnationAfter(state.Options.Incarnation, epoch),
             Priority = own.Priority,
             Address = own.Address,
+            Zone = own.Zone,
         };
         var next = new Configuration(epoch, [alone])
         {

@@ -27,6 +27,25 @@ internal static class LevelRule
         return int.Max(level, state.Configuration.Level);
     }
 
+    /// <summary>Checks that a membership change may take the group to a level.</summary>
+    internal static Refusal Require(RaftState state, int level)
+    {
+        if (state.Options.Level < level)
+        {
+            return new Refusal(RefusalCode.FeatureLevelTooLow, state.Options.Replica, (ulong)level);
+        }
+
+        for (int i = 0; i < state.Peers.Length && level > state.Configuration.Level; i++)
+        {
+            if (i != state.Self && state.Peers[i].Level < level)
+            {
+                return new Refusal(RefusalCode.FeatureLevelTooLow, state.Quorum.ReplicaAt(i), (ulong)level);
+            }
+        }
+
+        return default;
+    }
+
     /// <summary>The group needs an on-demand level.</summary>
     internal static void Request(RaftState state, int level)
     {

@@ -168,17 +168,27 @@ internal static class MembershipChange
             return false;
         }
 
-        var simple = new Configuration(state.LastIndex + 1, members)
+        Configuration simple = Target(state, members, change);
+        refusal = ConfigurationCheck.ValidateChange(state.Configuration, simple, change.IsReplacement);
+        refusal = refusal.Code == RefusalCode.None ? LevelRule.Require(state, simple.Level) : refusal;
+        Configuration joint = Joint(state.Configuration, simple, change);
+        next = !change.IsExplicit && QuorumSystem.IsOneStep(joint) ? simple : joint;
+        return refusal.Code == RefusalCode.None;
+    }
+
+    /// <summary>The entry that names the first zone also raises the level, so a refused change leaves it as it was.
+    /// </summary>
+    private static Configuration Target(RaftState state, ConfigurationMember[] members, MemberChange change)
+    {
+        var target = new Configuration(state.LastIndex + 1, members)
         {
             Level = state.Configuration.Level,
             ForcedEpoch = state.Configuration.ForcedEpoch,
             ElectionSize = change.ElectionSize ?? state.Configuration.ElectionSize,
             CommitSize = change.CommitSize ?? state.Configuration.CommitSize,
+            GridFailures = change.GridFailuresAfter(state.Configuration),
         };
-        refusal = ConfigurationCheck.Validate(simple);
-        Configuration joint = Joint(state.Configuration, simple, change);
-        next = !change.IsExplicit && QuorumSystem.IsOneStep(joint) ? simple : joint;
-        return refusal.Code == RefusalCode.None;
+        return target.HasZones ? target.At(target.Epoch, FeatureLevels.Zones) : target;
     }
 
     private static Refusal Remove(SortedDictionary<uint, ConfigurationMember> target, MemberChange change)
@@ -217,16 +227,18 @@ internal static class MembershipChange
             return new Refusal(RefusalCode.LearnerLags, wanted.Replica, CatchUp.LagOf(state, wanted.Replica));
         }
 
-        target[wanted.Replica] = wanted with
+        target[wanted.Replica] = wanted.WithoutOutgoingRole() with
         {
-            OutgoingKind = MemberKind.None,
-            OutgoingWeight = 0,
+            Zone = ZoneAfter(wanted, before),
             IsPromoted = wanted.IsPromoted && wanted.Kind == MemberKind.Learner,
             Incarnation = isKnown ? before!.Incarnation : wanted.Incarnation,
             Address = isKnown && wanted.Address.Length == 0 ? before!.Address : wanted.Address,
         };
         return default;
     }
+
+    private static string? ZoneAfter(ConfigurationMember wanted, ConfigurationMember? before) =>
+        wanted.Zone is "" ? null : wanted.Zone ?? before?.Zone;
 
     /// <summary>
     /// A new member must name its incarnation, and an existing one cannot change it. A replica with a wiped or replaced
@@ -239,28 +251,20 @@ internal static class MembershipChange
     /// <summary>
     /// Builds the joint configuration: the new members with their old roles, and the departing voters.
     /// </summary>
-    private static Configuration Joint(Configuration before, Configuration after, MemberChange change)
+    internal static Configuration Joint(Configuration before, Configuration after, MemberChange change)
     {
         List<ConfigurationMember> members = [];
         foreach (ConfigurationMember member in after.Members)
         {
             ConfigurationMember? old = before.Find(member.Replica);
-            members.Add(old is { IsVoter: true }
-                ? member with { OutgoingKind = old.Kind, OutgoingWeight = old.Weight }
-                : member);
+            members.Add(old is { IsVoter: true } ? WithOutgoingRole(member, old) : member);
         }
 
         foreach (ConfigurationMember old in before.Members)
         {
             if (old.IsVoter && after.Find(old.Replica) is null)
             {
-                members.Add(old with
-                {
-                    Kind = MemberKind.None,
-                    Weight = 0,
-                    OutgoingKind = old.Kind,
-                    OutgoingWeight = old.Weight,
-                });
+                members.Add(WithOutgoingRole(old with { Kind = MemberKind.None, Weight = 0 }, old));
             }
         }
 
@@ -271,8 +275,17 @@ internal static class MembershipChange
             ForcedEpoch = after.ForcedEpoch,
             ElectionSize = after.ElectionSize,
             CommitSize = after.CommitSize,
+            GridFailures = after.GridFailures,
             OutgoingElectionSize = before.ElectionSize,
             OutgoingCommitSize = before.CommitSize,
+            OutgoingGridFailures = before.GridFailures,
+        };
+
+        ConfigurationMember WithOutgoingRole(ConfigurationMember member, ConfigurationMember old) => member with
+        {
+            OutgoingKind = old.Kind,
+            OutgoingWeight = old.Weight,
+            OutgoingZone = before.GridFailures is null ? null : old.Zone,
         };
     }
 
@@ -284,7 +297,7 @@ internal static class MembershipChange
         {
             if (member.Kind != MemberKind.None)
             {
-                members.Add(member with { OutgoingKind = MemberKind.None, OutgoingWeight = 0 });
+                members.Add(member.WithoutOutgoingRole());
             }
         }
 
@@ -294,6 +307,7 @@ internal static class MembershipChange
             ForcedEpoch = joint.ForcedEpoch,
             ElectionSize = joint.ElectionSize,
             CommitSize = joint.CommitSize,
+            GridFailures = joint.GridFailures,
         };
     }
 

@@ -15,6 +15,11 @@ namespace CoreEngine.Protocol.Wire;
 /// | u32 outgoingWeight | u32 domain | u32 flags (1 promoted) | address in UTF-8</c>, sorted by replica. The epoch is
 /// the entry's index.
 /// </summary>
+/// <remarks>
+/// From level 6, the second and third byte of both flag fields describe the incoming and the outgoing half. Each is 0
+/// for none, or a number plus one: in the header a grid's zone failures, and in a row the length of a zone. The zones
+/// follow the address, in ASCII.
+/// </remarks>
 internal static class ConfigurationBody
 {
     internal const int AddressBytesMax = 255;
@@ -23,6 +28,7 @@ internal static class ConfigurationBody
     private const int LevelWithVersion = 2;
     private const uint Automatic = 1;
     private const uint Promoted = 1;
+    private const uint ZoneFields = 0x00FFFF00;
     private const int FixedBytes = 40;
     private const int RowBytes = 32;
 
@@ -40,6 +46,8 @@ internal static class ConfigurationBody
         bool namesLevel = configuration.Level >= LevelWithVersion;
         BinaryPrimitives.WriteUInt32LittleEndian(body, namesLevel ? VersionWithLevel : FirstVersion);
         BinaryPrimitives.WriteUInt32LittleEndian(body[4..], configuration.IsAutomatic ? Automatic : 0);
+        body[5] = ToOptional(configuration.GridFailures);
+        body[6] = ToOptional(configuration.OutgoingGridFailures);
         BinaryPrimitives.WriteUInt32LittleEndian(body[8..], configuration.ElectionSize);
         BinaryPrimitives.WriteUInt32LittleEndian(body[12..], configuration.CommitSize);
         BinaryPrimitives.WriteUInt32LittleEndian(body[16..], configuration.OutgoingElectionSize);
@@ -89,7 +97,7 @@ internal static class ConfigurationBody
             return false;
         }
 
-        uint flags = BinaryPrimitives.ReadUInt32LittleEndian(source[4..]);
+        uint flags = BinaryPrimitives.ReadUInt32LittleEndian(source[4..]) & ~ZoneFields;
         int count = BinaryPrimitives.ReadInt32LittleEndian(source[24..]);
         bool namesLevel = BinaryPrimitives.ReadUInt32LittleEndian(source) == VersionWithLevel;
         if (flags > Automatic
@@ -123,12 +131,15 @@ internal static class ConfigurationBody
             CommitSize = BinaryPrimitives.ReadUInt32LittleEndian(source[12..]),
             OutgoingElectionSize = BinaryPrimitives.ReadUInt32LittleEndian(source[16..]),
             OutgoingCommitSize = BinaryPrimitives.ReadUInt32LittleEndian(source[20..]),
+            GridFailures = FromOptional(source[5]),
+            OutgoingGridFailures = FromOptional(source[6]),
         };
-        return hasVoter && rest.IsEmpty;
+        return hasVoter && rest.IsEmpty && AreZonesValid(configuration);
     }
 
     /// <summary>Bytes of one member's row.</summary>
-    internal static int RowSize(ConfigurationMember member) => RowBytes + Encoding.UTF8.GetByteCount(member.Address);
+    internal static int RowSize(ConfigurationMember member) => RowBytes + Encoding.UTF8.GetByteCount(member.Address)
+        + (member.Zone?.Length ?? 0) + (member.OutgoingZone?.Length ?? 0);
 
     internal static int WriteRow(Span<byte> target, ConfigurationMember member)
     {
@@ -144,6 +155,9 @@ internal static class ConfigurationBody
         BinaryPrimitives.WriteUInt32LittleEndian(target[20..], member.OutgoingWeight);
         BinaryPrimitives.WriteUInt32LittleEndian(target[24..], member.Domain);
         BinaryPrimitives.WriteUInt32LittleEndian(target[28..], member.IsPromoted ? Promoted : 0);
+        target[29] = ToOptional(member.Zone?.Length);
+        target[30] = ToOptional(member.OutgoingZone?.Length);
+        length += Encoding.ASCII.GetBytes(member.Zone + member.OutgoingZone, target[(RowBytes + length)..]);
         return RowBytes + length;
     }
 
@@ -157,11 +171,15 @@ internal static class ConfigurationBody
 
         // Replacement characters are longer than invalid bytes, so the address might not fit when written again.
         ReadOnlySpan<byte> address = rest.Slice(RowBytes, rest[7]);
-        if (!Utf8.IsValid(address))
+        ReadOnlySpan<byte> tail = rest[(RowBytes + address.Length)..];
+        if (!Utf8.IsValid(address)
+            || !TryReadZone(ref tail, rest[29], out string? zone)
+            || !TryReadZone(ref tail, rest[30], out string? outgoingZone))
         {
             return false;
         }
 
+        uint flags = BinaryPrimitives.ReadUInt32LittleEndian(rest[28..]) & ~ZoneFields;
         var read = new ConfigurationMember
         {
             Replica = BinaryPrimitives.ReadUInt32LittleEndian(rest),
@@ -172,8 +190,10 @@ internal static class ConfigurationBody
             Weight = BinaryPrimitives.ReadUInt32LittleEndian(rest[16..]),
             OutgoingWeight = BinaryPrimitives.ReadUInt32LittleEndian(rest[20..]),
             Domain = BinaryPrimitives.ReadUInt32LittleEndian(rest[24..]),
-            IsPromoted = BinaryPrimitives.ReadUInt32LittleEndian(rest[28..]) == Promoted,
+            IsPromoted = flags == Promoted,
             Address = Encoding.UTF8.GetString(address),
+            Zone = zone,
+            OutgoingZone = outgoingZone,
         };
         bool isValid = read.Replica > after
             && read.Kind <= MemberKind.Witness
@@ -181,9 +201,42 @@ internal static class ConfigurationBody
             && read.IsVoter == (read.Weight > 0)
             && read.IsOutgoingVoter == (read.OutgoingWeight > 0)
             && (read.Kind != MemberKind.None || read.IsOutgoingVoter)
-            && BinaryPrimitives.ReadUInt32LittleEndian(rest[28..]) <= Promoted;
-        rest = rest[(RowBytes + rest[7])..];
+            && flags <= Promoted;
+        rest = tail;
         member = read;
         return isValid;
     }
+
+    private static bool TryReadZone(ref ReadOnlySpan<byte> rest, byte optionalLength, out string? zone)
+    {
+        zone = null;
+        if (FromOptional(optionalLength) is not { } length || length > rest.Length)
+        {
+            return optionalLength == 0;
+        }
+
+        zone = Encoding.Latin1.GetString(rest[..length]);
+        rest = rest[length..];
+        return ConfigurationCheck.IsValidZone(zone);
+    }
+
+    private static bool AreZonesValid(Configuration read)
+    {
+        bool wasGrid = read.OutgoingGridFailures is not null;
+        foreach (ConfigurationMember row in read.Members)
+        {
+            if (row.Zone is ""
+                || (row is { IsVoter: true, Zone: null } && read.GridFailures is not null)
+                || (row.IsOutgoingVoter && wasGrid) == string.IsNullOrEmpty(row.OutgoingZone))
+            {
+                return false;
+            }
+        }
+
+        return (read.IsJoint || !wasGrid) && (read.Level >= FeatureLevels.Zones || !read.HasZones);
+    }
+
+    private static byte ToOptional(int? value) => (byte)((value + 1) ?? 0);
+
+    private static int? FromOptional(byte stored) => stored == 0 ? null : stored - 1;
 }

@@ -7,13 +7,13 @@ namespace CoreEngine.Protocol.Wire;
 
 /// <summary>
 /// Body of MemberRequest: <c>u64 expectedEpoch | u32 flags (1 explicit, 2 leave, 4 may lag, 8 election size given, 16
-/// commit size given) | u32 electionSize | u32 commitSize | u32 removed | u32 set | u32 zero | u32 replica ...</c>,
-/// then a row per member set, as in a configuration.
+/// commit size given, 32 grid given) | u32 electionSize | u32 commitSize | u32 removed | u32 set | i32 gridFailures |
+/// u32 replica ...</c>, then a row per member set, as in a configuration.
 /// </summary>
 internal static class MemberChangeBody
 {
     private const int FixedBytes = 32;
-    private const uint FlagsMax = 31;
+    private const uint FlagsMax = 63;
 
     /// <summary>Allocates, because membership changes are rare.</summary>
     internal static byte[] ToBytes(MemberChange change)
@@ -30,13 +30,15 @@ internal static class MemberChangeBody
             | (change.IsLeave ? 2u : 0)
             | (change.MayLag ? 4u : 0)
             | (change.ElectionSize is not null ? 8u : 0)
-            | (change.CommitSize is not null ? 16u : 0);
+            | (change.CommitSize is not null ? 16u : 0)
+            | (change.GridFailures is not null ? 32u : 0);
         BinaryPrimitives.WriteUInt64LittleEndian(body, change.ExpectedEpoch);
         BinaryPrimitives.WriteUInt32LittleEndian(body[8..], flags);
         BinaryPrimitives.WriteUInt32LittleEndian(body[12..], change.ElectionSize ?? 0);
         BinaryPrimitives.WriteUInt32LittleEndian(body[16..], change.CommitSize ?? 0);
         BinaryPrimitives.WriteInt32LittleEndian(body[20..], change.Remove.Length);
         BinaryPrimitives.WriteInt32LittleEndian(body[24..], change.Set.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(body[28..], change.GridFailures ?? 0);
         body = body[FixedBytes..];
         foreach (uint replica in change.Remove)
         {
@@ -64,7 +66,9 @@ internal static class MemberChangeBody
         uint flags = BinaryPrimitives.ReadUInt32LittleEndian(source[8..]);
         int removed = BinaryPrimitives.ReadInt32LittleEndian(source[20..]);
         int set = BinaryPrimitives.ReadInt32LittleEndian(source[24..]);
+        int failures = BinaryPrimitives.ReadInt32LittleEndian(source[28..]);
         bool isValid = flags <= FlagsMax
+            && failures is >= MemberChange.NoGrid and <= ConfigurationCheck.GridFailuresMax
             && removed is >= 0 and <= Limits.ReplicasMax
             && set is >= 0 and <= Limits.ReplicasMax
             && source.Length >= FixedBytes + (4 * removed);
@@ -99,6 +103,7 @@ internal static class MemberChangeBody
             MayLag = (flags & 4) != 0,
             ElectionSize = (flags & 8) != 0 ? BinaryPrimitives.ReadUInt32LittleEndian(source[12..]) : null,
             CommitSize = (flags & 16) != 0 ? BinaryPrimitives.ReadUInt32LittleEndian(source[16..]) : null,
+            GridFailures = (flags & 32) != 0 ? failures : null,
             Remove = leaving,
             Set = members,
         };

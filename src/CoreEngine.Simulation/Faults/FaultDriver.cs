@@ -61,7 +61,7 @@ internal sealed class FaultDriver(World world, IReadOnlyList<Fault> planned, Pla
 
         if (_changes is not null && world.Now >= _changes.Next)
         {
-            Do(_changes.Draw(world.Instant));
+            Array.ForEach(_changes.Draw(world.Instant), fault => Do(fault));
         }
     }
 

@@ -10,16 +10,17 @@ internal sealed class MemberDrawing(World world, Swarm swarm, Prng random)
         ? long.MaxValue
         : world.Now + swarm.ChangePeriodNs;
 
-    /// <summary>Generates the change that is due now.</summary>
-    internal Fault Draw(Instant now)
+    /// <summary>Generates the change that is due now, or with zones sometimes an outage.</summary>
+    internal Fault[] Draw(Instant now)
     {
         Next = world.Now + random.Between(1, 2 * swarm.ChangePeriodNs);
         uint any = (uint)random.Between(1, world.Options.Replicas + 1);
         uint at = random.Chance(1, 2) ? world.Leader?.Id ?? any : any;
-        return new Fault(now, FaultKind.ChangeMembers, at, 0)
+        var change = new Fault(now, FaultKind.ChangeMembers, at, 0)
         {
             Other = (uint)random.Between(1, world.Options.Replicas + 1),
             Amount = (long)(random.Next() >> 32),
         };
+        return swarm.HasZones ? ZoneFaults.Vary(change, world, 2 * swarm.StabilityNs, random) : [change];
     }
 }

@@ -46,7 +46,7 @@ internal enum MemberIntent
 /// </summary>
 internal sealed class MemberOperator(World world)
 {
-    private const int VotersMax = 7;
+    private const int VotersMax = 9;
     private static readonly int Wishes = Enum.GetValues<MemberIntent>().Length;
 
     private readonly List<Task<MembershipOutcome>> _asked = [];
@@ -67,6 +67,7 @@ internal sealed class MemberOperator(World world)
         var wish = (MemberIntent)((fault.Amount & 15) % Wishes);
         MembershipChange? change = seen.IsJoint && !seen.IsAutomatic
             ? new MembershipChange { Leave = true }
+            : ZoneFaults.IsChange(fault) ? ZoneFaults.Plan(seen, fault)
             : QuorumChanges.IsMeant(fault.Amount)
                 ? QuorumChanges.Plan(
                     seen, Find(seen, fault.Other, static row => row is { IsVoter: true }), fault.Amount >> 4)

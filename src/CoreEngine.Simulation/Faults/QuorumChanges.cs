@@ -46,6 +46,7 @@ internal static class QuorumChanges
     internal static bool IsWeighed(Configuration configuration) =>
         (configuration.ElectionSize | configuration.CommitSize
             | configuration.OutgoingElectionSize | configuration.OutgoingCommitSize) != 0
+        || (configuration.GridFailures ?? configuration.OutgoingGridFailures) is not null
         || configuration.Members.ToArray().Any(static row => row.Weight > 1 || row.OutgoingWeight > 1);
 
     /// <summary>Whether the surviving members would still form a quorum after the change, if its quorums are not simple
@@ -81,7 +82,7 @@ internal static class QuorumChanges
         var rows = new SortedDictionary<uint, ConfigurationMember>();
         foreach (ConfigurationMember row in seen.Members)
         {
-            rows[row.Replica] = row with { OutgoingKind = MemberKind.None, OutgoingWeight = 0 };
+            rows[row.Replica] = row.WithoutOutgoingRole();
         }
 
         foreach (uint leaver in change.Remove)
@@ -94,13 +95,19 @@ internal static class QuorumChanges
             ConfigurationMember before = rows.GetValueOrDefault(member.Replica)
                 ?? new ConfigurationMember { Replica = member.Replica };
             bool votes = member.Kind is MemberKind.Voter or MemberKind.Witness;
-            rows[member.Replica] = before with { Kind = member.Kind, Weight = votes ? member.Weight : 0 };
+            rows[member.Replica] = before with
+            {
+                Kind = member.Kind,
+                Weight = votes ? member.Weight : 0,
+                Zone = member.Zone ?? before.Zone,
+            };
         }
 
         return new Configuration(seen.Epoch, [.. rows.Values])
         {
             ElectionSize = change.ElectionSize ?? seen.ElectionSize,
             CommitSize = change.CommitSize ?? seen.CommitSize,
+            GridFailures = MembershipChange.RequestOf(change).GridFailuresAfter(seen),
         };
     }
 }

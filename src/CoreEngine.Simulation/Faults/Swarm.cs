@@ -93,6 +93,16 @@ internal sealed record Swarm
     /// <summary>The newest part of a log that stays uncompressed: all of it, or little.</summary>
     internal required long UncompressedLogBytes { get; init; }
 
+    /// <inheritdoc cref="SimulatorOptions.HasZones"/>
+    internal bool HasZones { get; private init; }
+
+    internal Swarm WithZones() => this with
+    {
+        HasZones = true,
+        Founders = Founders == 7 ? 9 : Founders,
+        ChangePeriodNs = ChangePeriodNs == 0 ? 400 * Millisecond : ChangePeriodNs,
+    };
+
     internal static Swarm Draw(Prng random)
     {
         int burstMax = random.Chance(1, 3) ? 1 : (int)random.Between(2, 40);

@@ -228,8 +228,10 @@ internal sealed class ConfigurationHistory(World world)
 
     private static bool HasIncomingOf(Configuration joint, Configuration after) =>
         after.Members.Length <= joint.Members.Length
+        && after.GridFailures == joint.GridFailures
         && joint.Members.ToArray().All(member => after.Find(member.Replica) is { } row
             ? member.Kind != MemberKind.None && row.Kind == member.Kind && row.Weight == member.Weight
+                && row.Zone == member.Zone
             : member.Kind == MemberKind.None);
 
     private readonly record struct Seen(

@@ -1,3 +1,4 @@
+using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Protocol.Membership;
 
@@ -8,15 +9,13 @@ internal static class Majorities
 {
     /// <summary>Whether the members in the mask are an election quorum, in both halves if joint.</summary>
     internal static bool Elect(Configuration configuration, ulong places) =>
-        Reach(configuration, places, configuration.ElectionSize, isOutgoing: false)
-        && (!configuration.IsJoint
-            || Reach(configuration, places, configuration.OutgoingElectionSize, isOutgoing: true));
+        Decide(configuration, places, isElection: true, isOutgoing: false)
+        && (!configuration.IsJoint || Decide(configuration, places, isElection: true, isOutgoing: true));
 
     /// <summary>Whether the members in the mask are a commit and read quorum, in both halves if joint.</summary>
     internal static bool Commit(Configuration configuration, ulong places) =>
-        Reach(configuration, places, configuration.CommitSize, isOutgoing: false)
-        && (!configuration.IsJoint
-            || Reach(configuration, places, configuration.OutgoingCommitSize, isOutgoing: true));
+        Decide(configuration, places, isElection: false, isOutgoing: false)
+        && (!configuration.IsJoint || Decide(configuration, places, isElection: false, isOutgoing: true));
 
     /// <summary>Both <see cref="Elect"/> and <see cref="Commit"/>, which a group needs to make progress.</summary>
     internal static bool GoOn(Configuration configuration, ulong places) =>
@@ -70,6 +69,39 @@ internal static class Majorities
         }
 
         return places;
+    }
+
+    private static bool Decide(Configuration configuration, ulong places, bool isElection, bool isOutgoing)
+    {
+        (uint election, uint commit, int? grid) = isOutgoing
+            ? (configuration.OutgoingElectionSize, configuration.OutgoingCommitSize, configuration.OutgoingGridFailures)
+            : (configuration.ElectionSize, configuration.CommitSize, configuration.GridFailures);
+        if (grid is not { } failures)
+        {
+            return Reach(configuration, places, isElection ? election : commit, isOutgoing);
+        }
+
+        (int won, int lost) = CountZones(configuration, places, isOutgoing);
+        return isElection ? lost <= failures && won > lost : won > failures;
+    }
+
+    /// <summary>Counts the zones in which the members in the mask outweigh the others, and the remaining zones.
+    /// </summary>
+    private static (int Won, int Lost) CountZones(Configuration configuration, ulong places, bool isOutgoing)
+    {
+        Dictionary<string, long> leads = [];
+        for (int i = 0; i < configuration.Members.Length; i++)
+        {
+            ConfigurationMember row = configuration.Members[i];
+            (string? zone, long weight) = isOutgoing ? (row.OutgoingZone, row.OutgoingWeight) : (row.Zone, row.Weight);
+            if (zone is not null && weight > 0)
+            {
+                leads[zone] = leads.GetValueOrDefault(zone) + (((places >> i) & 1) != 0 ? weight : -weight);
+            }
+        }
+
+        int won = leads.Values.Count(static lead => lead > 0);
+        return (won, leads.Count - won);
     }
 
     /// <summary>Whether the weight of one half's voters in the mask reaches the quorum size, or a majority if no size

@@ -85,7 +85,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
         }
 
         Intent[] running = _intents.Current;
-        var plan = new MembershipPlan(Asks ? [] : RowsFor(running), running, Now);
+        var plan = new MembershipPlan(Asks ? [] : RowsFor(running), running, Now, FindGrid());
         uint[] wanted = [.. plan.Add.Where(layout.HasAddress), .. plan.Retire];
         if (IsStuck(changes.Pending) && (wanted is not [] || changes.Pending is { IsAutomatic: true, Add: [] }))
         {
@@ -102,6 +102,10 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
         Array.Find(running, it => host.Roster.Names(row, it.Replica, it.Incarnation)) is { } intent
             ? row with { Incarnation = intent.Incarnation }
             : row);
+
+    private Configuration? FindGrid() => !host.Roster.Rows.Any(static row => row.Zone is not null) ? null
+        : SpanningGroups().Select(static it => it.Runtime.Configuration)
+            .FirstOrDefault(static it => it.GridFailures is not null);
 
     /// <summary>Its replica is gone, or two changes that began out of each other's reach wait for each other.
     /// </summary>

@@ -19,10 +19,13 @@ internal sealed class MembershipPlan
     private readonly uint[] _voters;
     private readonly uint[] _lost;
     private readonly Intent[] _intact;
+    private readonly Configuration? _grid;
 
     /// <param name="members">The rows of all groups that span the cluster.</param>
-    internal MembershipPlan(ConfigurationMember[] members, Intent[] running, long nowNs)
+    /// <param name="grid">The configuration of one of those groups that has grid quorums, if any.</param>
+    internal MembershipPlan(ConfigurationMember[] members, Intent[] running, long nowNs, Configuration? grid = null)
     {
+        _grid = grid;
         _voters = [.. members.Where(static row => row.IsVoter).Select(static row => row.Replica).Distinct()];
         _lost = [.. _voters.Intersect(running.Where(it => it.Asks && !IsVoter(it)).Select(static it => it.Replica))];
         _intact = Array.FindAll(running, it => _voters.Except(_lost).Contains(it.Replica));
@@ -55,12 +58,20 @@ internal sealed class MembershipPlan
     /// <summary>By replica, why it is not added or retired yet, with the remedy.</summary>
     internal Dictionary<uint, string> Obstacles { get; } = [];
 
-    private bool IsQuorum(int count) => 2 * count > _voters.Length;
+    private uint[] IntactIds => Array.ConvertAll(_intact, static it => it.Replica);
+
+    private string Quorum => _grid is null ? "majority" : "grid quorum";
+
+    private bool IsMajority(int count) => 2 * count > _voters.Length;
+
+    private bool IsQuorum(uint[] replicas) => _grid is null
+        ? IsMajority(replicas.Length)
+        : QuorumSystem.HasQuorum(_grid, row => replicas.Contains(row.Replica));
 
     private void PlanAddition(Intent intent, bool isBegun)
     {
         uint id = intent.Replica;
-        if (!IsQuorum(_intact.Length))
+        if (!IsQuorum(IntactIds))
         {
             Obstacles[id] = DescribeMissingQuorum();
         }
@@ -81,7 +92,7 @@ internal sealed class MembershipPlan
         {
             Obstacles[id] = $"replica {id} is retired once replicas 1 to {replicas} are all voters. Start the others";
         }
-        else if (isMember && IsQuorum(_intact.Count(it => it.Replicas < id)))
+        else if (isMember && IsMajority(_intact.Count(it => it.Replicas < id)))
         {
             Retire.Add(id);
         }
@@ -91,10 +102,10 @@ internal sealed class MembershipPlan
         }
     }
 
-    private string DescribeMissingQuorum() => IsQuorum(_voters.Length - _lost.Length)
-        ? "no replica is added until a majority of the members runs with Replicas set. Start replica "
-            + string.Join(", ", _voters.Except(_lost).Except(_intact.Select(static it => it.Replica)))
-        : $"no majority is left, because replica {string.Join(", ", _lost)} came back empty. Mount the volumes again "
+    private string DescribeMissingQuorum() => IsQuorum([.. _voters.Except(_lost)])
+        ? $"no replica is added until a {Quorum} of the members runs with Replicas set. Start replica "
+            + string.Join(", ", _voters.Except(_lost).Except(IntactIds))
+        : $"no {Quorum} is left, because replica {string.Join(", ", _lost)} came back empty. Mount the volumes again "
             + "if you can. Otherwise run 'coreengine admin force-recover --accept-data-loss' at the most up-to-date "
             + $"of replica {string.Join(", ", _voters.Except(_lost))}, or restore a backup";
 }

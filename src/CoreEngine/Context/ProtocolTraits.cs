@@ -1,5 +1,3 @@
-using System;
-
 namespace CoreEngine.Context;
 
 /// <summary>What a protocol declares about itself, so that no other folder asks which one a group has.</summary>
@@ -22,9 +20,6 @@ internal sealed class ProtocolTraits
 
     /// <summary>The rounds that commit a command. Each writes to the log.</summary>
     internal required int Rounds { get; init; }
-
-    /// <summary>The default quorum for the voters' total weight.</summary>
-    internal required Func<int, int> QuorumOf { get; init; }
 
     /// <summary>What to check when nothing commits; null if the core's progress names the cause.</summary>
     internal string? StallAdvice { get; init; }

@@ -27,7 +27,6 @@ internal sealed class HotStuffFactory : IProtocolFactory
         CertifiesSnapshots = true,
         KeepsProposals = true,
         Rounds = 2,
-        QuorumOf = KeyRing.QuorumOf,
         StallAdvice = "commands wait and a quorum is reachable, but no block commits; check the members' disks, their "
             + "bulk connections and the path's MTU",
     };

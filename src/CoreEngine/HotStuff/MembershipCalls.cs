@@ -41,6 +41,7 @@ internal static class MembershipCalls
     {
         ArgumentNullException.ThrowIfNull(change);
         if (group.Driver is not HotStuffDriver driver
+            || change.GridFailures is not null
             || change is not { ElectionSize: null, CommitSize: null, StaysJoint: false, Leave: false })
         {
             return Refuse(Unsupported);

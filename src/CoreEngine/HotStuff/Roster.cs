@@ -129,6 +129,7 @@ internal sealed class Roster
             $"Replica {member.Replica} needs its own key. Set Member.Key to GroupKeys.Member of that replica.",
         not { Kind: MemberKind.Voter, Weight: 1, Domain: 0 } =>
             $"Replica {member.Replica} must be a voter of weight 1 without a failure domain in a HotStuff group.",
+        { Zone.Length: > 0 } => $"Replica {member.Replica} cannot have a zone in a HotStuff group.",
         { Address: { } address } when MemberAddress.IsWildcard(address) || address.Port == 0 =>
             $"Replica {member.Replica} has the address {address}. Use one that the other replicas can connect to.",
         _ => null,

@@ -109,28 +109,12 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     internal int? ToleranceOf(GroupRuntime group)
     {
         Configuration latest = group.Configuration;
-        ConfigurationMember[] all = latest.Members.ToArray();
         if (latest.Epoch == 0 || group.Options.IsLocal || group.Fault is { IsOrderly: true })
         {
             return null;
         }
 
-        int incoming = Half(static m => m.IsVoter ? m.Weight : 0, latest.ElectionSize, latest.CommitSize);
-        incoming = int.Min(incoming, group.Driver.RemainingFaults);
-        return !latest.IsJoint ? incoming : int.Min(incoming, Half(
-            static m => m.IsOutgoingVoter ? m.OutgoingWeight : 0,
-            latest.OutgoingElectionSize,
-            latest.OutgoingCommitSize));
-
-        // In the worst case the heaviest voters fail first.
-        int Half(Func<ConfigurationMember, uint> weightOf, params uint[] sizes)
-        {
-            int total = all.Sum(member => (int)weightOf(member));
-            int usual = group.Options.Protocol.QuorumOf(total);
-            int quorum = sizes.Max(size => size == 0 ? usual : (int)size);
-            int[] up = [.. all.Where(IsUp).Select(member => (int)weightOf(member)).OrderDescending()];
-            return Enumerable.Range(0, up.Length).Count(failed => up.Skip(failed).Sum() >= quorum) - 1;
-        }
+        return int.Min(new QuorumSystem(latest).ToleranceOf(IsUp), group.Driver.RemainingFaults);
 
         bool IsUp(ConfigurationMember member) =>
             member.Replica == shard.Replica ? group.Fault is null : StatusOf(member.Replica).IsReachable;

@@ -137,13 +137,19 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
         }
 
         waiting.IsForwarded = false;
-        RecordResult(waiting, new ChangeResult(
+        var result = new ChangeResult(
             BinaryPrimitives.ReadUInt64LittleEndian(body),
             BinaryPrimitives.ReadUInt64LittleEndian(body[8..]),
             new Refusal(
                 (RefusalCode)body[32],
                 BinaryPrimitives.ReadUInt64LittleEndian(body[16..]),
-                BinaryPrimitives.ReadUInt64LittleEndian(body[24..]))));
+                BinaryPrimitives.ReadUInt64LittleEndian(body[24..])));
+
+        // A leader of an older release takes zones for a malformed request.
+        bool isOlder = result.Refusal == new Refusal(RefusalCode.MemberInvalid)
+            && waiting.Change.NamesZones && Array.TrueForAll(waiting.Change.Set, ConfigurationCheck.IsValid);
+        var tooLow = new Refusal(RefusalCode.FeatureLevelTooLow, header.From, FeatureLevels.Zones);
+        RecordResult(waiting, isOlder ? result with { Refusal = tooLow } : result);
     }
 
     private ChangeResult Serve(uint sender, ReadOnlySpan<byte> body)
@@ -238,7 +244,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
     {
         MemberChange change = waiting.Change;
         bool isAll = change.Remove.Length == 1 && change.Set.Length == 0
-            && change.ElectionSize is null && change.CommitSize is null;
+            && change is { ElectionSize: null, CommitSize: null, GridFailures: null };
         waiting.Done.TrySetResult(isAll || removedAt == waiting.Epoch
             ? new MembershipOutcome(Outcome.Committed, removedAt, default)
             : new MembershipOutcome(Outcome.Unknown, 0, default));

@@ -31,7 +31,6 @@ internal sealed class RaftFactory : IProtocolFactory
         CertifiesSnapshots = false,
         KeepsProposals = false,
         Rounds = 1,
-        QuorumOf = static total => (total / 2) + 1,
     };
 
     public void Validate(EngineOptions engine, GroupOptions group)

@@ -19,7 +19,11 @@ internal enum ChangeStage
 
 /// <param name="Incarnation">The incarnation that is connected now.</param>
 /// <param name="Groups">The groups on subsets in which it replaces another replica.</param>
-internal sealed record Newcomer(uint Replica, string Address, ulong Incarnation, HashSet<uint> Groups);
+internal sealed record Newcomer(uint Replica, string Address, ulong Incarnation, HashSet<uint> Groups)
+{
+    /// <summary>The zone that it reports, or else that of its earlier incarnation.</summary>
+    public string? Zone { get; init; }
+}
 
 /// <summary>A change as it is stored and sent.</summary>
 /// <param name="Groups">The groups that span the cluster. They must be open on every replica that stays.</param>
@@ -71,7 +75,11 @@ internal sealed record ChangeReply(
     string[]? Dropped = null,
     TypedGroup[]? Typed = null,
     uint[]? Documents = null,
-    GroupJoin[]? Closed = null);
+    GroupJoin[]? Closed = null)
+{
+    /// <summary>Survey: the replica's <see cref="EngineOptions.Zone"/>.</summary>
+    public string? Zone { get; init; }
+}
 
 /// <param name="IsServing">The replica is a voter that has caught up and has not paused.</param>
 internal sealed record TypedGroup(

@@ -54,6 +54,8 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
             return unfit;
         }
 
+        RecordZones();
+
         // A replica that lost its disk considers itself an initial member.
         bool isEmpty = plan.Groups is []
             && GroupSteps.GroupsOf(host).Any(static it => Roster.Spans(it.Runtime.Options));
@@ -182,6 +184,19 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
             .Select(static call => $"replica {call.First} cannot take part ({call.Second.Error}). If it runs an older "
                 + "release, upgrade or stop it")
             .FirstOrDefault();
+    }
+
+    /// <summary>The plan keeps the zones, because a replaced incarnation's zone is removed with it.</summary>
+    private void RecordZones()
+    {
+        for (int i = 0; i < plan.Add.Length; i++)
+        {
+            uint id = plan.Add[i].Replica;
+            string? zone = _surveys.GetValueOrDefault(id)?.Zone is { Length: > 0 } reported ? reported
+                : plan.Add[i].Zone ?? GroupSteps.GroupsOf(host)
+                    .Select(it => it.Runtime.Configuration.Find(id)?.Zone).OfType<string>().FirstOrDefault();
+            plan.Add[i] = plan.Add[i] with { Zone = zone };
+        }
     }
 
     private string? FindUnopened(GroupJoin[] joins)

@@ -47,7 +47,10 @@ internal sealed class GroupSteps(
             }
 
             uint[] open = [.. GroupsOf(host).Select(static group => group.Number)];
-            return new(null, open, [], Typed: SurveyTyped(), Documents: DocumentSteps.Survey(host, documents));
+            return new(null, open, [], Typed: SurveyTyped(), Documents: DocumentSteps.Survey(host, documents))
+            {
+                Zone = host.Options.Zone,
+            };
         }
 
         return request.Handover is null
@@ -156,30 +159,45 @@ internal sealed class GroupSteps(
             return null;
         }
 
-        if (!HasQuorum(now, row => request.Running.Contains(row.Replica) && !IsStale(now, row)))
+        if (!QuorumSystem.HasQuorum(now, row => request.Running.Contains(row.Replica) && !IsStale(now, row)))
         {
             return $"group '{group.Name}' has no quorum: {Describe(now)}. Start the others or, if they are lost for "
                 + "good, force recovery";
         }
 
-        var next = new Configuration(now.Epoch, [
+        Configuration next = TargetOf(now, kept, added);
+        return IsFixed(group) ? null
+            : !next.Members.ToArray().Any(static row => row.MayLead)
+            ? $"group '{group.Name}' would lose its last voter. Add a replacement in the same call"
+            : ConfigurationCheck.ValidateChange(now, next) is { Code: not RefusalCode.None } refusal
+            ? $"group '{group.Name}' would have invalid quorums: {refusal}. Change its quorum settings first"
+            : !QuorumSystem.HasQuorum(next, row => request.Running.Contains(row.Replica) || _plan.Adds(row.Replica))
+            ? $"group '{group.Name}' would lose its quorum: {Describe(next)}. Start the others, or retire them first"
+            : null;
+    }
+
+    /// <summary>A replica that lost its disk reports its zone only once it is a learner. If the zone is not known
+    /// otherwise, a grid is checked without that replica until then.</summary>
+    private Configuration TargetOf(Configuration now, ConfigurationMember[] kept, Newcomer[] added)
+    {
+        IEnumerable<ConfigurationMember> newcomers = added
+            .Select(it => new ConfigurationMember { Replica = it.Replica, Zone = ZoneOf(now, it) })
+            .Where(row => now.GridFailures is null || row.Zone is not null || request.Running.Contains(row.Replica));
+        return new Configuration(now.Epoch, [
             .. kept.Where(row => row.Kind != MemberKind.None && !added.Any(it => it.Replica == row.Replica))
-                .Select(static row => row with { OutgoingKind = MemberKind.None, OutgoingWeight = 0 })
-                .Concat(added.Select(static it => new ConfigurationMember { Replica = it.Replica }))
+                .Select(static row => row.WithoutOutgoingRole())
+                .Concat(newcomers)
                 .Take(Limits.ReplicasMax)])
         {
             ElectionSize = now.ElectionSize,
             CommitSize = now.CommitSize,
+            GridFailures = now.GridFailures,
         };
-        return IsFixed(group) ? null
-            : !next.Members.ToArray().Any(static row => row.MayLead)
-            ? $"group '{group.Name}' would lose its last voter. Add a replacement in the same call"
-            : ConfigurationCheck.Validate(next) is { Code: not RefusalCode.None } refusal
-            ? $"group '{group.Name}' would have invalid quorums: {refusal}. Change its quorum settings first"
-            : !HasQuorum(next, row => request.Running.Contains(row.Replica) || _plan.Adds(row.Replica))
-            ? $"group '{group.Name}' would lose its quorum: {Describe(next)}. Start the others, or retire them first"
-            : null;
     }
+
+    /// <summary>Adding a replica does not introduce zones, because that needs every member to be running.</summary>
+    private static string? ZoneOf(Configuration now, Newcomer newcomer) =>
+        now.HasZones ? now.Find(newcomer.Replica)?.Zone ?? newcomer.Zone : null;
 
     private async Task<string?> StepAsync(Group group)
     {
@@ -227,13 +245,14 @@ internal sealed class GroupSteps(
         Newcomer[] missing = [.. NewcomersOf(group).Where(it => now.Find(it.Replica) is not { IsVoter: true })];
         Member[] learners =
         [
-            .. missing.Where(it => now.Find(it.Replica) is not { IsPromoted: true }).Select(static it => new Member
+            .. missing.Where(it => !AwaitsPromotion(now, it)).Select(it => new Member
             {
                 Replica = it.Replica,
                 Kind = MemberKind.Learner,
                 Incarnation = it.Incarnation,
                 EndPoint = Peer.Parse(it.Replica, it.Address).EndPoint,
                 IsPromoted = true,
+                Zone = ZoneOf(now, it),
             }),
         ];
         if (learners.Length > 0 || missing is not [var first, ..])
@@ -245,6 +264,9 @@ internal sealed class GroupSteps(
             .FirstOrDefault(peer => peer.Replica == first.Replica)?.MatchIndex;
         return ($"replica {first.Replica} is catching up{(match > 0 ? $", at entry {match}" : "")}", null);
     }
+
+    private static bool AwaitsPromotion(Configuration now, Newcomer newcomer) =>
+        now.Find(newcomer.Replica) is { IsPromoted: true } row && row.Zone == ZoneOf(now, newcomer);
 
     /// <summary>A newcomer votes once it stores the log, but can take another's place only once it has applied it.
     /// </summary>
@@ -265,7 +287,9 @@ internal sealed class GroupSteps(
     private (string?, MembershipChange?) NextRemoval(Configuration now) => now.Members.ToArray()
         .Where(row => request.Stage == ChangeStage.Purge ? IsStale(now, row) : _plan.Retires(row.Replica))
         .OrderBy(row => (request.Running.Contains(row.Replica), row.Replica == _self))
-        .FirstOrDefault() is { Replica: var id } ? ($"removing replica {id}", new() { Remove = [id] }) : default;
+        .FirstOrDefault() is { Replica: var id }
+        ? ($"removing replica {id}", new() { Remove = [id], IsReplacement = request.Stage == ChangeStage.Purge })
+        : default;
 
     private IEnumerable<Newcomer> NewcomersOf(Group group) => _plan.Add.Where(newcomer =>
         Roster.Spans(group.Runtime.Options) || newcomer.Groups.Contains(group.Number)
@@ -281,16 +305,8 @@ internal sealed class GroupSteps(
 
     /// <summary>Of the running voters of a group without a quorum, exactly one recovers it.</summary>
     private bool IsSurvivor(Group group) => group.Runtime.Configuration is var now
-        && !HasQuorum(now, row => request.Running.Contains(row.Replica))
+        && !QuorumSystem.HasQuorum(now, row => request.Running.Contains(row.Replica))
         && request.Running.FirstOrDefault(id => now.Find(id) is { MayLead: true }) == _self;
-
-    private static bool HasQuorum(Configuration members, Func<ConfigurationMember, bool> isRunning)
-    {
-        ulong running = members.Members.ToArray().Select((row, index) => isRunning(row) ? 1UL << index : 0)
-            .Aggregate(0UL, static (all, bit) => all | bit);
-        var quorums = new QuorumSystem(members);
-        return quorums.IsQuorum(running) && quorums.IsElectionQuorum(running);
-    }
 
     private string Describe(Configuration members)
     {

@@ -24,6 +24,7 @@ internal sealed class ControlLink
     private readonly Action _follow;
     private int _isSignalled;
     private long _dialAtNs;
+    private (Configuration Members, QuorumSystem Quorums)? _counted;
     private bool _isReplyWanted;
 
     /// <param name="isHere">The control group runs in this shard, which already connects to its members.</param>
@@ -43,13 +44,13 @@ internal sealed class ControlLink
     internal long DeadlineNs => _isReplyWanted ? _dialAtNs : long.MaxValue;
 
     /// <summary>
-    /// Whether a request is worth waiting for: a majority is connected and has a leader or is electing one, or the
+    /// Whether a request is worth waiting for: a quorum is connected and has a leader or is electing one, or the
     /// engine has only just started to connect.
     /// </summary>
     internal bool MayReply()
     {
         _isReplyWanted = true;
-        if (!IsMajorityLinked())
+        if (!IsQuorumLinked())
         {
             return _loop.Shard.Now < _connectByNs;
         }
@@ -88,24 +89,28 @@ internal sealed class ControlLink
         _loop.Service<DocumentTurns>().WakeAll();
     }
 
-    private bool IsMajorityLinked()
+    private bool IsQuorumLinked()
     {
-        (int voters, int linked) = (0, 0);
-        foreach (ConfigurationMember member in _control.Configuration.Members)
+        Configuration members = _control.Configuration;
+        if (_counted?.Members != members)
         {
-            voters += member.IsVoter ? 1 : 0;
-            linked += member.IsVoter && (member.Replica == _loop.Shard.Replica || _loop.Peers.IsLinked(member.Replica))
-                ? 1
-                : 0;
+            _counted = (members, new QuorumSystem(members));
         }
 
-        return 2 * linked > voters;
+        ulong linked = 0;
+        for (int i = 0; i < members.Members.Length; i++)
+        {
+            uint replica = members.Members[i].Replica;
+            linked |= replica == _loop.Shard.Replica || _loop.Peers.IsLinked(replica) ? 1UL << i : 0;
+        }
+
+        return _counted.Value.Quorums.IsQuorum(linked);
     }
 
     /// <summary>Dials members with lower IDs, whose own backoff may exceed a document's wait after an outage.</summary>
     private void DialMembers()
     {
-        foreach (ConfigurationMember member in IsMajorityLinked() ? default : _control.Configuration.Members)
+        foreach (ConfigurationMember member in IsQuorumLinked() ? default : _control.Configuration.Members)
         {
             if (member.Replica < _loop.Shard.Replica && !_loop.Peers.IsLinked(member.Replica))
             {

@@ -1,5 +1,5 @@
 using System;
-using System.Linq;
+using System.Collections.Generic;
 using System.Numerics;
 using CoreEngine.Model;
 
@@ -43,12 +43,21 @@ internal sealed class VoterSet
     internal VoterSet(ReadOnlySpan<uint> weights, string?[] zones, int failures)
         : this(weights)
     {
-        _zones =
-        [
-            .. Enumerable.Range(0, zones.Length).Where(i => _weights[i] > 0).GroupBy(i => zones[i])
-                .Select(static zone => zone.Aggregate(0UL, static (voters, i) => voters | (1UL << i)))
-                .Select(voters => (voters, (SumOf(voters) / 2) + 1)),
-        ];
+        List<(ulong, ulong)> found = [];
+        for (ulong rest = Voters; rest != 0;)
+        {
+            string? zone = zones[BitOperations.TrailingZeroCount(rest)];
+            ulong inside = 0;
+            for (int i = 0; i < zones.Length; i++)
+            {
+                inside |= zones[i] == zone ? Voters & (1UL << i) : 0;
+            }
+
+            found.Add((inside, (SumOf(inside) / 2) + 1));
+            rest &= ~inside;
+        }
+
+        _zones = [.. found];
         Total = (ulong)_zones.Length;
         CommitSize = (ulong)failures + 1;
 
@@ -108,10 +117,21 @@ internal sealed class VoterSet
     internal int ToleranceOf(ulong running)
     {
         ulong quorum = ulong.Max(ElectionSize, CommitSize);
-        return _zones is null
-            ? FailuresToBreak(running, quorum) - 1
-            : _zones.Select(zone => FailuresToBreak(running & zone.Voters, zone.Majority))
-                .OrderDescending().Skip((int)quorum - 1).Sum() - 1;
+        if (_zones is null)
+        {
+            return FailuresToBreak(running, quorum) - 1;
+        }
+
+        // The weakest zones fail first, until fewer than a quorum remain.
+        int[] zones = Array.ConvertAll(_zones, zone => FailuresToBreak(running & zone.Voters, zone.Majority));
+        Array.Sort(zones);
+        int failures = 0;
+        for (int i = 0; i <= zones.Length - (int)quorum; i++)
+        {
+            failures += zones[i];
+        }
+
+        return failures - 1;
     }
 
     private static ulong AtLeast(ReadOnlySpan<ulong> values, ulong least)
@@ -145,7 +165,19 @@ internal sealed class VoterSet
     /// <summary>In the worst case the heaviest voters fail first.</summary>
     private int FailuresToBreak(ulong running, ulong quorum)
     {
-        long[] weights = [.. _weights.Where((_, i) => ((running >> i) & 1) != 0).OrderDescending()];
-        return Enumerable.Range(0, weights.Length).Count(failed => weights.Skip(failed).Sum() >= (long)quorum);
+        uint[] weights = new uint[_weights.Length];
+        for (int i = 0; i < weights.Length; i++)
+        {
+            weights[i] = ((running >> i) & 1) != 0 ? _weights[i] : 0;
+        }
+
+        Array.Sort(weights);
+        int failures = 0;
+        for (ulong left = SumOf(running); left >= quorum; left -= weights[^failures])
+        {
+            failures++;
+        }
+
+        return failures;
     }
 }

@@ -44,14 +44,18 @@ public sealed class SimulatorTests
         Assert.True(result.Failure is null, $"{result.Failure}");
     }
 
-    public static TheoryData<int> ZoneRuns => [.. Enumerable.Range(1, 12)];
-
-    [Theory]
-    [MemberData(nameof(ZoneRuns))]
-    public void GridsAndZoneOutages_BreakNoRule(int seed)
+    [Fact]
+    public void GridsAndZoneOutages_BreakNoRule()
     {
-        SeedResult result = Simulator.Run(new() { Seed = (ulong)seed, FaultsNs = 10 * Second, HasZones = true });
-        Assert.True(result.Failure is null, $"{result.Failure}");
+        List<World> worlds = [];
+        for (ulong seed = 1; seed <= 12; seed++)
+        {
+            SeedResult result = Simulator.Run(
+                new SimulatorOptions { Seed = seed, FaultsNs = 10 * Second, HasZones = true, Plant = worlds.Add });
+            Assert.True(result.Failure is null, $"{result.Failure}");
+        }
+
+        Assert.Contains(worlds, static it => it.Monitors.Configurations.Newest.GridFailures == 1);
     }
 
     [Fact]

@@ -19,6 +19,7 @@ internal static class DurationLimits
         ElectionMin = Cap(options.ElectionMin, days: 3),
         ElectionMax = Cap(options.ElectionMax, days: 6),
         DiskStall = options.DiskStall is { } stall ? Cap(stall, TimeoutDaysMax) : null,
+        InSyncTimeout = options.InSyncTimeout is { } lag ? Cap(lag, IntervalDaysMax) : null,
         ProposalTimeout = Cap(options.ProposalTimeout, TimeoutDaysMax),
         CloseTimeout = Cap(options.CloseTimeout, TimeoutDaysMax),
         PeerWarningAfter = Cap(options.PeerWarningAfter, IntervalDaysMax),

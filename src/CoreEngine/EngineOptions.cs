@@ -38,7 +38,29 @@ public sealed record EngineOptions
     internal bool IsAdvertiseDerived { get; init; }
 
     /// <summary>This replica's <see cref="Member.Zone"/>, such as <c>eu-west/a</c>. The default is null.</summary>
+    /// <remarks>Raft groups store it once all their members support <see cref="FeatureLevels.Zones"/>. Null leaves a
+    /// stored zone unchanged.</remarks>
     public string? Zone { get; init; }
+
+    /// <summary>The zones or whole regions in which Raft groups should be led, best first. Use the same list on all
+    /// replicas. The default is empty.</summary>
+    public IReadOnlyList<string> PreferredZones { get; init; } = [];
+
+    /// <summary>Whether a Raft group's leadership moves to the region from which most of its proposals keep coming.
+    /// With <see cref="PreferredZones"/>, it moves only among those. The default is false.</summary>
+    public bool LeaderFollowsWriters { get; init; }
+
+    /// <summary>The <see cref="MembershipChange.GridFailures"/> that this replica applies to the Raft groups it leads.
+    /// Use the same value on all replicas. The default, null, leaves each group's rule unchanged.</summary>
+    public int? GridFailures { get; init; }
+
+    /// <summary>How long a voter of a Raft group may be down or behind before it becomes a learner, until it has caught
+    /// up. At least twice <see cref="ElectionMax"/>. The default, null, never demotes a voter.</summary>
+    public TimeSpan? InSyncTimeout { get; init; }
+
+    /// <summary>The fewest voters with data that <see cref="InSyncTimeout"/> leaves, from 2. The default is 3.
+    /// </summary>
+    public int MinInSync { get; init; } = 3;
 
     /// <summary>The certificates for mutual TLS 1.3, set on all replicas or none. The default, null, uses plaintext and
     /// allows only loopback addresses, unless <see cref="TrustedNetwork"/> is set.</summary>
@@ -284,6 +306,9 @@ public sealed record GroupOptions
     /// <summary>Whether this replica never bootstraps this Raft group, and waits until a member adds it. It has no
     /// effect on a member. The default is false.</summary>
     public bool Join { get; init; }
+
+    /// <summary>Replaces <see cref="EngineOptions.PreferredZones"/> for this group, unless it is null.</summary>
+    public IReadOnlyList<string>? PreferredZones { get; init; }
 
     /// <summary>Whether a follower forwards proposals to the leader. The default is true.</summary>
     public bool Forward { get; init; } = true;

@@ -145,6 +145,23 @@ internal ref struct JsonFields(Utf8JsonReader json, ReadOnlySpan<byte> bytes, Co
         return numbers;
     }
 
+    /// <summary>A list of strings; else reports an error.</summary>
+    internal List<string> Texts()
+    {
+        var texts = new List<string>();
+        if (!BeginArray())
+        {
+            return Reject("must be a list of strings, in square brackets", texts);
+        }
+
+        while (_json.Read() && _json.TokenType != JsonTokenType.EndArray)
+        {
+            texts.Add(Text());
+        }
+
+        return texts;
+    }
+
     internal int Whole() => (int)Number(int.MinValue, int.MaxValue);
 
     internal long Number(long low, long high) =>

@@ -53,6 +53,18 @@ internal sealed record ReplicaConfig
     /// <summary>Whether this replica waits to be added to an existing cluster by 'coreengine admin add'.</summary>
     internal bool Join { get; init; }
 
+    internal string? Zone { get; init; }
+
+    internal IReadOnlyList<string> PreferredZones { get; init; } = [];
+
+    internal bool LeaderFollowsWriters { get; init; }
+
+    internal int? GridFailures { get; init; }
+
+    internal int? InSyncTimeoutMs { get; init; }
+
+    internal int MinInSync { get; init; } = 3;
+
     internal int HeartbeatMs { get; init; } = 50;
 
     internal int ElectionMinMs { get; init; } = 300;
@@ -145,6 +157,12 @@ internal sealed record ReplicaConfig
         Peers = Peers,
         Layout = Layout,
         Join = Join,
+        Zone = Zone,
+        PreferredZones = PreferredZones,
+        LeaderFollowsWriters = LeaderFollowsWriters,
+        GridFailures = GridFailures,
+        InSyncTimeout = InSyncTimeoutMs is { } lagMs ? TimeSpan.FromMilliseconds(lagMs) : null,
+        MinInSync = MinInSync,
         Heartbeat = TimeSpan.FromMilliseconds(HeartbeatMs),
         ElectionMin = TimeSpan.FromMilliseconds(ElectionMinMs),
         ElectionMax = TimeSpan.FromMilliseconds(ElectionMaxMs),

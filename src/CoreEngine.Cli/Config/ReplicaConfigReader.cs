@@ -22,7 +22,8 @@ internal static class ReplicaConfigReader
         + "tlsCertificate, tlsKey, tlsTrust, clientTlsCertificate, clientTlsKey, clientPasswordFile, "
         + "adminPasswordFile, tlsReloadSeconds, maxMemoryBytes, retainLogSeconds, retainLogBytes, "
         + "memoryBudgetBytes, protocol, keys, roundsPerLeader, "
-        + "allowUnauthenticatedPeers, replicas, address";
+        + "allowUnauthenticatedPeers, replicas, address, zone, preferredZones, leaderFollowsWriters, gridFailures, "
+        + "inSyncTimeoutMs, minInSync";
 
     private static readonly ClusterLayout Unset = new(0, string.Empty);
 
@@ -179,6 +180,12 @@ internal static class ReplicaConfigReader
                 "segmentBytes" => config with { SegmentBytes = fields.Number(0, long.MaxValue) },
                 "shards" => config with { Shards = fields.Whole() },
                 "diskRing" => config with { DiskRing = fields.Choice(Rings) },
+                "zone" => config with { Zone = fields.Text() },
+                "preferredZones" => config with { PreferredZones = fields.Texts() },
+                "leaderFollowsWriters" => config with { LeaderFollowsWriters = fields.Flag() },
+                "gridFailures" => config with { GridFailures = fields.Whole() },
+                "inSyncTimeoutMs" => config with { InSyncTimeoutMs = fields.Whole() },
+                "minInSync" => config with { MinInSync = fields.Whole() },
                 "join" => config with { Join = fields.Flag() },
                 "connectionsMax" => config with { ConnectionsMax = fields.Whole() },
                 _ => fields.Reject($"is not a known setting; remove it, or use one of: {Keys}", config),

@@ -10,6 +10,7 @@ using CoreEngine.Recipes;
 using CoreEngine.Recipes.Locks;
 using CoreEngine.Recipes.Outbox;
 using CoreEngine.Recipes.Sharding;
+using CoreEngine.Shards;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
@@ -90,13 +91,19 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         (IReadOnlyList<ReplicaStatus> peers, int? tolerance) = (engine.Peers, engine.FaultTolerance);
         string[] down = [.. peers.Where(static peer => !peer.IsReachable)
             .Select(static peer => $"replica {peer.Replica} is unreachable since {peer.Since:u}")];
-        string[] causes = [.. findings.Select(static it => it.Cause).OfType<string>(), .. down];
+        var zones = new ZoneHealth(engine.Host, peers);
+        string[] causes = [.. findings.Select(static it => it.Cause).Append(zones.Problem).OfType<string>(), .. down];
         causes = down.Length > 0 && tolerance >= 0 ? [.. causes, $"fault tolerance: {tolerance}"] : causes;
         return new HealthCheckResult(
             findings.Any(static it => !it.Serves) ? HealthStatus.Unhealthy
                 : causes.Length > 0 ? HealthStatus.Degraded : HealthStatus.Healthy,
-            string.Join("; ", causes),
-            data: new Dictionary<string, object> { ["peers"] = peers, ["faultTolerance"] = tolerance ?? -1 });
+            string.Join("; ", causes.Append(zones.Summary).OfType<string>()),
+            data: new Dictionary<string, object>
+            {
+                ["peers"] = peers,
+                ["faultTolerance"] = tolerance ?? -1,
+                ["survivesLossOf"] = zones.Survives,
+            });
     }
 
     /// <summary>Also covers named documents, which open on first use and have no finding of their own.</summary>

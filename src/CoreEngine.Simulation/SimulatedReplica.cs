@@ -200,7 +200,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         _transport = world.Network.Join(id, _log.Identity.Incarnation, recovery.Peers.Admits);
         world.Monitors.Rare.Sometimes(
             RareState.WipedRefused, Disk.Faults.Harm == DiskHarm.Wiped && world.Network.Refused > refused);
-        EngineOptions options = OptionsOf();
+        EngineOptions options = world.Options.Configure(OptionsOf());
         uint bootId = unchecked((uint)chances.Next());
         options = options with { Taps = new EngineTaps(Tap, static transport => transport) };
         var setup = new LoopSetup(options, bootId, _ring, _transport, _log, _workers, recovery.Peers)

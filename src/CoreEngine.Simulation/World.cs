@@ -124,6 +124,9 @@ internal sealed record WorldOptions
     /// <summary>Whether corruption may affect a majority. The group may then stop but must stay safe.</summary>
     public bool IsBeyondContract { get; init; }
 
+    /// <summary>Changes a replica's options at each start.</summary>
+    public Func<EngineOptions, EngineOptions> Configure { get; init; } = static options => options;
+
     /// <summary>Leases of the group; null for none.</summary>
     public LeaseOptions? Lease { get; init; }
 

@@ -18,6 +18,7 @@ internal static class OptionsCheck
 {
     private const long SegmentStep = 1024 * 1024;
     private const long SegmentBytesMax = 1024 * 1024 * 1024;
+    private const string ZoneForm = "such as eu-west/a, of up to 64 printable ASCII characters without spaces";
 
     [ThreadStatic]
     private static Action<string, string>? _collector;
@@ -96,8 +97,40 @@ internal static class OptionsCheck
         VerifyFabric(options);
         VerifyAdvertise(options);
         VerifyPeers(options);
+        VerifyZones(options);
         Verify(options.NamedDocuments);
     }
+
+    internal static void VerifyZones(EngineOptions options)
+    {
+        Require(options.Zone is null || IsZone(options.Zone), nameof(options.Zone), $"must be a name {ZoneForm}");
+        VerifyPreference(options.PreferredZones);
+        Require(
+            options.Zone is not null
+                || options is { PreferredZones: null or [], LeaderFollowsWriters: false, GridFailures: null or < 0 },
+            nameof(options.Zone),
+            "is required for preferred zones, a leader that follows the writers, or a grid");
+        Require(
+            options.GridFailures is null or (>= MembershipChange.NoGrid and < Limits.ReplicasMax / 2),
+            nameof(options.GridFailures),
+            "must be the number of zones that may fail, fewer than half of them, or -1 for majorities");
+        Require(
+            options.InSyncTimeout is null || options.InSyncTimeout / 2 >= options.ElectionMax,
+            nameof(options.InSyncTimeout),
+            "must be at least twice the maximum election timeout, or not set");
+        Require(
+            options.MinInSync is >= 2 and <= Limits.ReplicasMax,
+            nameof(options.MinInSync),
+            $"must be from 2 to {Limits.ReplicasMax}");
+    }
+
+    private static void VerifyPreference(IReadOnlyList<string>? zones) => Require(
+        zones is { Count: <= Limits.ReplicasMax } && zones.All(IsZone),
+        nameof(EngineOptions.PreferredZones),
+        $"must list up to {Limits.ReplicasMax} names {ZoneForm}");
+
+    private static bool IsZone(string? name) =>
+        name is { Length: > 0 and <= 64 } && !name.AsSpan().ContainsAnyExceptInRange('!', '~');
 
     private static void Verify(NamedDocumentOptions? options)
     {
@@ -163,6 +196,7 @@ internal static class OptionsCheck
             $"has {bytes} bytes, the limit is {Limits.GroupNameBytesMax}");
         Require(options.Group > 0, nameof(options.Group), "must be 1 or more");
         VerifyMembers(options);
+        VerifyPreference(options.PreferredZones ?? []);
         Require(
             options.QueueBytes >= 64 * 1024 && BitOperations.IsPow2(options.QueueBytes),
             nameof(options.QueueBytes),

@@ -68,6 +68,9 @@ internal static class RunCommand
             throw new BadInputException("--protocol-trace: records only Raft; omit it for a HotStuff replica");
         }
 
+        Syntax.Check(
+            tracePath is null || config is { Zone: null, InSyncTimeoutMs: null },
+            "--protocol-trace: cannot record membership changes; omit it with zone or inSyncTimeoutMs");
         ServedKeys? keys = config.Keys.Length == 0 ? null : new ServedKeys(config.Keys, config.Replica);
         using var stop = new StopSignal();
         if (withParent)

@@ -29,6 +29,9 @@ internal static class ReplicaConfigCheck
         VerifyTls(config, complaints);
         VerifyProtocol(config, complaints);
         VerifyNetwork(config, complaints);
+        OptionsCheck.Collect(
+            () => OptionsCheck.VerifyZones(config.ToEngineOptions(static _ => { })),
+            (option, error) => complaints.Add(KeyOf(option), error));
         complaints.Require(
             (config.ClientTlsCertificate.Length == 0) == (config.ClientTlsKey.Length == 0),
             "clientTlsKey",
@@ -49,6 +52,10 @@ internal static class ReplicaConfigCheck
             $"{config.Directory} does not exist; create it with 'coreengine format {config.Directory} --replica "
                 + $"{config.Replica}'");
     }
+
+    private static string KeyOf(string option) => option == nameof(EngineOptions.InSyncTimeout)
+        ? "inSyncTimeoutMs"
+        : char.ToLowerInvariant(option[0]) + option[1..];
 
     private static void VerifyNetwork(ReplicaConfig config, Complaints complaints)
     {

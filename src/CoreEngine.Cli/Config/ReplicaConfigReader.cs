@@ -180,7 +180,7 @@ internal static class ReplicaConfigReader
                 "segmentBytes" => config with { SegmentBytes = fields.Number(0, long.MaxValue) },
                 "shards" => config with { Shards = fields.Whole() },
                 "diskRing" => config with { DiskRing = fields.Choice(Rings) },
-                "zone" => config with { Zone = fields.Text() },
+                "zone" => config with { Zone = ReadZone(ref fields, self) },
                 "preferredZones" => config with { PreferredZones = fields.Texts() },
                 "leaderFollowsWriters" => config with { LeaderFollowsWriters = fields.Flag() },
                 "gridFailures" => config with { GridFailures = fields.Whole() },
@@ -193,6 +193,23 @@ internal static class ReplicaConfigReader
         }
 
         return config;
+    }
+
+    /// <summary>A file that all replicas share lists the zones, which the IDs take in turn.</summary>
+    private static string? ReadZone(ref JsonFields fields, uint self)
+    {
+        if (!fields.BeginArray())
+        {
+            return fields.Text();
+        }
+
+        if (fields.Texts() is [_, ..] zones && self > 0)
+        {
+            return zones[(int)((self - 1) % zones.Count)];
+        }
+
+        fields.Complain("must be this replica's zone or, with replicas and address, a list of zones by replica ID");
+        return null;
     }
 
     private static ClusterId? ReadCluster(ref JsonFields fields)

@@ -249,6 +249,7 @@ internal static class AdminCommand
             writer.WriteString("address", member.EndPoint?.ToString() ?? string.Empty);
             writer.WriteNumber("weight", member.Weight);
             writer.WriteNumber("priority", member.Priority);
+            WriteIfSet(writer, "zone", member.Zone);
             writer.WriteBoolean("outgoing", member.IsOutgoing);
             if (member.Key is { } key)
             {
@@ -331,6 +332,8 @@ internal static class AdminCommand
         writer.WriteString("explanation", progress.Statement);
         writer.WriteString("problems", server.Problems);
         writer.WriteString("change", server.PendingChange);
+        WriteIfSet(writer, "zone", server.Engine.Options.Zone);
+        WriteIfSet(writer, "zone_loss", server.Zones.Summary);
         SignatureAdmin.WriteStatus(writer, server);
         writer.WriteNumber("disk_latency_ms", engine.DiskLatency?.TotalMilliseconds ?? 0);
         writer.WriteStartArray("peers");
@@ -339,6 +342,7 @@ internal static class AdminCommand
             writer.WriteStartObject();
             writer.WriteNumber("replica", peer.Replica);
             writer.WriteBoolean("reachable", peer.IsReachable);
+            WriteIfSet(writer, "zone", peer.Zone);
             foreach ((string name, double? value) in ServerReport.FiguresOf(peer).Where(static it => it.Value >= 0))
             {
                 writer.WriteNumber(name, value!.Value);
@@ -348,6 +352,14 @@ internal static class AdminCommand
         }
 
         writer.WriteEndArray();
+    }
+
+    private static void WriteIfSet(Utf8JsonWriter writer, string name, string? value)
+    {
+        if (value is not null)
+        {
+            writer.WriteString(name, value);
+        }
     }
 
     internal static AdminReply Json(Action<Utf8JsonWriter> write)

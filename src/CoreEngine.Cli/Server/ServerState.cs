@@ -7,6 +7,7 @@ using System.Threading;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.Keys;
 using CoreEngine.IO.Transport;
+using CoreEngine.Shards;
 
 namespace CoreEngine.Cli.Server;
 
@@ -61,10 +62,13 @@ internal sealed class ServerState(
     /// <summary>Connections now.</summary>
     internal int Connections => Volatile.Read(ref _connections);
 
+    internal ZoneHealth Zones => new(Engine.Host.Host, Engine.Host.Peers);
+
     /// <summary>What the replica waits for, and what else needs attention.</summary>
     internal string Problems => string.Join("; ", Group.Problems
         .Prepend(Engine.Host.Host.Pilot?.Problem ?? Engine.Host.Host.Pilot?.Mismatch)
         .Append(Group.HasLeft ? "this replica is no longer a member; stop it, and delete its data" : null)
+        .Append(Zones.Problem)
         .Append(Engine.Host.Host.Options.Budget!.Problem)
         .OfType<string>().DefaultIfEmpty("none"));
 

@@ -9,6 +9,7 @@ using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
+using CoreEngine.Shards;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
@@ -70,6 +71,7 @@ internal sealed record DashboardStatus(
                 .Select(runtime => new GroupRow(new Group(runtime), services))
                 .OrderBy(static row => row.Health).ThenBy(static row => row.Name, StringComparer.OrdinalIgnoreCase),
         ];
+        IReadOnlyList<ReplicaStatus> peers = engine.Peers;
         var summary = new EngineSummary(
             engine.Replica,
             engine.Cluster.ToString(),
@@ -82,9 +84,11 @@ internal sealed record DashboardStatus(
             engine.Host.ClusterName,
             engine.FaultTolerance,
             engine.DiskLatency?.TotalMilliseconds,
-            [.. engine.Peers.Select(static it => new PeerRow(
+            [.. peers.Select(static it => new PeerRow(
                 it.Replica, it.IsReachable, it.Since, it.RoundTrip?.TotalMilliseconds, it.DeliveryRate,
-                it.ReceiveRate))]);
+                it.ReceiveRate, it.Zone))],
+            engine.Host.Options.Zone,
+            new ZoneHealth(engine.Host, peers).Summary);
         GroupPage page = PageOf(all, $"{query["filter"]}", int.TryParse(query["page"], out int at) ? at : 0, pageSize);
         GroupRow? selected = uint.TryParse(query["group"], out uint id) ? Array.Find(all, row => row.Id == id) : null;
         selected ??= page.Rows.FirstOrDefault();
@@ -140,10 +144,11 @@ internal sealed record DashboardStatus(
 
 internal sealed record EngineSummary(
     uint Replica, string Cluster, string? Fault, int Groups, int Leading, int Degraded, int Stalled, int Stopped,
-    string? ClusterName, int? FaultTolerance, double? DiskLatencyMs, PeerRow[] Peers);
+    string? ClusterName, int? FaultTolerance, double? DiskLatencyMs, PeerRow[] Peers, string? Zone, string? ZoneLoss);
 
 internal sealed record PeerRow(
-    uint Replica, bool IsReachable, DateTimeOffset Since, double? RoundTripMs, long? DeliveryRate, long? ReceiveRate);
+    uint Replica, bool IsReachable, DateTimeOffset Since, double? RoundTripMs, long? DeliveryRate, long? ReceiveRate,
+    string? Zone);
 
 internal sealed record GroupPage(int Page, int Skipped, int Matches, GroupRow[] Rows);
 

@@ -37,11 +37,17 @@ function fillTable(table, tags, items, fillRow) {
     items.forEach((item, i) => fillRow(item, [...body.rows[i].cells].map(cell => cell.firstChild)));
 }
 
+function located({ replica, zone }) {
+    return zone ? `${replica} in ${zone}` : replica;
+}
+
 function showEngine(engine) {
     const down = engine.peers.filter(peer => !peer.isReachable).length;
     const problems = engine.degraded + engine.stalled + engine.stopped + down;
     document.title = `${problems ? `(${problems}) ` : ""}Replica ${engine.replica} · CoreEngine`;
-    set($("replica"), `replica ${engine.replica}`);
+    set($("replica"), `replica ${located(engine)}`);
+    set($("zone-loss"), engine.zoneLoss ? `The cluster ${engine.zoneLoss}.` : "");
+    $("zone-loss").hidden = !engine.zoneLoss;
     set($("cluster"), `Cluster ${engine.clusterName ? `${engine.clusterName} · ` : ""}${engine.cluster}`);
     set($("fault"), engine.fault ? `A shard has stopped: ${engine.fault}` : "");
     set($("total-groups"), exact(engine.groups));
@@ -54,7 +60,7 @@ function showEngine(engine) {
     $("peers").parentElement.hidden = engine.peers.length === 0;
     fillTable($("peers"), Array(5).fill("span"), engine.peers, (peer, [id, state, roundTrip, delivery, received]) => {
         const [word, tone] = peer.isReachable ? ["Reachable", "good"] : ["Unreachable", "bad"];
-        set(id, peer.replica);
+        set(id, located(peer));
         set(state, `${word} since ${new Date(peer.since).toLocaleString()}`, tone);
         set(roundTrip, delay(peer.roundTripMs));
         set(delivery, speed(peer.deliveryRate));

@@ -297,10 +297,11 @@ internal static class LeaderTransfer
     }
 
     /// <summary>
-    /// Picks the responsive, nearly caught-up voter with the fastest disk or, if disk speeds are unknown, the longest
-    /// log. Returns 0 if there is none.
+    /// Picks the responsive, nearly caught-up voter with the best <see cref="LeaderRank"/>, then the fastest disk or,
+    /// if disk speeds are unknown, the longest log. Returns 0 if there is none.
     /// </summary>
-    internal static uint Fittest(RaftState state)
+    /// <param name="flushMicrosMax">The rank of a member with a slower disk does not count.</param>
+    internal static uint Fittest(RaftState state, long flushMicrosMax = long.MaxValue)
     {
         ulong best = 0;
         for (int i = 0; i < state.Quorum.Count; i++)
@@ -316,7 +317,7 @@ internal static class LeaderTransfer
                 continue;
             }
 
-            if (chosen < 0 || IsFitter(state.Peers[i], state.Peers[chosen]))
+            if (chosen < 0 || IsBetter(state, i, chosen, flushMicrosMax))
             {
                 chosen = i;
             }
@@ -341,6 +342,14 @@ internal static class LeaderTransfer
     private static bool IsFit(RaftState state, int member) =>
         member != state.Self && MayLead(state, member) && IsInContact(state, member)
         && state.Peers[member].Incarnation != 0;
+
+    private static bool IsBetter(RaftState state, int one, int other, long flushMicrosMax)
+    {
+        bool isAnySlow = LeaderRank.HasSlowDisk(state, one) || LeaderRank.HasSlowDisk(state, other)
+            || uint.Max(state.Peers[one].FlushMicros, state.Peers[other].FlushMicros) > flushMicrosMax;
+        int order = isAnySlow ? 0 : LeaderRank.Compare(state, one, other);
+        return order == 0 ? IsFitter(state.Peers[one], state.Peers[other]) : order < 0;
+    }
 
     private static bool IsFitter(Progress one, Progress other) =>
         one.FlushMicros == 0 || other.FlushMicros == 0

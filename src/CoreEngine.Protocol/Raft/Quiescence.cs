@@ -408,7 +408,7 @@ internal static class Quiescence
         {
             Progress peer = state.Peers[i];
             bool hasAll = peer.Match == state.LastIndex && peer.CommitSent == state.CommitIndex;
-            isDone = !state.Configuration.Members[i].IsPromoted && (i == state.Self || peer.IsNodeSilent || hasAll);
+            isDone = i == state.Self || peer.IsNodeSilent || (hasAll && !state.Configuration.Members[i].IsPromoted);
         }
 
         return isDone;

@@ -1,3 +1,4 @@
+using System.Collections.Generic;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Log;
@@ -51,6 +52,9 @@ internal sealed record RaftOptions
 
     /// <summary>This replica's entry in <see cref="RaftState.Peers"/>. It is never read, so groups share it.</summary>
     internal Progress? OwnProgress { get; init; }
+
+    /// <summary>The zones or regions that a handover favours, best first.</summary>
+    internal IReadOnlyList<string> PreferredZones { get; init; } = [];
 
     internal long HeartbeatNs { get; init; } = 50 * NsPerMs;
 

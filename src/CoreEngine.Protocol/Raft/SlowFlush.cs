@@ -64,7 +64,7 @@ internal static class SlowFlush
 
         state.SlowSinceNs = 0;
         state.SlowTimeoutNs = long.Min(2 * state.SlowTimeoutNs, TimeoutFactorMax * state.Options.StallNs);
-        uint target = LeaderTransfer.Fittest(state);
+        uint target = LeaderTransfer.Fittest(state, state.Flush.MedianMicros / state.Options.SlowFlushFactor);
         int member = target == 0 ? -1 : state.Quorum.IndexOf(target);
         uint flush = member < 0 ? 0 : state.Peers[member].FlushMicros;
         if (flush != 0 && state.Flush.MedianMicros >= (ulong)state.Options.SlowFlushFactor * flush)

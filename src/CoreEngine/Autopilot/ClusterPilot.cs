@@ -39,8 +39,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
 
     /// <summary>Any thread: how this replica's setting differs from the voters, or null.</summary>
     internal string? Mismatch =>
-        host.Roster.Rows.Where(static row => row.IsVoter).Select(static row => row.Replica).Distinct().Order().ToArray()
-            is [.., var last] voters && (last != layout.Replicas || voters.Length != last)
+        host.Roster.Voters is [.., var last] voters && (last != layout.Replicas || voters.Length != last)
             ? $"Replicas is {layout.Replicas} here, but the voters are [{string.Join(", ", voters)}]. Finish the "
                 + "resizing on every machine: with too low a number, lost disks can start a second cluster"
             : null;

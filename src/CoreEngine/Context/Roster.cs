@@ -91,8 +91,12 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
             if (hasChanged && _uses.Count > 0)
             {
                 _rows = [.. _uses.Keys.OrderBy(static row => row.Replica).ThenBy(static it => it.Address is [])];
-                _voters = [.. _rows.Where(static row => row.IsVoter).Select(static row => row.Replica).Distinct()];
+                _voters = [.. _rows.Where(IsVoter).Select(static row => row.Replica).Distinct()];
             }
         }
     }
+
+    /// <summary>A replica that is only outside the in-sync set still counts, or new groups would omit it.</summary>
+    private bool IsVoter(ConfigurationMember row) =>
+        row.IsVoter || (row.IsPromoted && options.InSyncTimeout is not null);
 }

@@ -79,8 +79,10 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
 
     /// <summary>The other members of the shard's groups.</summary>
     internal IEnumerable<ReplicaStatus> Peers => _groups.Where(static group => !group.Options.IsLocal)
-        .SelectMany(static group => group.Configuration.Members.ToArray(), static (_, member) => member.Replica)
-        .Except([_loop.Shard.Replica]).Select(_loop.PeerMonitor!.StatusOf);
+        .SelectMany(static group => group.Configuration.Members.ToArray())
+        .Where(member => member.Replica != _loop.Shard.Replica)
+        .AggregateBy(static member => member.Replica, default(string), static (zone, member) => zone ?? member.Zone)
+        .Select(peer => _loop.PeerMonitor!.StatusOf(peer.Key) with { Zone = peer.Value });
 
     /// <summary>The shard's thread: a group was opened.</summary>
     internal void Add(GroupRuntime group) => _groups = [.. _groups, group];

@@ -120,6 +120,9 @@ internal sealed class HotStuffFactory : IProtocolFactory
                 "idle groups keep sending heartbeats"),
             (engine.Advertise is not null && !engine.IsAdvertiseDerived, nameof(engine.Advertise),
                 "addresses change only by approval"),
+            (engine.Zone is not null || group.PreferredZones is [_, ..], nameof(engine.Zone),
+                "neither its leaders nor its quorums depend on zones"),
+            (engine.InSyncTimeout is not null, nameof(engine.InSyncTimeout), "members change only by approval"),
         ];
         foreach ((_, string option, string reason) in options.Where(static option => option.IsSet))
         {

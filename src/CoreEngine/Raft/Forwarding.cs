@@ -121,6 +121,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             : HasOverdue(body) ? new ProposeResult(0, 0, 0, new Refusal(RefusalCode.LinkFull, loop.Shard.Replica))
             : core.Propose(new ProposalReader(body), group.Outputs);
         loop.Shard.Counters.Proposals += result.Accepted;
+        RaftDriver.Of(group).Layout?.CountProposals(header.From, result.Accepted);
         AcknowledgeEarly(body, result);
         if (result.Accepted < count)
         {

@@ -71,6 +71,9 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     internal IRaftCore Core => core;
 
+    /// <summary>Null unless a setting needs it.</summary>
+    internal GroupLayout? Layout { get; set; }
+
     internal bool HasMissedNodeChanges => _nodesVersion != _nodes.Version && !group.Options.IsLocal;
 
     internal MemberChanges MemberChanges => _memberChanges ??= new(loop.Shard, loop.Peers, group.Context, core);

@@ -73,6 +73,7 @@ internal sealed class RaftFactory : IProtocolFactory
                 : 0,
             Paths = loop.Shard.Paths,
             OwnProgress = loop.Service<NodeLiveness>().OwnProgress,
+            PreferredZones = options.PreferredZones ?? loop.Shard.Options.PreferredZones,
             HeartbeatNs = Nanoseconds(loop.Shard.Options.Heartbeat),
             NoticeDelayNs = NoticeDelayNs(loop.Shard.Options, options),
             ElectionMinNs = Nanoseconds(loop.Shard.Options.ElectionMin),
@@ -101,6 +102,7 @@ internal sealed class RaftFactory : IProtocolFactory
         };
         var core = new RaftCore(raft, found);
         core.State.RemovedAt = options.RemovedAt;
+        loop.Service<LayoutKeeper>().Admit(options);
         IRaftCore tapped = loop.Shard.Options.Taps?.Core(core) ?? core;
         return new ProtocolInstance(tapped, core.Frontiers, group => new RaftDriver(loop, group, tapped))
         {

@@ -53,6 +53,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
 
         loop.Proposals.Proposing.Add(group.Proposals);
         loop.Shard.Counters.Proposals += result.Accepted;
+        RaftDriver.Of(group).Layout?.CountProposals(loop.Shard.Replica, result.Accepted);
         loop.Latencies?.Accepted(group, result, loop.Shard.Now);
         return batch.Length - reader.Left;
     }

@@ -25,6 +25,7 @@ internal static class ShardBuilder
             loop.Services.Add(new AddressAdvertiser(loop, $"{advertised}"));
         }
 
+        loop.Services.Add(new LayoutKeeper(loop));
         loop.Services.Add(new Scrubber(loop));
         loop.Services.Add(new IncarnationResolver(loop));
         loop.Services.Add(new DocumentTurns(loop));

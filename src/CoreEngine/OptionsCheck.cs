@@ -7,6 +7,7 @@ using System.Numerics;
 using System.Threading;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Sessions;
 using CoreEngine.Recovery;
 using CoreEngine.Typed;
@@ -111,7 +112,7 @@ internal static class OptionsCheck
             nameof(options.Zone),
             "is required for preferred zones, a leader that follows the writers, or a grid");
         Require(
-            options.GridFailures is null or (>= MembershipChange.NoGrid and < Limits.ReplicasMax / 2),
+            options.GridFailures is null or (>= MembershipChange.NoGrid and <= ConfigurationCheck.GridFailuresMax),
             nameof(options.GridFailures),
             "must be the number of zones that may fail, fewer than half of them, or -1 for majorities");
         Require(
@@ -129,8 +130,7 @@ internal static class OptionsCheck
         nameof(EngineOptions.PreferredZones),
         $"must list up to {Limits.ReplicasMax} names {ZoneForm}");
 
-    private static bool IsZone(string? name) =>
-        name is { Length: > 0 and <= 64 } && !name.AsSpan().ContainsAnyExceptInRange('!', '~');
+    private static bool IsZone(string? name) => name is [_, ..] && ConfigurationCheck.IsValidZone(name);
 
     private static void Verify(NamedDocumentOptions? options)
     {

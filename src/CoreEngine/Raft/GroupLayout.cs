@@ -3,7 +3,6 @@ using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Model;
-using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
 
@@ -75,11 +74,12 @@ internal sealed class GroupLayout(GroupRuntime group, RaftState state)
     private string Explain()
     {
         Configuration now = state.Configuration;
-        Refusal refusal = ConfigurationCheck.Validate(LacksZone
+        Refusal refusal = ConfigurationCheck.ValidateChange(now, LacksZone
             ? LayoutRules.With(now, now.Members[state.Self] with { Zone = Options.Zone })
             : LayoutRules.WithGrid(now, Options.GridFailures));
         return refusal.Code != RefusalCode.None ? refusal.Statement
-            : now.Level < FeatureLevels.Zones ? "every member must be running a release with zones, without FeatureLevel"
+            : now.Level < FeatureLevels.Zones
+            ? "every member must be up, on a release with zones, without FeatureLevel"
             : now.IsJoint ? "a membership change is in joint consensus. Finish it"
             : "the leader has another setting, or too few members are in sync. Start all with the same GridFailures";
     }
@@ -130,7 +130,7 @@ internal sealed class GroupLayout(GroupRuntime group, RaftState state)
 
         MemberChange? change = LacksZone ? new() { Set = [now.Members[state.Self] with { Zone = Options.Zone }] }
             : LacksGrid && _followers is not null
-                && LayoutRules.Works(LayoutRules.WithGrid(now, Options.GridFailures), _followers.InSync)
+                && LayoutRules.Works(now, LayoutRules.WithGrid(now, Options.GridFailures), _followers.InSync)
             ? new() { GridFailures = Options.GridFailures }
             : null;
         if (change is not null)

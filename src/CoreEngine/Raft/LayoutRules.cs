@@ -1,4 +1,3 @@
-using System;
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Model;
@@ -28,7 +27,7 @@ internal static class LayoutRules
             {
                 ConfigurationMember learner = voter with { Kind = MemberKind.Learner, Weight = 0, IsPromoted = true };
                 Configuration next = With(now, learner);
-                if (Works(next, inSync) && KeepsZoneRules(now, next))
+                if (Works(now, next, inSync) && KeepsZoneRules(now, next))
                 {
                     return learner;
                 }
@@ -38,12 +37,14 @@ internal static class LayoutRules
         return null;
     }
 
-    /// <summary>Whether the configuration is valid, and these members can elect a leader and commit in it.</summary>
-    internal static bool Works(Configuration members, ulong running) =>
-        ConfigurationCheck.Validate(members).Code == RefusalCode.None && HasQuorums(members, running);
+    /// <summary>Whether a change is valid, and these members can elect a leader and commit after it.</summary>
+    internal static bool Works(Configuration now, Configuration next, ulong running) =>
+        ConfigurationCheck.ValidateChange(now, next).Code == RefusalCode.None
+        && new QuorumSystem(next) is var quorums && quorums.IsQuorum(running) && quorums.IsElectionQuorum(running);
 
-    internal static bool Survives(Configuration members, string area, Func<uint, bool> isUp) =>
-        HasQuorums(members, MaskOf(members, row => isUp(row.Replica) && !LeaderRank.IsIn(row.Zone, area)));
+    /// <summary>A member that has not stored its zone yet may be in any.</summary>
+    internal static bool Survives(Configuration members, string area, HashSet<uint> running) => QuorumSystem.HasQuorum(
+        members, row => running.Contains(row.Replica) && row.Zone is not null && !LeaderRank.IsIn(row.Zone, area));
 
     internal static IEnumerable<string> AreasOf(IEnumerable<ConfigurationMember> rows) => rows
         .Select(static row => row.Zone).OfType<string>()
@@ -61,16 +62,13 @@ internal static class LayoutRules
         AreasOf(now.Members.ToArray().Where(static row => row.IsVoter)).All(area =>
         {
             (QuorumSystem before, QuorumSystem after) = (new(now), new(next));
-            ulong inside = MaskOf(now, row => LeaderRank.IsIn(row.Zone, area));
+            ulong inside = MaskOf(now, area);
             return (before.IsQuorum(inside) || !after.IsQuorum(inside))
                 && (now.GridFailures is null || (after.Voters & inside) != 0);
         });
 
-    private static bool HasQuorums(Configuration members, ulong running) =>
-        new QuorumSystem(members) is var quorums && quorums.IsQuorum(running) && quorums.IsElectionQuorum(running);
-
-    private static ulong MaskOf(Configuration members, Func<ConfigurationMember, bool> isIn) => members.Members
-        .ToArray().Select((row, at) => isIn(row) ? 1UL << at : 0).Aggregate(0UL, static (all, bit) => all | bit);
+    private static ulong MaskOf(Configuration members, string area) => members.Members.ToArray()
+        .Select((row, at) => LeaderRank.IsIn(row.Zone, area) ? 1UL << at : 0).Aggregate(static (all, bit) => all | bit);
 
     private static Configuration Plan(Configuration now, IEnumerable<ConfigurationMember> rows, int? gridFailures) =>
         new(now.Epoch, [.. rows])

@@ -22,9 +22,7 @@ internal sealed class ZoneHealth
         ConfigurationMember[] rows = [.. groups.SelectMany(static it => it.Members.ToArray()).Distinct()];
         foreach (string area in LayoutRules.AreasOf(rows))
         {
-            // A member that has not stored its zone yet may be in any.
-            Survives[area] = groups.All(members => LayoutRules.Survives(
-                members, area, replica => up.Contains(replica) && members.Find(replica)!.Zone is not null));
+            Survives[area] = groups.All(members => LayoutRules.Survives(members, area, up));
         }
 
         uint[] outside = [.. rows.Where(static row => row.IsPromoted).Select(static row => row.Replica).Distinct()];

@@ -40,6 +40,12 @@ public sealed class LayoutSettingsTests : IDisposable
     [InlineData("/**/", "'replica': 1,", "is the host of replica 2")]
     [InlineData("/**/", "'replica': 2,", "--replica: does not apply", 3u)]
     [InlineData("/**/", "", "--replica: is 0", 0u)]
+    [InlineData("/**/", "'zone': 'eu west',", "zone: must be a name")]
+    [InlineData("/**/", "'zone': [],", "zone: must be this replica's zone")]
+    [InlineData("/**/", "'gridFailures': 1,", "zone: is required")]
+    [InlineData("/**/", "'preferredZones': 'eu',", "preferredZones: must be a list")]
+    [InlineData("/**/", "'inSyncTimeoutMs': 100,", "inSyncTimeoutMs: must be at least")]
+    [InlineData("/**/", "'minInSync': 1,", "minInSync: must be from 2")]
     [InlineData("'cluster': 'shop',", "", "cluster: is missing")]
     [InlineData("'replicas': 3,", "", "replicas: is missing")]
     [InlineData("3,", "0,", "replicas: must be a whole number from 1")]
@@ -49,6 +55,12 @@ public sealed class LayoutSettingsTests : IDisposable
     [InlineData("638{id}", "7101", "a port of their own")]
     public void A_contradiction_is_named(string old, string text, string error, uint? id = null) => Assert.Contains(
         error, Assert.Throws<BadInputException>(() => Load(old, text, id, "kv-1")).Message, StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("kv-1", "b")]
+    [InlineData("kv-2", "a")]
+    public void The_replicas_take_the_listed_zones_in_turn(string host, string zone) =>
+        Assert.Equal(zone, Load("/**/", "'zone': ['a', 'b'],", null, host).ToEngineOptions(static _ => { }).Zone);
 
     private ReplicaConfig Load(string old, string text, uint? id, string host)
     {

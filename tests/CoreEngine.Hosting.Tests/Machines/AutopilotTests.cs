@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
 
@@ -32,6 +33,32 @@ public sealed class AutopilotTests
         await cluster.StartAsync(4);
         await ExpectAsync(cluster, 4, [1, 2, 3]);
         await UntilSaysAsync(cluster, 4, "not a member");
+    }
+
+    [Fact]
+    public async Task Health_names_the_zones_and_a_demoted_replica_until_it_returns_wiped()
+    {
+        await using HostCluster cluster = Create(4);
+        cluster.Settings["InSyncTimeout"] = "2s";
+        cluster.Settings["PreferredZones:0"] = "b";
+        foreach ((int replica, string zone) in new[] { (1, "a"), (2, "b"), (3, "c"), (4, "c") })
+        {
+            cluster.Settings["Zone"] = zone;
+            await cluster.StartAsync(replica);
+        }
+
+        await UntilSaysAsync(cluster, 1, "survives the loss of a or b; does not survive the loss of c");
+        await ExpectAsync(cluster, 1, [1, 2, 3, 4]);
+        Engine engine = cluster[1].GetRequiredService<Engine>();
+        Assert.Equal(["b", "c", "c"], engine.Peers.Select(static peer => peer.Zone));
+
+        await cluster.StopAsync([4], losesDisks: true);
+        await UntilSaysAsync(cluster, 1, "replica 4 is outside the in-sync set");
+        await UntilSaysAsync(cluster, 1, "survives the loss of a or b or c");
+        Assert.DoesNotContain("Replicas", (await cluster.CheckAsync(1, "ready")).Description, StringComparison.Ordinal);
+
+        await StartAsync(cluster, 4);
+        await ExpectAsync(cluster, 2, [1, 2, 3, 4]);
     }
 
     [Fact]

@@ -11,7 +11,7 @@ namespace CoreEngine.Simulation.Tests.Layouts;
 
 /// <summary>Disks are lost and Replicas changes, under load and faults. After each step the site heals, and must reach
 /// the wanted members with every acknowledged write. At the end, a majority of the disks is lost.</summary>
-internal sealed class LayoutSimulation(Site site, string home)
+internal sealed class LayoutSimulation(Site site, string home, bool hasInSyncSet)
 {
     private const long Second = Site.Second;
     private const int Steps = 5;
@@ -31,7 +31,7 @@ internal sealed class LayoutSimulation(Site site, string home)
         using var site = new Site(seed, memory);
         site.Trace.Writer = writer;
         DirectoryInfo home = Directory.CreateTempSubdirectory("coreengine-layout-");
-        var simulation = new LayoutSimulation(site, home.FullName);
+        var simulation = new LayoutSimulation(site, home.FullName, hasInSyncSet: seed % 2 == 0);
         string? failure = null;
         try
         {
@@ -189,7 +189,10 @@ internal sealed class LayoutSimulation(Site site, string home)
     {
         _monitor.Nodes.FindAll(node => node.Id == id).ForEach(Lose);
         site.Trace.Say(site.Now, id, $"starts empty with Replicas {replicas}");
-        var node = new Node(site, _monitor, id, replicas, Path.Combine(home, $"{_monitor.Nodes.Count}"));
+        var node = new Node(site, _monitor, id, replicas, Path.Combine(home, $"{_monitor.Nodes.Count}"))
+        {
+            HasInSyncSet = hasInSyncSet,
+        };
         _monitor.Nodes.Add(node);
         _members.Add(node);
         site.Servers.Add(node.Server);

@@ -12,6 +12,7 @@ public sealed class LayoutSimulationTests
     [
         "Command", "Change", "addition", "replacement", "retirement", "removal", "absence", "resumed change",
         "wiped leader", "wiped follower", "two wipes", "lost majority", "founder reached late", "partition",
+        "wiped outside the in-sync set",
     ];
 
     [Fact]

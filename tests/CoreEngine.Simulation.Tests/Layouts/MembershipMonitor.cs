@@ -50,6 +50,11 @@ internal sealed class MembershipMonitor(Site site)
         else
         {
             site.Reach(change.Remove is [] ? "addition" : "replacement");
+            if (pilot.Roster.Rows.Any(row => row.Replica == target.Id && row.IsPromoted) && pilot.HasInSyncSet)
+            {
+                site.Reach("wiped outside the in-sync set");
+            }
+
             Require(!Removed.Contains(target), $"a removed replica is added again: {target}");
         }
     }

@@ -36,6 +36,7 @@ internal sealed class Node : IEngineHost, IEngineShard
             {
                 Directory = directory,
                 Layout = Layout,
+                InSyncTimeout = HasInSyncSet ? 2 * options.ElectionMax : null,
                 Peers = [.. Layout.PeersWith(id).Where(peer => peer.Replica != id)],
                 Join = LoneStart.IsRemembered(options with { Directory = directory }),
             },
@@ -78,6 +79,8 @@ internal sealed class Node : IEngineHost, IEngineShard
     internal ClusterPilot Pilot { get; private set; } = null!;
 
     internal DocumentOpenings Documents { get; private set; } = null!;
+
+    internal bool HasInSyncSet { get; init; }
 
     internal uint Id => Server.Id;
 

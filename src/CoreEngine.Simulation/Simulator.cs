@@ -70,6 +70,7 @@ internal sealed class Simulator : IDisposable
         Members,
         LostQuorum,
         Document,
+        ZoneSettings,
     }
 
     private bool IsOver => _world.Trace.Events >= _options.EventsMax;
@@ -92,7 +93,7 @@ internal sealed class Simulator : IDisposable
             return drawn with { Founders = plan.Founders, Spares = spares, Network = plan.Network, Disk = plan.Disk };
         }
 
-        drawn = options.HasZones ? drawn.WithZones() : drawn;
+        drawn = options.HasZones ? drawn.WithZones() with { HasZoneSettings = options.HasZoneSettings } : drawn;
 
         // The trace specification does not model membership changes.
         return options.Protocol is null ? drawn : drawn with { Spares = 0, ChangePeriodNs = 0 };
@@ -127,6 +128,7 @@ internal sealed class Simulator : IDisposable
             ScrubEveryMs = _swarm.ScrubEveryMs,
             GatherMicros = _swarm.GatherMicros,
             UncompressedLogBytes = _swarm.UncompressedLogBytes,
+            Configure = _options.HasZoneSettings ? ZoneSettings.Draw(Stream(ChanceOf.ZoneSettings)) : static it => it,
             Command = _options.Command,
             Lease = Swarm.LeaseOf(Stream(ChanceOf.Reads)),
         }, _options.Memory);

@@ -53,6 +53,9 @@ internal sealed record SimulatorOptions
     /// <summary>Operators assign zones and grid quorums, and whole zones fail.</summary>
     internal bool HasZones { get; init; }
 
+    /// <summary>In half of the seeds with zones, <see cref="ZoneSettings"/> take the operators' place.</summary>
+    internal bool HasZoneSettings => HasZones && Seed % 2 == 1;
+
     /// <summary>Creates the user's state machine at each replica start; null uses only the journal.</summary>
     internal Func<HostedMachine>? Machine { get; init; }
 

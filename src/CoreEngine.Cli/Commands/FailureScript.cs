@@ -27,7 +27,7 @@ internal static class FailureScript
         File.WriteAllText(path, script);
         output.WriteLine(script);
         output.WriteLine(
-            $"replay: coreengine simulate --plan {path}{SimulateCommand.DocumentsFlag(options)} --trace");
+            $"replay: coreengine simulate --plan {path}{SimulateCommand.FlagsOf(options)} --trace");
         return path;
     }
 

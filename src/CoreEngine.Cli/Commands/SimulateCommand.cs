@@ -28,10 +28,11 @@ internal static class SimulateCommand
     /// <summary>The command that replays a seed.</summary>
     internal static string Replay(SimulatorOptions options) =>
         $"coreengine simulate --seed {options.Seed} --seconds {options.FaultsNs / Second}"
-        + $"{DocumentsFlag(options)}{(options.HasZones ? " --zones" : "")} --trace";
+        + $"{FlagsOf(options)} --trace";
 
-    /// <summary>The flag that enables documents; empty if the run had none.</summary>
-    internal static string DocumentsFlag(SimulatorOptions options) => options.HasDocument ? " --documents" : "";
+    /// <summary>The flags that a replay needs besides the seed or plan.</summary>
+    internal static string FlagsOf(SimulatorOptions options) =>
+        (options.HasDocument ? " --documents" : "") + (options.HasZones ? " --zones" : "");
 
     /// <summary>Describes a violation and the component at fault.</summary>
     internal static string Complaint(Violation failure) =>

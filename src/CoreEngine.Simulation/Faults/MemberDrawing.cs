@@ -21,6 +21,6 @@ internal sealed class MemberDrawing(World world, Swarm swarm, Prng random)
             Other = (uint)random.Between(1, world.Options.Replicas + 1),
             Amount = (long)(random.Next() >> 32),
         };
-        return swarm.HasZones ? ZoneFaults.Vary(change, world, 2 * swarm.StabilityNs, random) : [change];
+        return swarm.HasZones ? ZoneFaults.Vary(change, world, swarm, random) : [change];
     }
 }

@@ -96,6 +96,9 @@ internal sealed record Swarm
     /// <inheritdoc cref="SimulatorOptions.HasZones"/>
     internal bool HasZones { get; private init; }
 
+    /// <inheritdoc cref="SimulatorOptions.HasZoneSettings"/>
+    internal bool HasZoneSettings { get; init; }
+
     internal Swarm WithZones() => this with
     {
         HasZones = true,

@@ -12,17 +12,17 @@ internal static class ZoneFaults
     private const long Mark = 1L << 32;
 
     /// <summary>Turns half of the membership changes into changes of the grid, and a few into outages.</summary>
-    internal static Fault[] Vary(Fault change, World world, long outageNs, Prng random)
+    internal static Fault[] Vary(Fault change, World world, Swarm swarm, Prng random)
     {
         Configuration newest = world.Monitors.Configurations.Newest;
         uint[] zone = [.. world.Replicas.Select(static it => it.Id)
             .Where(id => ZoneOf(newest, id) == ZoneOf(newest, change.Replica))];
-        var outage = new Fault(change.At, FaultKind.PowerCut, change.Replica, random.Between(1, outageNs));
+        var outage = new Fault(change.At, FaultKind.PowerCut, change.Replica, random.Between(1, 2 * swarm.StabilityNs));
         return random.Between(0, 12) switch
         {
             0 => [.. zone.Select(id => outage with { Replica = id })],
             1 => [outage with { Kind = FaultKind.Split, Amount = zone.Sum(static id => 1L << (int)id) }],
-            < 8 => [change with { Amount = change.Amount | Mark }],
+            < 8 when !swarm.HasZoneSettings => [change with { Amount = change.Amount | Mark }],
             _ => [change],
         };
     }

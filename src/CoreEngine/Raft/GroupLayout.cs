@@ -3,6 +3,7 @@ using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
 

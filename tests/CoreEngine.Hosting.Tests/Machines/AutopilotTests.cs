@@ -2,7 +2,6 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
 
@@ -47,14 +46,13 @@ public sealed class AutopilotTests
             await cluster.StartAsync(replica);
         }
 
-        await UntilSaysAsync(cluster, 1, "survives the loss of a or b; does not survive the loss of c");
+        await UntilSaysAsync(cluster, 1, "loss of a or b; does not survive the loss of c", HealthStatus.Healthy);
         await ExpectAsync(cluster, 1, [1, 2, 3, 4]);
-        Engine engine = cluster[1].GetRequiredService<Engine>();
-        Assert.Equal(["b", "c", "c"], engine.Peers.Select(static peer => peer.Zone));
+        Assert.Equal(["b", "c", "c"], cluster.Engine(1).Peers.Select(static peer => peer.Zone));
 
         await cluster.StopAsync([4], losesDisks: true);
-        await UntilSaysAsync(cluster, 1, "replica 4 is outside the in-sync set");
-        await UntilSaysAsync(cluster, 1, "survives the loss of a or b or c");
+        await UntilSaysAsync(cluster, 1, "replica 4 is outside the in-sync set", HealthStatus.Degraded);
+        await UntilSaysAsync(cluster, 1, "survives the loss of a or b or c", HealthStatus.Degraded);
         Assert.DoesNotContain("Replicas", (await cluster.CheckAsync(1, "ready")).Description, StringComparison.Ordinal);
 
         await StartAsync(cluster, 4);
@@ -175,9 +173,10 @@ public sealed class AutopilotTests
     private static Task StartAsync(HostCluster cluster, params int[] replicas) =>
         Task.WhenAll(replicas.Select(cluster.StartAsync));
 
-    private static Task UntilSaysAsync(HostCluster cluster, int replica, string text) => Polling.UntilAsync(async () =>
-        await cluster.CheckAsync(replica, "ready") is { Status: HealthStatus.Unhealthy, Description: { } said }
-        && said.Contains(text, StringComparison.Ordinal));
+    private static Task UntilSaysAsync(
+        HostCluster cluster, int replica, string text, HealthStatus status = HealthStatus.Unhealthy) =>
+        Polling.UntilAsync(async () => await cluster.CheckAsync(replica, "ready") is { Description: { } said } entry
+            && entry.Status == status && said.Contains(text, StringComparison.Ordinal));
 
     /// <summary>Waits for the voters, adds one to the tally, and expects the total on each.</summary>
     /// <param name="outdated">Those whose Replicas differs from the voters.</param>

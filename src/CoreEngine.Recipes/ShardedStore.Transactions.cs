@@ -23,7 +23,8 @@ public sealed partial class ShardedStore
         _client.GetAsync(key, cancellationToken);
 
     /// <summary>Reads a key at a level. A replica that hosts the key's group serves Local and Stale reads and the
-    /// fallbacks from its own copy. Everything else is read linearizably.</summary>
+    /// fallbacks from its own copy. Other replicas send Stale reads to the nearest copy. Everything else is read
+    /// linearizably.</summary>
     /// <returns>The value or null, with its age and guarantee; or the refusal. It has no index or token, so
     /// <c>ConsistencyContext.Observe</c> records no position. Pass the context to the read instead.</returns>
     /// <exception cref="ArgumentException">The level is AtLeast or AsOf.</exception>
@@ -35,7 +36,7 @@ public sealed partial class ShardedStore
         StoreKey key, Read level, CancellationToken cancellationToken = default) =>
         _levels.GetAsync(key, level, cancellationToken);
 
-    /// <summary>Reads a key so that it includes what the context's client has written and read, from this replica's
+    /// <summary>Reads a key so that it includes what the context's client has written and read, from the nearest
     /// copy if possible, and records the result in the context.</summary>
     /// <returns>The value or null; or the refusal, which is NoHistory for a position from before a restore.</returns>
     /// <exception cref="StoreException">The key is too long.</exception>

@@ -37,7 +37,10 @@ public sealed partial class ShardedStore : IAsyncDisposable
 
         // Registered while any of its groups is open, so that a backup never copies them one by one.
         _registration = engine.Register(new StoreOwner(
-            replica, settings, new StoreBackup(_router, _client, Name), new RangePlacer(_router, _map, settings)));
+            replica,
+            settings,
+            new StoreBackup(_router, _client, Name),
+            new RangePlacer(replica, _router, _map, settings)));
         _meter = StoreMetrics.Publish(Name, replica);
         _disposal = new(() => StopAsync(replica));
     }
@@ -97,7 +100,7 @@ public sealed partial class ShardedStore : IAsyncDisposable
     /// <summary>Moves the keys from <paramref name="key"/> to the end of its range into a new group.</summary>
     /// <param name="key">The first key of the new range.</param>
     /// <param name="expectedVersion">The version of the map that the decision was based on.</param>
-    /// <param name="replicas">The new group's replicas, or null for the running ones with the fewest groups.</param>
+    /// <param name="replicas">The new group's replicas, or null to choose running ones by zone and load.</param>
     /// <param name="cancellationToken">Stops the wait, not the split.</param>
     public Task<MapResult> SplitAsync(
         StoreKey key,
@@ -117,7 +120,7 @@ public sealed partial class ShardedStore : IAsyncDisposable
     /// <summary>Moves keys into a new group.</summary>
     /// <param name="range">A range of the map, or a part of one.</param>
     /// <param name="expectedVersion">The version of the map that the decision was based on.</param>
-    /// <param name="replicas">The new group's replicas, or null for the running ones with the fewest groups.</param>
+    /// <param name="replicas">The new group's replicas, or null to choose running ones by zone and load.</param>
     /// <param name="cancellationToken">Stops the wait, not the move.</param>
     public Task<MapResult> MoveAsync(
         KeyRange range,

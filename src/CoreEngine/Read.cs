@@ -60,6 +60,9 @@ public readonly record struct Read
     /// <summary>The kind.</summary>
     public ReadLevel Level { get; }
 
+    /// <summary>The level's bound on the age, as given to <see cref="Stale(TimeSpan)"/>, or null.</summary>
+    public TimeSpan? MaxAge => MaxAgeNs == 0 ? null : SpanOf(MaxAgeNs);
+
     /// <summary>The time given to <see cref="Within"/>, or null.</summary>
     public TimeSpan? Timeout => TimeoutNs == 0 ? null : SpanOf((ulong)TimeoutNs);
 

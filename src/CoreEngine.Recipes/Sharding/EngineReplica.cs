@@ -47,6 +47,11 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
 
     public IReadOnlyList<uint> Members => [.. engine.Members.Select(static member => member.Replica)];
 
+    public ZoneLayout Zones => new(engine.Peers.Select(static peer => (peer.Replica, peer.Zone))
+        .Concat(engine.Members.Select(static member => (member.Replica, member.Zone)))
+        .Where(static it => it.Zone is not null).DistinctBy(static it => it.Replica)
+        .ToDictionary(static it => it.Replica, static it => it.Zone!));
+
     /// <summary>Whether the store is new, and its map still waits for its initial members.</summary>
     internal bool IsUnformed => settings.MapReplicas.Contains(Replica) && Hosted.Count == 0
         && _groups.TryGetValue(settings.MapGroup, out var map) && map.Group.Members.Epoch == 0;
@@ -72,6 +77,11 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         Random.Shared.NextBytes(bytes);
         return BinaryPrimitives.ReadUInt128LittleEndian(bytes);
     }
+
+    /// <summary>A replica that shares no group with this one is not listed, so it is tried in order to be measured.
+    /// </summary>
+    public TimeSpan? RoundTripTo(uint replica) =>
+        engine.Peers.FirstOrDefault(peer => peer.Replica == replica) is { } known ? known.RoundTrip : TimeSpan.Zero;
 
     public ulong CollectAt(uint group) =>
         _groups.TryGetValue(group, out var open) && open.Machine is DataMachine data
@@ -367,6 +377,8 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
                 return new(new GroupReply(GroupOutcome.Applied));
             case CallKind.Clock:
                 return new(new GroupReply(GroupOutcome.Applied) { Stamp = HybridTime.Of(Time.GetUtcNow()) });
+            case CallKind.ReadCopy:
+                return CopyRead.ServeAsync(this, call, cancellationToken);
             case CallKind.Wake:
                 Woken?.Invoke();
                 return new(new GroupReply(GroupOutcome.Applied));

@@ -26,6 +26,9 @@ internal enum CallKind : byte
 
     /// <summary>Returns the replica's wall clock as the reply's stamp.</summary>
     Clock = 6,
+
+    /// <summary>Reads a key from the replica's own copy. See <see cref="CopyRead"/>.</summary>
+    ReadCopy = 7,
 }
 
 internal readonly record struct GroupCall(
@@ -46,6 +49,8 @@ internal interface IReplicaPort
     /// <summary>The cluster's members. They exclude retired replicas that are still listed as peers.</summary>
     IReadOnlyList<uint> Members => Replicas;
 
+    ZoneLayout Zones { get; }
+
     TimeProvider Time { get; }
 
     bool LeadsMap { get; }
@@ -60,6 +65,9 @@ internal interface IReplicaPort
     Action? Woken { get; set; }
 
     UInt128 NewId();
+
+    /// <summary>Null if the peer is known to be unreachable, or too old for <see cref="CallKind.ReadCopy"/>.</summary>
+    TimeSpan? RoundTripTo(uint replica);
 
     /// <summary>The stamp from which a data group has garbage; the maximum unless this replica leads it.</summary>
     ulong CollectAt(uint group);

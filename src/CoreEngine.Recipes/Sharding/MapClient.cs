@@ -196,7 +196,7 @@ internal sealed class MapClient(IReplicaPort port, StoreRouter router, StoreSett
         HashSet<uint> seen = [.. running];
         while (true)
         {
-            uint[] hosts = Placement.Choose(
+            uint[] hosts = port.Zones.Choose(
                 seen.Intersect(candidates).Order(), count, map.Groups.Values.Select(static it => it.Replicas));
             if (hosts.Length == count)
             {

@@ -71,8 +71,9 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
             return null;
         }
 
-        return MapCommands.Create(settings.Place(
-            map.IsRestoring ? map.Owners.Ranges.Select(static range => range.Start) : settings.Starts, port.Members));
+        IEnumerable<StoreKey> starts =
+            map.IsRestoring ? map.Owners.Ranges.Select(static range => range.Start) : settings.Starts;
+        return MapCommands.Create(settings.Place(starts, port.Members, port.Zones));
     }
 
     private async Task<ReadOnlyMemory<byte>?> CreateGroupsAsync(MapState map, CancellationToken cancellationToken)

@@ -16,13 +16,6 @@ internal sealed record Placement(uint Group, uint[] Replicas)
         replicas.Count is > 0 and <= MaxReplicas && !replicas.Contains(0u)
         && replicas.Distinct().Count() == replicas.Count;
 
-    /// <summary>Picks the candidates that host the fewest groups, and of those the first.</summary>
-    internal static uint[] Choose(IEnumerable<uint> candidates, int count, IEnumerable<uint[]> groups) =>
-    [
-        .. candidates.OrderBy(replica => groups.Count(members => members.Contains(replica)))
-            .Take(count).Order(),
-    ];
-
     /// <summary>Returns null unless the group belongs to the store.</summary>
     internal static Placement? FromName(string store, StoredGroup group)
     {

@@ -9,7 +9,7 @@ namespace CoreEngine.Recipes.Sharding;
 
 /// <summary>Moves ranges, one at a time, until they suit a change of the cluster's machines.</summary>
 /// <remarks>It has no state: each step follows from the map.</remarks>
-internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSettings settings)
+internal sealed class RangePlacer(IReplicaPort port, StoreRouter router, MapClient client, StoreSettings settings)
 {
     /// <inheritdoc cref="IGroupOwner.MoveGroupsAsync"/>
     internal async Task<string?> StepAsync(
@@ -28,9 +28,10 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
             return $"the map cannot be read: {refusal}";
         }
 
+        ZoneLayout zones = port.Zones;
         uint[] candidates = [.. members.Intersect(isCheck ? running.Concat(added) : running)];
         RangeAssignment? next = map.Ranges.Where(Moves).MinBy(range => range.Replicas.Any(running.Contains))
-            ?? Spread(map, added.Intersect(candidates), candidates);
+            ?? Spread(map, added.Intersect(candidates), candidates, zones);
         if (map.Moving is { } moving && !isCheck)
         {
             // A target that lacks a replica may never have formed.
@@ -44,7 +45,7 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
             return null;
         }
 
-        uint[] hosts = Placement.Choose(
+        uint[] hosts = zones.Choose(
             candidates.OrderBy(id => !next.Replicas.Contains(id)),
             SizeOf(next),
             map.Ranges.Where(range => range != next).Select(static range => range.Replicas.ToArray()));
@@ -75,11 +76,11 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
             : null;
 
     /// <summary>Waits only briefly for a change of the map, so that a long move is reported as it advances.</summary>
-    private static async Task<string> RunAsync(
+    private async Task<string> RunAsync(
         Func<CancellationToken, Task<MapResult>> call, string what, CancellationToken cancellationToken)
     {
-        using var step = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        step.CancelAfter(TimeSpan.FromSeconds(1));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(1), port.Time);
+        using var step = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
             MapResult result = await call(step.Token).ConfigureAwait(false);
@@ -91,12 +92,19 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
         }
     }
 
-    /// <summary>Finds a range on a replica that has at least two more than a newcomer. Its move evens them out.
-    /// </summary>
-    private static RangeAssignment? Spread(RangeMap map, IEnumerable<uint> added, uint[] candidates)
+    /// <summary>Finds a range in which a newcomer should replace a replica: for a better spread over zones, or for an
+    /// equal one if that replica has at least two ranges more. Each such move is an improvement, so they end.</summary>
+    private static RangeAssignment? Spread(RangeMap map, IEnumerable<uint> added, uint[] candidates, ZoneLayout zones)
     {
         ILookup<uint, uint> load = map.Ranges.SelectMany(static range => range.Replicas).ToLookup(static id => id);
-        return map.Ranges.FirstOrDefault(range => range.Replicas.All(candidates.Contains) && added.Any(
-            id => !range.Replicas.Contains(id) && range.Replicas.Max(it => load[it].Count()) > load[id].Count() + 1));
+        return map.Ranges.FirstOrDefault(range => range.Replicas.All(candidates.Contains)
+            && added.Except(range.Replicas).Any(id => range.Replicas.Any(old => Improves(range, old, id))));
+
+        bool Improves(RangeAssignment range, uint old, uint newcomer)
+        {
+            uint[] others = [.. range.Replicas.Except([old])];
+            int order = zones.Crowding(newcomer, others).CompareTo(zones.Crowding(old, others));
+            return order < 0 || (order == 0 && load[old].Count() > load[newcomer].Count() + 1);
+        }
     }
 }

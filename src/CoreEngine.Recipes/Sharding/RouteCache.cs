@@ -11,6 +11,8 @@ internal sealed class GroupHosts(IReadOnlyList<uint> replicas, uint self)
 {
     private uint _preferred = replicas.Contains(self) ? self : replicas[(int)(self % (uint)replicas.Count)];
 
+    internal IReadOnlyList<uint> Replicas => replicas;
+
     internal int Count => replicas.Count;
 
     internal uint Preferred => Volatile.Read(ref _preferred);

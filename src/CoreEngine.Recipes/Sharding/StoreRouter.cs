@@ -44,6 +44,8 @@ internal sealed class StoreRouter(
 
     internal RouteCache Routes { get; } = new(port.Replica);
 
+    internal HedgedCalls Nearest { get; } = new(port);
+
     internal uint MapGroup => mapGroup;
 
     public UInt128 NewId() => port.NewId();

@@ -59,7 +59,7 @@ internal sealed record StoreSettings
             options.InitialRanges is { Count: > 0 } ranges ? ranges : [new(KeyRange.All)],
             replica => isRestored || IsKnown(replica));
         Require(
-            MapCommands.Create(Place(Starts, replicas)).Length <= MapState.MaxBytes / 2,
+            MapCommands.Create(Place(Starts, replicas, ZoneLayout.None)).Length <= MapState.MaxBytes / 2,
             nameof(options.InitialRanges),
             $"needs more than {MapState.MaxBytes / 2} bytes; use fewer ranges or shorter keys");
 
@@ -85,8 +85,9 @@ internal sealed record StoreSettings
     /// <summary>The size of a group whose replicas the store picks from so many.</summary>
     internal int SizeAmong(int replicas) => int.Clamp(replicas, 1, Options.ReplicasPerGroup ?? 3);
 
-    /// <summary>Places new or restored ranges: as the options do if they can, or on the least used replicas.</summary>
-    internal List<(StoreKey Start, uint[] Replicas)> Place(IEnumerable<StoreKey> starts, IReadOnlyList<uint> replicas)
+    /// <summary>Places new or restored ranges: as the options do if they can, or by zone and load.</summary>
+    internal List<(StoreKey Start, uint[] Replicas)> Place(
+        IEnumerable<StoreKey> starts, IReadOnlyList<uint> replicas, ZoneLayout zones)
     {
         List<(StoreKey Start, uint[] Replicas)> layout = [];
         foreach (StoreKey start in starts)
@@ -95,7 +96,7 @@ internal sealed record StoreSettings
                 Options.InitialRanges?.FirstOrDefault(it => it.Range.Contains(start))?.Replicas;
             layout.Add((start, wanted?.All(replicas.Contains) == true
                 ? [.. wanted.Order()]
-                : Placement.Choose(replicas, SizeAmong(replicas.Count), layout.Select(static it => it.Replicas))));
+                : zones.Choose(replicas, SizeAmong(replicas.Count), layout.Select(static it => it.Replicas))));
         }
 
         return layout;

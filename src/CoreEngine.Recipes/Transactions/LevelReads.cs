@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -8,7 +9,7 @@ using CoreEngine.Recipes.Storage;
 
 namespace CoreEngine.Recipes.Transactions;
 
-/// <summary>Reads one key at a level or from a context: from this replica's copy of the key's group if that is enough,
+/// <summary>Reads one key at a level or from a context: from the nearest copy of the key's group if that is enough,
 /// and otherwise linearizably.</summary>
 internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreClient client, TimeSpan timeout)
 {
@@ -21,12 +22,12 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
     {
         Refusals.ThrowIf(Refusals.IfTooLarge(key));
         (QueryResult<byte[]> result, ulong validFrom) =
-            await ReadAsync(key, level, null, TimeoutOf(key, level), cancellationToken).ConfigureAwait(false);
+            await ReadAsync(key, level, default, TimeoutOf(key, level), cancellationToken).ConfigureAwait(false);
         await client.RevealAsync(validFrom, cancellationToken).ConfigureAwait(false);
         return result;
     }
 
-    /// <remarks>The position is only compared. It never reaches a clock or a request.</remarks>
+    /// <remarks>The position is only compared. It never reaches a clock or a log.</remarks>
     internal async ValueTask<QueryResult<byte[]>> GetAsync(
         StoreKey key, ConsistencyContext context, Read? level = null, CancellationToken cancellationToken = default)
     {
@@ -55,8 +56,9 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
             // No copy is known to include a position from a history that this replica has not seen.
             ulong index = !hasHistory || position.History == router.History ? position.Index : ulong.MaxValue;
             TimeSpan left = maxWait - router.Time.GetElapsedTime(start);
-            (result, validFrom) = await ReadAsync(
-                key, level ?? Read.Local, hasPosition ? index : null, left, cancellationToken).ConfigureAwait(false);
+            var caller = new Caller(HasContext: true, hasPosition ? index : null);
+            (result, validFrom) =
+                await ReadAsync(key, level ?? Read.Local, caller, left, cancellationToken).ConfigureAwait(false);
         }
 
         await client.RevealAsync(validFrom, cancellationToken).ConfigureAwait(false);
@@ -100,8 +102,13 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
     /// <summary>An intent's transaction may have been acknowledged at any time, so the value beneath it has no known
     /// age. A linearizable read includes every position, and a fallback need not include any.</summary>
     private static bool Satisfies(KeyState state, in ReadResult point, Read level, ulong? position) =>
-        (state.IntentAt is null || level.Level == ReadLevel.Local)
-        && (point.IsDegraded || point.Guarantee.Recency.Kind == RecencyKind.Fresh || state.Includes(position ?? 0));
+        (state.IntentAt is null || (level.Level == ReadLevel.Local && !IsFresh(point)))
+        && (point.IsDegraded || IsFresh(point) || state.Includes(position ?? 0));
+
+    private static bool IsFresh(in ReadResult point) => point.Guarantee.Recency.Kind == RecencyKind.Fresh;
+
+    private static bool AcceptsRemoteCopy(Read level, Caller caller) =>
+        level.Level == ReadLevel.Stale || (level.Level == ReadLevel.Local && caller.HasContext);
 
     private static QueryResult<byte[]> Refused(Refusal refusal) => new(new ReadResult { Refusal = refusal }, null);
 
@@ -113,19 +120,52 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
     /// <summary>Reads at a level. Unless it falls back, the result also includes the client's position, if it has one.
     /// </summary>
     private async ValueTask<(QueryResult<byte[]> Result, ulong ValidFrom)> ReadAsync(
-        StoreKey key, Read level, ulong? position, TimeSpan maxWait, CancellationToken cancellationToken)
+        StoreKey key, Read level, Caller caller, TimeSpan maxWait, CancellationToken cancellationToken)
     {
         long start = router.Time.GetTimestamp();
         (ReadResult point, KeyState? found) =
             await ReadHostedAsync(key, ForGroup(level), cancellationToken).ConfigureAwait(false);
-        if (found is { } state && Satisfies(state, point, level, position))
+        if (found is null && point is { IsGranted: true, IsDegraded: false } && AcceptsRemoteCopy(level, caller))
         {
-            bool isSession = position is not null && level.Level == ReadLevel.Local;
+            TimeSpan wait = maxWait - router.Time.GetElapsedTime(start);
+            (point, found) = await ReadNearestAsync(key, level, caller, wait, cancellationToken).ConfigureAwait(false);
+        }
+
+        if (found is { } state && Satisfies(state, point, level, caller.Position))
+        {
+            bool isSession = caller.Position is not null && level.Level == ReadLevel.Local && !IsFresh(point);
             return Serve(state, isSession ? point with { Guarantee = Guarantee.SessionRead } : point);
         }
 
-        Refusal cause = point.IsDegraded ? point.DegradedBy : point.Refusal;
         TimeSpan left = maxWait - router.Time.GetElapsedTime(start);
+        return await ReadWithoutCopyAsync(key, level, point, left, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>A replica that hosts the group asks no other, because a linearizable read updates its own copy.
+    /// </summary>
+    private async ValueTask<QueryResult<KeyState?>> ReadNearestAsync(
+        StoreKey key, Read level, Caller caller, TimeSpan left, CancellationToken cancellationToken)
+    {
+        uint group = router.Locate(key).Group;
+        if (router.Routes.HostsOf(group)?.Replicas is not { } hosts || hosts.Contains(port.Replica)
+            || router.IsClosed || left <= TimeSpan.Zero)
+        {
+            return default;
+        }
+
+        GroupCall call = CopyRead.Request(group, key, level.MaxAge, caller.Position ?? 0);
+        Task<GroupReply> sent = router.Nearest.SendAsync(hosts, call);
+        await ((Task)sent).WaitAsync(left, router.Time, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellationToken.ThrowIfCancellationRequested();
+        return sent.IsCompleted ? CopyRead.Decode(await sent.ConfigureAwait(false), level.MaxAge) : default;
+    }
+
+    /// <summary>Reads linearizably or falls back, after the read of a copy was not enough.</summary>
+    private async ValueTask<(QueryResult<byte[]> Result, ulong ValidFrom)> ReadWithoutCopyAsync(
+        StoreKey key, Read level, ReadResult point, TimeSpan left, CancellationToken cancellationToken)
+    {
+        Refusal cause = point.IsDegraded ? point.DegradedBy : point.Refusal;
         if (!point.IsDegraded && left > TimeSpan.Zero)
         {
             var latest = await ReadLatestAsync(key, left, cancellationToken).ConfigureAwait(false);
@@ -199,4 +239,6 @@ internal sealed class LevelReads(IReplicaPort port, StoreRouter router, StoreCli
             return null;
         }
     }
+
+    private readonly record struct Caller(bool HasContext, ulong? Position);
 }

@@ -62,8 +62,10 @@ internal sealed class FakeCluster
         StoreLimits? limits = null,
         int replicas = 5,
         Dictionary<uint, byte[]>? backup = null,
-        TimeSpan start = default)
+        TimeSpan start = default,
+        string[]? zones = null)
     {
+        Zones = zones ?? [];
         _backup = backup ?? [];
         Scheduler.Run(() => Scheduler.DelayAsync(start));
         _limits = limits;
@@ -83,6 +85,9 @@ internal sealed class FakeCluster
     }
 
     internal FakeScheduler Scheduler { get; } = new();
+
+    /// <summary>In order of replica ID, or empty.</summary>
+    internal string[] Zones { get; }
 
     internal Random Random { get; }
 
@@ -200,7 +205,8 @@ internal sealed class FakeCluster
 
         if (fault is CallFault.None or CallFault.Duplicate)
         {
-            Scheduler.Schedule(Latency(), () => Reply(Latency(), Deliver(call)));
+            TimeSpan extra = call.From.ReplyDelay(call.To);
+            Scheduler.Schedule(Latency(), () => Reply(Latency() + extra, Deliver(call)));
         }
         else
         {
@@ -218,6 +224,13 @@ internal sealed class FakeCluster
 
         void Reply(TimeSpan delay, GroupReply reply) =>
             Scheduler.Schedule(delay, () => _ = call.From.IsAlive && done.TrySetResult(reply));
+    }
+
+    internal bool HasQuorum(FakeGroup group)
+    {
+        uint[] members = group.Placement.Replicas;
+        return !group.IsDown && group.Opened.Count >= members.Length
+            && members.Count(id => group.IsOn(id) && this[id].IsAlive) > members.Length / 2;
     }
 
     private FakeGroup Restored(FakeGroup group)
@@ -254,6 +267,8 @@ internal sealed class FakeCluster
                 return new GroupReply(GroupOutcome.Applied, GroupState.EncodeAll(host.Hosted));
             case CallKind.Clock:
                 return new GroupReply(GroupOutcome.Applied) { Stamp = HybridTime.Of(host.Time.GetUtcNow()) };
+            case CallKind.ReadCopy:
+                return CopyRead.ServeAsync(host, call.Call, default).AsTask().Result;
             case CallKind.Wake:
                 host.Woken?.Invoke();
                 return new GroupReply(GroupOutcome.Applied);
@@ -266,9 +281,7 @@ internal sealed class FakeCluster
 
     private GroupReply Serve(FakeGroup group, FakeCall call)
     {
-        uint[] members = group.Placement.Replicas;
-        if (group.IsDown || group.Opened.Count < members.Length
-            || members.Count(id => group.IsOn(id) && this[id].IsAlive) <= members.Length / 2)
+        if (!HasQuorum(group))
         {
             return new GroupReply(GroupOutcome.Refused) { Refusal = new Refusal(RefusalCode.NoLeader) };
         }

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 using CoreEngine.Model.Guarantees;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
@@ -31,6 +32,8 @@ internal sealed class FakeProcess : IReplicaPort
 
     public IReadOnlyList<uint> Replicas => _cluster.Replicas;
 
+    public ZoneLayout Zones => new(Replicas.Zip(_cluster.Zones).ToDictionary());
+
     public TimeProvider Time => Clock;
 
     /// <summary>Several processes may believe it at once.</summary>
@@ -48,6 +51,13 @@ internal sealed class FakeProcess : IReplicaPort
     internal MapClient Map { get; }
 
     internal bool IsAlive => Clock.IsAlive;
+
+    internal Func<uint, TimeSpan?> RoundTrips { get; set; } = static _ => TimeSpan.FromMilliseconds(1);
+
+    /// <summary>Is added to each reply from a replica.</summary>
+    internal Func<uint, TimeSpan> ReplyDelay { get; set; } = static _ => TimeSpan.Zero;
+
+    public TimeSpan? RoundTripTo(uint replica) => RoundTrips(replica);
 
     public UInt128 NewId() => new((ulong)_cluster.Random.NextInt64(), (ulong)_cluster.Random.NextInt64());
 
@@ -72,12 +82,20 @@ internal sealed class FakeProcess : IReplicaPort
         })];
     }
 
-    /// <summary>Serves Local reads, and Stale ones of up to 100 ms, from the last <see cref="CopyGroups"/>.</summary>
+    /// <summary>Serves Local and Stale reads from the last <see cref="CopyGroups"/>.</summary>
     public ValueTask<QueryResult<KeyState?>> ReadHostedAsync(
         uint hint, StoreKey key, Read level, CancellationToken cancellationToken)
     {
+        if (level.Level == ReadLevel.Linearizable && _cluster.OwnerOf(key) is { } owner && owner.IsOn(Replica))
+        {
+            var fresh = new ReadResult { Age = TimeSpan.Zero, Guarantee = Guarantee.LinearizableRead };
+            return new(_cluster.HasQuorum(owner)
+                ? new QueryResult<KeyState?>(fresh, owner.Data.Find(key))
+                : new QueryResult<KeyState?>(new() { Refusal = new(RefusalCode.NoLeader) }, null));
+        }
+
         TimeSpan age = Clock.GetElapsedTime(_copiedAt);
-        bool isStale = level.Level == ReadLevel.Stale && age <= TimeSpan.FromMilliseconds(100);
+        bool isStale = level.Level == ReadLevel.Stale && age <= level.MaxAge;
         Guarantee label =
             isStale ? Guarantee.StaleRead(Recency.AnyVersions, (ulong)age.Ticks * 100) : Guarantee.LocalRead;
         return isStale || level.Level == ReadLevel.Local

@@ -25,10 +25,11 @@ internal sealed class StoreCluster(InMemoryCluster engines, ShardedStoreOptions 
         await engines.DisposeAsync();
     }
 
-    internal static async Task<StoreCluster> StartAsync(int replicas, ShardedStoreOptions options)
+    internal static async Task<StoreCluster> StartAsync(
+        int replicas, ShardedStoreOptions options, Func<EngineOptions, EngineOptions>? configure = null)
     {
         options = options with { Timeout = Timeout };
-        var cluster = new StoreCluster(await InMemoryCluster.StartAsync(replicas), options);
+        var cluster = new StoreCluster(await InMemoryCluster.StartAsync(replicas, configure), options);
         for (uint replica = 1; replica <= replicas; replica++)
         {
             cluster._stores[replica] = await ShardedStore.OpenAsync(cluster.Engines[replica], "test", options);

@@ -168,12 +168,15 @@ public sealed class LevelReadTests
     });
 
     /// <summary>One writer counts up in two groups while ranges move, so a value tells when it was overwritten.
-    /// </summary>
+    /// The copies are the readers' own, or those of remote replicas.</summary>
     [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    [InlineData(3)]
-    public void Ages_and_sessions_hold_on_lagging_copies_while_ranges_move(int seed) => Run(
+    [InlineData(1, false)]
+    [InlineData(2, false)]
+    [InlineData(3, false)]
+    [InlineData(1, true)]
+    [InlineData(2, true)]
+    [InlineData(3, true)]
+    public void Ages_and_sessions_hold_on_lagging_copies_while_ranges_move(int seed, bool isRemote) => Run(
         async bank =>
         {
             FakeCluster cluster = bank.Cluster;
@@ -196,7 +199,7 @@ public sealed class LevelReadTests
                 overwrittenAt.Add(bank.Now);
                 Levels(writer).Observe(own, result.Timestamp, result.Guarantee);
                 await cluster.DelayAsync(cluster.Random.Next(3));
-                Any().Process.CopyGroups();
+                (isRemote ? cluster[(uint)cluster.Random.Next(1, 6)] : Any().Process).CopyGroups();
 
                 string key = Accounts[cluster.Random.Next(Accounts.Length)];
                 TimeSpan asked = bank.Now;
@@ -224,6 +227,6 @@ public sealed class LevelReadTests
         }
     }
 
-    private static LevelReads Levels(FakeUser user) =>
+    internal static LevelReads Levels(FakeUser user) =>
         new(user.Process, user.Process.Router, user.Store, TimeSpan.FromSeconds(10));
 }

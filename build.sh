@@ -16,7 +16,7 @@
 #   ./build.sh bench regions [sections] [--quick]
 #                               measures clusters on long and thin links and slow disks, beside etcd; needs root
 #   ./build.sh types [args]     builds, then runs the microbenchmarks; args such as --filter '*Page*'
-#   ./build.sh nemesis [--hotstuff] [--fabric] [--minutes M] [--seed S]
+#   ./build.sh nemesis [--hotstuff | --zones] [--fabric] [--minutes M] [--seed S]
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root

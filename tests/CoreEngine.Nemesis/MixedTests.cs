@@ -30,5 +30,5 @@ public sealed class MixedTests(ITestOutputHelper notes)
             ["all disks full", "SIGSTOP of the leader", "rolling restart", "key rotation"]));
 
     private Task<string> RunAsync(bool hotStuff, int seconds, string[]? only = null) => MixedRun.RunAsync(
-        1, hotStuff, false, TimeSpan.FromSeconds(seconds), notes.WriteLine, only, CancellationToken.None);
+        1, hotStuff, false, null, TimeSpan.FromSeconds(seconds), notes.WriteLine, only, CancellationToken.None);
 }

@@ -6,6 +6,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Acceptance;
+using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
 using CoreEngine.Nemesis.Mixed;
 using CoreEngine.Nemesis.Soak;
@@ -21,7 +22,7 @@ namespace CoreEngine.Nemesis;
 internal static class Program
 {
     private const string Usage =
-        "usage: build.sh (nemesis [--hotstuff] [--fabric] | soak) [--minutes M] [--seed S], "
+        "usage: build.sh (nemesis [--hotstuff | --zones] [--fabric] | soak) [--minutes M] [--seed S], "
         + "M from 1 to 100000, S from 1";
 
     private const int MinutesMax = 100_000;
@@ -50,11 +51,18 @@ internal static class Program
             return await ReportAsync(UpgradeRun.RunAsync(releasedTool, Say));
         }
 
+        return await RunFaultsAsync(arguments);
+    }
+
+    private static async Task<int> RunFaultsAsync(string[] arguments)
+    {
         bool isSoak = arguments is ["soak", ..];
         bool hotStuff = !isSoak && arguments.Contains("--hotstuff");
         bool fabric = arguments.Contains("--fabric");
-        arguments = Array.FindAll(arguments, word => isSoak || word is not ("--hotstuff" or "--fabric"));
-        int minutes = isSoak ? 30 : 2;
+        bool zones = arguments.Contains("--zones");
+        string[] flags = ["--fabric", hotStuff ? "--hotstuff" : "--zones"];
+        arguments = Array.FindAll(arguments, word => isSoak || !flags.Contains(word));
+        int minutes = isSoak ? 30 : zones ? 4 : 2;
         int seed = 1;
         for (int i = isSoak ? 1 : 0; i < arguments.Length; i += 2)
         {
@@ -79,7 +87,7 @@ internal static class Program
         var length = TimeSpan.FromMinutes(minutes);
         return await (isSoak
             ? ReportAsync(SoakRun.RunAsync((ulong)seed, length, Say, stop.Token))
-            : RunAsync(length, (ulong)seed, hotStuff, fabric, stop.Token));
+            : RunAsync(length, (ulong)seed, hotStuff, fabric, zones, stop.Token));
     }
 
     private static async Task<int> ReportAsync(Task<string> run)
@@ -104,7 +112,7 @@ internal static class Program
     }
 
     private static async Task<int> RunAsync(
-        TimeSpan length, ulong seed, bool hotStuff, bool fabric, CancellationToken stop)
+        TimeSpan length, ulong seed, bool hotStuff, bool fabric, bool zones, CancellationToken stop)
     {
         foreach (Need need in Enum.GetValues<Need>())
         {
@@ -123,7 +131,9 @@ internal static class Program
             try
             {
                 TimeSpan part = left < Episode ? left : Episode;
-                Say("  " + await MixedRun.RunAsync(seed + (ulong)episodes, hotStuff, fabric, part, Say, null, stop));
+                ulong own = seed + (ulong)episodes;
+                ZonePlan? plan = zones ? ZonePlan.Of(own) : null;
+                Say("  " + await MixedRun.RunAsync(own, hotStuff, fabric, plan, part, Say, null, stop));
             }
             catch (Exception error) when (error is ClusterException or TimeoutException or IOException)
             {

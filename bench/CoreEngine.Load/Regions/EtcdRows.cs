@@ -147,6 +147,40 @@ internal sealed class EtcdRows(Site site)
         return [Result.NoWorse("Linearizable reads refused at followers, 240 ms", "0.0%", pair)];
     }
 
+    internal async Task<Result[]> FollowerAsync()
+    {
+        var link = new Link(60);
+        int calls = site.IsQuick ? 15 : 100;
+        (Figure ours, Figure etcd) = await BothAsync(new(link), async trio =>
+        {
+            int follower = Lab.Except(await trio.LeaderAsync())[0];
+            long term = await trio.TermAsync();
+            using IClient client = await trio.Servers.ConnectAsync(follower, Trio.CallTimeout);
+            double write = await MedianMsAsync(calls, () => client.PutAsync("small", Trio.Value(16)));
+            double read = await MedianMsAsync(calls, () => client.GetAsync("small"));
+            return await trio.TermAsync() == term
+                ? new Figure(write / link.RoundTripMs, Second: read / link.RoundTripMs)
+                : throw new IOException("the leader changed during the measurement");
+        });
+        return [Row("write", ours, etcd), Row("read", ours.Other, etcd.Other)];
+
+        Result Row(string call, Figure own, Figure theirs) => new(
+            $"A follower's {call} / its round trip of {link.RoundTripMs} ms: median", "0.00", own, Result.Etcd, theirs,
+            "at most 1.15, and 0.6 x etcd", own.Value <= 1.15 && own.Value <= 0.6 * theirs.Value);
+    }
+
+    private static async Task<double> MedianMsAsync(int calls, Func<Task<string?>> call)
+    {
+        var times = new List<double>();
+        while (times.Count < calls)
+        {
+            var clock = Stopwatch.StartNew();
+            times.Add(await call() is { } error ? throw new IOException(error) : clock.Elapsed.TotalMilliseconds);
+        }
+
+        return new Series(times).Median;
+    }
+
     /// <returns>The median and the longest time from a kill to the next successful write.</returns>
     private static async Task<Figure> KillLeadersAsync(Trio trio, int kills, int fsyncMs)
     {

@@ -31,6 +31,12 @@ internal sealed record ServerClusterOptions
     /// <summary>How many of the last replicas <see cref="ServerCluster.Partition"/> separates from the rest.</summary>
     internal int Partitioned { get; init; }
 
+    /// <summary>The zone of the replica with an ID; null for no zones.</summary>
+    internal Func<uint, string>? Zone { get; init; }
+
+    /// <summary>The round trip that proxies add between two replicas; null for none.</summary>
+    internal Func<uint, uint, TimeSpan>? RoundTrip { get; init; }
+
     /// <summary>More keys for the configuration file of each replica.</summary>
     internal JsonObject Settings { get; init; } = [];
 
@@ -59,6 +65,7 @@ internal sealed class ServerCluster : IDisposable
 
     /// <summary>One proxy per replica, or none. Either side can connect, so both directions need one.</summary>
     private readonly TcpProxy[] _proxies;
+    private readonly List<TcpProxy> _delays = [];
 
     /// <summary>Formats the data directories and writes the configurations. Starts nothing.</summary>
     /// <param name="directory">An existing directory for the data, configurations, keys and logs.</param>
@@ -164,6 +171,7 @@ internal sealed class ServerCluster : IDisposable
         }
 
         Array.ForEach(_proxies, static proxy => proxy.Dispose());
+        _delays.ForEach(static proxy => proxy.Dispose());
     }
 
     private JsonObject Configure(ServerProcess replica)
@@ -191,6 +199,11 @@ internal sealed class ServerCluster : IDisposable
             (config["protocol"], config["keys"]) = ("hotstuff", KeyFolder);
         }
 
+        if (_options.Zone is { } zoneOf)
+        {
+            config["zone"] = zoneOf(replica.Replica);
+        }
+
         foreach ((string key, JsonNode? value) in _options.Settings)
         {
             config[key] = value?.DeepClone();
@@ -201,8 +214,17 @@ internal sealed class ServerCluster : IDisposable
         return config;
     }
 
-    private IPEndPoint? Route(ServerProcess from, ServerProcess to) =>
-        IsPartitioned(from) == IsPartitioned(to) ? to.Listen : _proxies[to.Replica - 1].Endpoint;
+    private IPEndPoint? Route(ServerProcess from, ServerProcess to)
+    {
+        IPEndPoint? target = IsPartitioned(from) == IsPartitioned(to) ? to.Listen : _proxies[to.Replica - 1].Endpoint;
+        if (_options.RoundTrip is not { } roundTrip)
+        {
+            return target;
+        }
+
+        _delays.Add(new TcpProxy(target!) { Delay = roundTrip(from.Replica, to.Replica) / 2 });
+        return _delays[^1].Endpoint;
+    }
 
     private bool IsPartitioned(ServerProcess replica) => replica.Replica > Replicas.Count - _options.Partitioned;
 }

@@ -6,11 +6,12 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.Cli.Cluster;
 
-/// <summary>Forwards connections from a loopback port, and can break them: a partition without root rights.</summary>
+/// <summary>Forwards connections from a loopback port, and can delay or break them without root rights.</summary>
 /// <remarks>Test projects compile this file too, so it uses only the base library.</remarks>
 internal sealed class TcpProxy : IDisposable
 {
     private const int BufferBytes = 64 * 1024;
+    private const int DelayedChunksMax = 1024;
 
     private readonly IPEndPoint _target;
     private readonly Socket _listener = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -31,6 +32,9 @@ internal sealed class TcpProxy : IDisposable
 
     /// <summary>Connections end with a reset, which discards the bytes in flight, as when a machine dies.</summary>
     internal bool Resets { get; init; }
+
+    /// <summary>How long bytes take in each direction.</summary>
+    internal TimeSpan Delay { get; set; }
 
     /// <summary>Ends the open connections. New ones are still forwarded.</summary>
     internal void Cut()
@@ -114,16 +118,32 @@ internal sealed class TcpProxy : IDisposable
         }
     }
 
-    private static async Task CopyAsync(Socket from, Socket to)
+    private async Task CopyAsync(Socket from, Socket to)
     {
         byte[] buffer = new byte[BufferBytes];
+        Queue<Task> inFlight = [];
+        Task last = Task.CompletedTask;
         int received;
         while ((received = await from.ReceiveAsync(buffer)) > 0)
         {
-            for (int sent = 0; sent < received;)
+            inFlight.Enqueue(last = SendAsync(to, buffer[..received], last));
+            while (inFlight.Count > (Delay == TimeSpan.Zero ? 0 : DelayedChunksMax)
+                || (inFlight.Count > 0 && inFlight.Peek().IsCompleted))
             {
-                sent += await to.SendAsync(buffer.AsMemory(sent, received - sent));
+                await inFlight.Dequeue();
             }
+        }
+
+        await last;
+    }
+
+    private async Task SendAsync(Socket to, byte[] chunk, Task previous)
+    {
+        await Task.Delay(Delay);
+        await previous;
+        for (int sent = 0; sent < chunk.Length;)
+        {
+            sent += await to.SendAsync(chunk.AsMemory(sent));
         }
     }
 }

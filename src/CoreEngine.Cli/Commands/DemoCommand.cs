@@ -34,10 +34,12 @@ internal static class DemoCommand
             "--byzantine", "Runs four HotStuff replicas instead, one of which equivocates, and prints the evidence.");
         var bank = Syntax.Option<bool>(
             "--bank", "Runs bank transfers on five replicas instead, through a shard split, kills and a partition.");
+        var regions = Syntax.Option<bool>(
+            "--regions", "Runs three distant regions instead, shows the latency in each, and loses one.");
         var command =
             new Command("demo", "Runs three replicas under load, kills them and checks the clients' history.")
         {
-            seconds, history, keep, tls, documents, text, byzantine, bank,
+            seconds, history, keep, tls, documents, text, byzantine, bank, regions,
         };
         command.Validators.Add(result =>
         {
@@ -56,6 +58,11 @@ internal static class DemoCommand
             {
                 result.AddError("--bank: cannot be combined with --crdt, --text or --byzantine; choose one demo");
             }
+
+            if (result.GetValue(regions) && new[] { documents, text, byzantine, bank }.Any(result.GetValue))
+            {
+                result.AddError("--regions: cannot be combined with another demo; choose one");
+            }
         });
         command.SetAction((parsed, _) => parsed.GetValue(documents) ? MergeAsync(parsed.GetValue(keep))
             : parsed.GetValue(text) ? TextAsync(parsed.GetValue(keep))
@@ -65,7 +72,10 @@ internal static class DemoCommand
                     parsed.GetValue(history),
                     parsed.GetValue(keep),
                     parsed.GetValue(tls) || parsed.GetValue(byzantine),
-                    parsed.GetValue(byzantine)),
+                    parsed.GetValue(byzantine))
+                {
+                    HasRegions = parsed.GetValue(regions),
+                },
                 parsed.GetValue(bank)));
         return command;
     }

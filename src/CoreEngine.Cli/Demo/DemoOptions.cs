@@ -11,6 +11,9 @@ namespace CoreEngine.Cli.Demo;
 /// <param name="Byzantine">Four HotStuff replicas, one of which equivocates.</param>
 internal sealed record DemoOptions(int Seconds, string? History, string? Keep, bool Tls = false, bool Byzantine = false)
 {
+    /// <summary>Each replica is in a region of its own, behind delayed links.</summary>
+    internal bool HasRegions { get; init; }
+
     /// <summary>A part of the clients' time.</summary>
     internal TimeSpan Part(double fraction) => TimeSpan.FromSeconds(Seconds * fraction);
 }

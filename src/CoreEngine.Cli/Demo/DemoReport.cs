@@ -21,6 +21,7 @@ internal static class DemoReport
         TextWriter output, DemoResults results, DemoDirectory directory, DemoOptions options)
     {
         WriteThroughput(output, results, options.Byzantine ? "with one faulty replica" : "without failures");
+        results.Regions.ForEach(line => Line(output, line.Label, line.Text));
         if (!options.Byzantine)
         {
             WriteFailovers(output, results);

@@ -26,6 +26,9 @@ internal sealed class DemoResults
     /// <summary>The report's lines about verified evidence and proofs.</summary>
     internal List<(string Label, string Text)> Evidence { get; } = [];
 
+    /// <summary>The report's lines about the latency in each region.</summary>
+    internal List<(string Label, string Text)> Regions { get; } = [];
+
     internal int FinalReads { get; set; }
 
     internal HistoryJudgement? Judgement { get; set; }

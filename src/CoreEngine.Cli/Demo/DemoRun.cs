@@ -39,7 +39,9 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     /// <exception cref="ClusterException">A step timed out, or a process exited unexpectedly.</exception>
     internal async Task<DemoResults> RunAsync(CancellationToken stop)
     {
-        _cluster = DemoCluster.Format(directory.Path, options.Tls, hotStuff: options.Byzantine);
+        _cluster = options.HasRegions
+            ? DemoRegions.Format(directory.Path, options.Tls)
+            : DemoCluster.Format(directory.Path, options.Tls, hotStuff: options.Byzantine);
         screen.Note(
             $"formatted {Cluster.Replicas.Count} data directories in {directory.Path} ({directory.FileSystem})");
         if (options.Tls)
@@ -51,7 +53,9 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         Task display = screen.RunAsync(Cluster.Endpoints, () => _clients?.Read(), end.Token);
         try
         {
-            await (options.Byzantine ? RunByzantineAsync(stop) : RunCrashesAsync(stop));
+            await (options.Byzantine ? RunByzantineAsync(stop)
+                : options.HasRegions ? RunRegionsAsync(stop)
+                : RunCrashesAsync(stop));
         }
         finally
         {
@@ -72,8 +76,22 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     {
         await StartAsync(stop);
         await LoadAsync(SteadyPart, stop);
-        await KillLeaderAsync(stop);
+        await KillLeaderAsync(WithoutOnePart, stop);
         await KillAllAsync(stop);
+        await FinishAsync(stop);
+    }
+
+    private async Task RunRegionsAsync(CancellationToken stop)
+    {
+        await StartAsync(stop);
+        screen.Note($"regions, in order of replica and preference: {DemoRegions.Names}; proxies delay their links");
+        await Cluster.WaitAsync(
+            static views => ServerCluster.LeaderOf(views)?.Replica == 1,
+            "the preferred region did not take the leadership",
+            2 * Patience,
+            stop);
+        await LoadAsync(SteadyPart, stop);
+        await KillLeaderAsync(WithoutOnePart + AfterAllPart, stop);
         await FinishAsync(stop);
     }
 
@@ -112,22 +130,38 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         Clients.RequireAlive();
         ClientTotals before = Clients.Read();
         long start = Stopwatch.GetTimestamp();
-        await Task.Delay(options.Part(steadyPart), stop);
+        await WorkAsync("regions", steadyPart, stop);
         _results.Steady = Clients.Read().Since(before);
         _results.SteadyTime = Stopwatch.GetElapsedTime(start);
     }
 
-    private async Task KillLeaderAsync(CancellationToken stop)
+    /// <summary>Lets the clients work. With regions, it measures the latency in each meanwhile.</summary>
+    private async Task WorkAsync(string label, double part, CancellationToken stop)
+    {
+        if (!options.HasRegions)
+        {
+            await Task.Delay(options.Part(part), stop);
+            return;
+        }
+
+        uint leader = (await Cluster.FindLeaderAsync(Patience, stop)).Replica;
+        string[] lines = await DemoRegions.MeasureAsync(Cluster.Replicas, leader, options.Part(part), stop);
+        Array.ForEach(lines, screen.Note);
+        _results.Regions.AddRange(lines.Select((line, index) => (index == 0 ? label : string.Empty, line)));
+    }
+
+    private async Task KillLeaderAsync(double withoutOnePart, CancellationToken stop)
     {
         ServerProcess leader = await Cluster.FindLeaderAsync(Patience, stop);
         long killed = FailoverWindow.Now();
         await leader.KillAsync();
-        screen.Note($"SIGKILL to the leader, replica {leader.Replica}");
+        string loss = options.HasRegions ? $": region {DemoRegions.NameOf(leader.Replica)} is lost" : string.Empty;
+        screen.Note($"SIGKILL to the leader, replica {leader.Replica}{loss}");
         await MeasureAsync($"leader (replica {leader.Replica}) killed", killed,
             [.. Others(leader).Select(static other => other.Client)], stop);
         ServerProcess next = await Cluster.FindLeaderAsync(Patience, stop);
         screen.Note($"replica {next.Replica} leads now");
-        await Task.Delay(options.Part(WithoutOnePart), stop);
+        await WorkAsync("one lost", withoutOnePart, stop);
         await RestartAsync(leader, stop);
         await Task.Delay(options.Part(AllBackPart), stop);
         Clients.RequireAlive();

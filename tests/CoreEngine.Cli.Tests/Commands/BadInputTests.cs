@@ -18,6 +18,7 @@ public sealed class BadInputTests
     [InlineData("explore --minutes 1e300")]
     [InlineData("check /dev/null")]
     [InlineData("demo --bank --crdt")]
+    [InlineData("demo --regions --bank")]
     [InlineData("demo --bank --seconds 601")]
     public async Task Exits_with_the_code_for_bad_input(string line) =>
         Assert.Equal(ExitCode.BadInput, await Program.Main(line.Split(' ')));

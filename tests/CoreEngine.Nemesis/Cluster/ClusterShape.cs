@@ -11,6 +11,8 @@ internal sealed record ClusterShape
 
     internal int Replicas { get; init; } = 3;
 
+    internal ZonePlan? Zones { get; init; }
+
     /// <summary>The replicas use TLS even where plaintext is allowed.</summary>
     internal bool IsTls { get; init; }
 

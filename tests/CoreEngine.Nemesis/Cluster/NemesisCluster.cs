@@ -39,6 +39,7 @@ internal sealed class NemesisCluster : IDisposable
             SegmentBytes = shape.SegmentBytes,
             CertificateLifetime = needsTls ? TimeSpan.FromDays(100) : null,
             IsHotStuff = shape.IsHotStuff,
+            Zone = shape.Zones is null ? null : ZonePlan.ZoneOf,
             Settings = Settings(needsTls),
             CreateReplica = id => CreateReplica(scratch, id),
             OpenSocket = OpenSocket,
@@ -213,6 +214,11 @@ internal sealed class NemesisCluster : IDisposable
             ["diskRing"] = Shape.AreCallsSeen ? "portable" : "auto",
             ["proposalTimeoutMs"] = Shape.ProposalTimeoutMs,
         };
+        foreach ((string key, JsonNode? value) in Shape.Zones?.Settings ?? [])
+        {
+            settings[key] = value?.DeepClone();
+        }
+
         if (needsTls)
         {
             settings["remoteClientsInPlaintext"] = true;

@@ -59,7 +59,12 @@ internal sealed class FaultMenu(
             new("all disks full", Need.PowerCut, () => FillHotStuffAsync(all: true)),
             new("key rotation", Need.None, RotateKeyAsync),
         ];
-        return all.Concat(Cluster.Shape.IsHotStuff ? hotStuff : [])
+        Fault[] zones =
+        [
+            new("SIGKILL to the leader's zone", Need.None, KillZoneAsync, Restarts: true),
+            new("leader's zone isolated", Need.Network, CutZoneAsync),
+        ];
+        return all.Concat(Cluster.Shape.IsHotStuff ? hotStuff : []).Concat(Cluster.Shape.Zones is null ? [] : zones)
             .Where(static fault => Needs.Missing(fault.Need) is null);
     }
 
@@ -73,6 +78,7 @@ internal sealed class FaultMenu(
             await Cluster.CaughtUpAsync(replica);
         }
 
+        await UntilVotersAsync(voters => voters == Cluster.Replicas.Count);
         await stage.Load.GoesOnAsync();
     }
 
@@ -90,6 +96,43 @@ internal sealed class FaultMenu(
         await victim.KillAsync();
         await stage.Load.GoesOnAsync(WritesHeld);
         return Name(victim);
+    }
+
+    /// <summary>Waits for the in-sync set, if there is one.</summary>
+    private Task UntilVotersAsync(Predicate<int> wanted) => Cluster.Shape.Zones is not { HasInSyncSet: true }
+        ? Task.CompletedTask
+        : Task.WhenAll(Cluster.Replicas.Where(static one => one.IsRunning).Select(one => Cluster.CallAsync(
+            one,
+            ["CE.ADMIN", "MEMBERS"],
+            reply => wanted(JsonNode.Parse(reply.Text.Span)!["members"]!.AsArray()
+                .Count(static member => (string?)member!["kind"] == "voter")))));
+
+    private async Task<ServerProcess[]> LeadersZoneAsync()
+    {
+        string zone = ZonePlan.ZoneOf((await LeaderAsync()).Replica);
+        return [.. Cluster.Replicas.Where(one => ZonePlan.ZoneOf(one.Replica) == zone)];
+    }
+
+    private async Task<string> KillZoneAsync()
+    {
+        ServerProcess[] victims = await LeadersZoneAsync();
+        await Task.WhenAll(victims.Select(static one => one.KillAsync()));
+        await stage.Load.GoesOnAsync(WritesHeld);
+        await UntilVotersAsync(voters => voters < Cluster.Replicas.Count);
+        return string.Join(", ", victims.Select(Name));
+    }
+
+    private async Task<string> CutZoneAsync()
+    {
+        ServerProcess[] inside = await LeadersZoneAsync();
+        foreach (ServerProcess other in Cluster.Replicas.Except(inside))
+        {
+            Array.ForEach(inside, one => network!.Cut(one.Replica, other.Replica));
+        }
+
+        await stage.Load.GoesOnAsync(WritesHeld);
+        network!.Heal();
+        return string.Join(", ", inside.Select(Name));
     }
 
     private async Task<string> KillAllAsync()

@@ -22,6 +22,7 @@ internal static class MixedRun
     /// <param name="seed">Decides which faults come, in which order, to whom.</param>
     /// <param name="hotStuff">Runs four HotStuff replicas, one of which equivocates if the seed is odd.</param>
     /// <param name="fabric">Uses the fabric transport with TLS, outside loopback.</param>
+    /// <param name="zones">The zones of a Raft cluster, or null.</param>
     /// <param name="length">No fault begins after this.</param>
     /// <param name="say">Told every fault and how long it took to come back from it.</param>
     /// <param name="only">The names of the faults to run, once each, however long that takes.</param>
@@ -32,6 +33,7 @@ internal static class MixedRun
         ulong seed,
         bool hotStuff,
         bool fabric,
+        ZonePlan? zones,
         TimeSpan length,
         Action<string> say,
         string[]? only,
@@ -50,7 +52,7 @@ internal static class MixedRun
             return disks[number].Path;
         }
 
-        int replicas = hotStuff ? 4 : 3;
+        int replicas = SizeOf(hotStuff, zones);
 
         // Even seeds run as a deployment does, with TLS on io_uring. Odd seeds use system calls, which can be failed.
         bool isOnRing = seed % 2 == 0;
@@ -60,6 +62,7 @@ internal static class MixedRun
         {
             Replicas = replicas,
             IsHotStuff = hotStuff,
+            Zones = zones,
             IsFabric = fabric,
             Equivocator = hotStuff && seed % 2 == 1 ? DemoCluster.Equivocator : 0,
             SegmentBytes = 1024 * 1024,
@@ -89,6 +92,8 @@ internal static class MixedRun
         verdict += hotStuff ? $"; {await SignatureAudit.RunAsync(stage.Cluster, stage.Scratch)}" : string.Empty;
         return string.Create(CultureInfo.InvariantCulture, $"seed {seed}: {done} faults; {verdict}");
     }
+
+    private static int SizeOf(bool hotStuff, ZonePlan? zones) => zones?.Replicas ?? (hotStuff ? 4 : 3);
 
     private static Fault[] Named(Fault[] faults, string[]? names) =>
         names is null ? faults : [.. names.Select(name => faults.Single(fault => fault.Name == name))];

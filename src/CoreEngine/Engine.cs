@@ -47,6 +47,9 @@ public sealed partial class Engine : IAsyncDisposable
     /// <summary>This replica's ID.</summary>
     public uint Replica => _host.Options.Replica;
 
+    /// <summary>This replica's <see cref="EngineOptions.Zone"/>, even before a group has stored it.</summary>
+    public string? Zone => _host.Options.Zone;
+
     /// <summary>The <see cref="EngineOptions.ProposalTimeout"/> in effect.</summary>
     public TimeSpan ProposalTimeout => _host.Options.ProposalTimeout;
 

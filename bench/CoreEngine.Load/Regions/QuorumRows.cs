@@ -21,7 +21,7 @@ internal sealed class QuorumRows(Site site)
         new() { Replicas = 9, Zone = static id => $"zone-{ZoneOf(id)}", Settings = new() { ["gridFailures"] = 1 } },
         static async (cluster, hasSetting) =>
         {
-            await UntilMembersAsync(cluster, "the grid", members => !hasSetting || (int?)members["gridFailures"] == 1);
+            await UntilMembersAsync(cluster, "the grid", members => !hasSetting || (int?)members["grid_failures"] == 1);
             uint lost = ZoneOf((await cluster.FindLeaderAsync(Trio.Patience, default)).Replica);
             return cluster.Replicas.Where(it => ZoneOf(it.Replica) == lost || it.Replica % ZoneReplicas == 0);
         });

@@ -240,6 +240,11 @@ internal static class AdminCommand
         writer.WriteNumber("epoch", membership.Epoch);
         writer.WriteBoolean("joint", membership.IsJoint);
         writer.WriteBoolean("removed", membership.IsRemoved);
+        if (membership.GridFailures is { } failures)
+        {
+            writer.WriteNumber("grid_failures", failures);
+        }
+
         writer.WriteStartArray("members");
         foreach (Member member in membership.Members)
         {

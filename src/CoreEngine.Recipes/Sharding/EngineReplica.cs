@@ -47,10 +47,10 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
 
     public IReadOnlyList<uint> Members => [.. engine.Members.Select(static member => member.Replica)];
 
-    public ZoneLayout Zones => new(engine.Peers.Select(static peer => (peer.Replica, peer.Zone))
-        .Concat(engine.Members.Select(static member => (member.Replica, member.Zone)))
+    public IReadOnlyDictionary<uint, string> Zones => engine.Peers.Select(static peer => (peer.Replica, peer.Zone))
+        .Concat(engine.Members.Select(static member => (member.Replica, member.Zone))).Prepend((Replica, engine.Zone))
         .Where(static it => it.Zone is not null).DistinctBy(static it => it.Replica)
-        .ToDictionary(static it => it.Replica, static it => it.Zone!));
+        .ToDictionary(static it => it.Replica, static it => it.Zone!);
 
     /// <summary>Whether the store is new, and its map still waits for its initial members.</summary>
     internal bool IsUnformed => settings.MapReplicas.Contains(Replica) && Hosted.Count == 0
@@ -377,6 +377,8 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
                 return new(new GroupReply(GroupOutcome.Applied));
             case CallKind.Clock:
                 return new(new GroupReply(GroupOutcome.Applied) { Stamp = HybridTime.Of(Time.GetUtcNow()) });
+            case CallKind.Zone:
+                return new(ZoneLayout.Reply(engine.Zone));
             case CallKind.ReadCopy:
                 return CopyRead.ServeAsync(this, call, cancellationToken);
             case CallKind.Wake:

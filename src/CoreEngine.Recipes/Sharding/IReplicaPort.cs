@@ -29,6 +29,9 @@ internal enum CallKind : byte
 
     /// <summary>Reads a key from the replica's own copy. See <see cref="CopyRead"/>.</summary>
     ReadCopy = 7,
+
+    /// <summary>Returns the replica's configured zone in UTF-8, which is empty if it has none.</summary>
+    Zone = 8,
 }
 
 internal readonly record struct GroupCall(
@@ -49,7 +52,8 @@ internal interface IReplicaPort
     /// <summary>The cluster's members. They exclude retired replicas that are still listed as peers.</summary>
     IReadOnlyList<uint> Members => Replicas;
 
-    ZoneLayout Zones { get; }
+    /// <summary>This replica's zone, and those that its groups have stored.</summary>
+    IReadOnlyDictionary<uint, string> Zones { get; }
 
     TimeProvider Time { get; }
 

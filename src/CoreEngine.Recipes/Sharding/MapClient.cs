@@ -196,7 +196,8 @@ internal sealed class MapClient(IReplicaPort port, StoreRouter router, StoreSett
         HashSet<uint> seen = [.. running];
         while (true)
         {
-            uint[] hosts = port.Zones.Choose(
+            ZoneLayout zones = await ZoneLayout.LearnAsync(port, [.. seen], cancellationToken).ConfigureAwait(false);
+            uint[] hosts = zones.Choose(
                 seen.Intersect(candidates).Order(), count, map.Groups.Values.Select(static it => it.Replicas));
             if (hosts.Length == count)
             {

@@ -65,15 +65,16 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
     private async Task<ReadOnlyMemory<byte>?> ChooseLayoutAsync(MapState map, CancellationToken cancellationToken)
     {
         // Data groups that exist already mean that the map was lost, which the next read of it records.
-        _ = await router.SurveyAsync(cancellationToken).ConfigureAwait(false);
-        if (router.Routes.HighestVersion > 0)
+        uint[] running = await router.SurveyAsync(cancellationToken).ConfigureAwait(false);
+        ZoneLayout zones = await ZoneLayout.LearnAsync(port, running, cancellationToken).ConfigureAwait(false);
+        if (router.Routes.HighestVersion > 0 || !port.Members.All(zones.Knows))
         {
             return null;
         }
 
         IEnumerable<StoreKey> starts =
             map.IsRestoring ? map.Owners.Ranges.Select(static range => range.Start) : settings.Starts;
-        return MapCommands.Create(settings.Place(starts, port.Members, port.Zones));
+        return MapCommands.Create(settings.Place(starts, port.Members, zones));
     }
 
     private async Task<ReadOnlyMemory<byte>?> CreateGroupsAsync(MapState map, CancellationToken cancellationToken)

@@ -28,7 +28,7 @@ internal sealed class RangePlacer(IReplicaPort port, StoreRouter router, MapClie
             return $"the map cannot be read: {refusal}";
         }
 
-        ZoneLayout zones = port.Zones;
+        ZoneLayout zones = await ZoneLayout.LearnAsync(port, running, cancellationToken).ConfigureAwait(false);
         uint[] candidates = [.. members.Intersect(isCheck ? running.Concat(added) : running)];
         RangeAssignment? next = map.Ranges.Where(Moves).MinBy(range => range.Replicas.Any(running.Contains))
             ?? Spread(map, added.Intersect(candidates), candidates, zones);

@@ -1,5 +1,7 @@
 using System.Collections.Generic;
 using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
 
 namespace CoreEngine.Recipes.Sharding;
 
@@ -7,6 +9,29 @@ namespace CoreEngine.Recipes.Sharding;
 internal sealed class ZoneLayout(IReadOnlyDictionary<uint, string> zones)
 {
     internal static ZoneLayout None { get; } = new(new Dictionary<uint, string>());
+
+    internal static GroupReply Reply(string? zone) =>
+        new(GroupOutcome.Applied, System.Text.Encoding.UTF8.GetBytes(zone ?? ""));
+
+    /// <summary>Groups store zones only some time after they have formed, so this asks the running replicas for those
+    /// that are missing. An earlier release refuses, and has none. A cluster without zones sends nothing.</summary>
+    internal static async Task<ZoneLayout> LearnAsync(IReplicaPort port, uint[] running, CancellationToken token)
+    {
+        Dictionary<uint, string> known = new(port.Zones);
+        foreach (uint replica in known.Count == 0 ? [] : running.Except(known.Keys).ToArray())
+        {
+            GroupReply reply = await port.CallAsync(replica, new(CallKind.Zone), token).ConfigureAwait(false);
+            if (reply.Outcome != GroupOutcome.Unknown)
+            {
+                known[replica] = System.Text.Encoding.UTF8.GetString(reply.Payload.Span);
+            }
+        }
+
+        return new ZoneLayout(known);
+    }
+
+    /// <summary>False if the cluster has zones, and this replica has not said whether it is in one.</summary>
+    internal bool Knows(uint replica) => zones.Count == 0 || zones.ContainsKey(replica);
 
     /// <summary>Picks the least crowded candidates, of those the ones with the fewest groups, and then the first.
     /// </summary>

@@ -1,3 +1,4 @@
+using System.Linq;
 using System.Text.Json.Nodes;
 
 namespace CoreEngine.Nemesis.Cluster;
@@ -13,7 +14,15 @@ internal sealed record ZonePlan(int Replicas, JsonObject Settings)
         _ => new(5, new() { ["inSyncTimeoutMs"] = 1500 }),
     };
 
-    internal bool HasInSyncSet => Settings.ContainsKey("inSyncTimeoutMs");
-
     internal static string ZoneOf(uint replica) => $"r{replica % 3}/a";
+
+    /// <summary>Checks a reply to <c>CE.ADMIN MEMBERS</c>. An in-sync set must shrink while a zone is down.</summary>
+    internal bool IsInForce(JsonNode reply, bool areAllUp)
+    {
+        JsonArray members = reply["members"]!.AsArray();
+        bool allVote = members.All(static member => (string?)member!["kind"] == "voter");
+        return members.All(static member => member!["zone"] is not null)
+            && (int?)reply["grid_failures"] == (int?)Settings["gridFailures"]
+            && allVote == (areAllUp || !Settings.ContainsKey("inSyncTimeoutMs"));
+    }
 }

@@ -78,7 +78,7 @@ internal sealed class FaultMenu(
             await Cluster.CaughtUpAsync(replica);
         }
 
-        await UntilVotersAsync(voters => voters == Cluster.Replicas.Count);
+        await UntilZonesApplyAsync(areAllUp: true);
         await stage.Load.GoesOnAsync();
     }
 
@@ -98,14 +98,11 @@ internal sealed class FaultMenu(
         return Name(victim);
     }
 
-    /// <summary>Waits for the in-sync set, if there is one.</summary>
-    private Task UntilVotersAsync(Predicate<int> wanted) => Cluster.Shape.Zones is not { HasInSyncSet: true }
+    /// <summary>Waits until the settings for zones, if any, have taken effect at every running replica.</summary>
+    internal Task UntilZonesApplyAsync(bool areAllUp) => Cluster.Shape.Zones is not { } plan
         ? Task.CompletedTask
         : Task.WhenAll(Cluster.Replicas.Where(static one => one.IsRunning).Select(one => Cluster.CallAsync(
-            one,
-            ["CE.ADMIN", "MEMBERS"],
-            reply => wanted(JsonNode.Parse(reply.Text.Span)!["members"]!.AsArray()
-                .Count(static member => (string?)member!["kind"] == "voter")))));
+            one, ["CE.ADMIN", "MEMBERS"], reply => plan.IsInForce(JsonNode.Parse(reply.Text.Span)!, areAllUp))));
 
     private async Task<ServerProcess[]> LeadersZoneAsync()
     {
@@ -118,7 +115,7 @@ internal sealed class FaultMenu(
         ServerProcess[] victims = await LeadersZoneAsync();
         await Task.WhenAll(victims.Select(static one => one.KillAsync()));
         await stage.Load.GoesOnAsync(WritesHeld);
-        await UntilVotersAsync(voters => voters < Cluster.Replicas.Count);
+        await UntilZonesApplyAsync(areAllUp: false);
         return string.Join(", ", victims.Select(Name));
     }
 

@@ -75,6 +75,7 @@ internal static class MixedRun
         var menu = new FaultMenu(stage, network, disks, prng);
         Fault[] faults = [.. menu.Permitted().Where(fault => !isOnRing || !fault.Need.HasFlag(Need.Trace))];
         faults = Named(faults, only);
+        await menu.UntilZonesApplyAsync(areAllUp: true);
         int done = 0;
         for (long start = Stopwatch.GetTimestamp();
             (only is null ? Stopwatch.GetElapsedTime(start) < length : done < only.Length)

@@ -267,6 +267,8 @@ internal sealed class FakeCluster
                 return new GroupReply(GroupOutcome.Applied, GroupState.EncodeAll(host.Hosted));
             case CallKind.Clock:
                 return new GroupReply(GroupOutcome.Applied) { Stamp = HybridTime.Of(host.Time.GetUtcNow()) };
+            case CallKind.Zone:
+                return ZoneLayout.Reply(Zones[call.To - 1]);
             case CallKind.ReadCopy:
                 return CopyRead.ServeAsync(host, call.Call, default).AsTask().Result;
             case CallKind.Wake:

@@ -32,7 +32,9 @@ internal sealed class FakeProcess : IReplicaPort
 
     public IReadOnlyList<uint> Replicas => _cluster.Replicas;
 
-    public ZoneLayout Zones => new(Replicas.Zip(_cluster.Zones).ToDictionary());
+    /// <summary>Only its own, as in a new cluster.</summary>
+    public IReadOnlyDictionary<uint, string> Zones =>
+        Replicas.Zip(_cluster.Zones).Where(it => it.First == Replica).ToDictionary();
 
     public TimeProvider Time => Clock;
 

@@ -57,6 +57,9 @@ internal enum MessageType : byte
     /// <summary>The digest of the sender's state at an index.</summary>
     DigestNotice = 36,
 
+    /// <summary>The leader's log is durable up to an index; see <see cref="Raft.PairQuorum"/>.</summary>
+    DurableNotice = 37,
+
     /// <summary>A membership change, forwarded to the leader.</summary>
     MemberRequest = 45,
 

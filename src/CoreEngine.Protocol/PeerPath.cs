@@ -36,6 +36,9 @@ internal sealed class PeerPath(uint replica)
     internal long TransferWindow(long bytesMin, long bytesMax) =>
         long.Clamp(BytesIn((2 * RoundTripNs) + IntervalNsMin), bytesMin, bytesMax);
 
+    /// <summary>Whether the round trip is at least this long. One sample suffices if it is four times that.</summary>
+    internal bool TakesAtLeast(long roundTripNs) => long.Max(RoundTripNs, _newestNs / 4) >= roundTripNs;
+
     /// <summary>Records the time from a ping to its echo.</summary>
     internal void RecordRoundTrip(long sampleNs)
     {

@@ -416,6 +416,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
 
     private IRaftCore Tap(RaftCore core)
     {
+        core.State.Options.NearNs = world.Options.NearNs;
         if (core.State.Options.Group != 1)
         {
             return core;

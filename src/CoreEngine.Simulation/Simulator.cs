@@ -70,6 +70,7 @@ internal sealed class Simulator : IDisposable
         Members,
         LostQuorum,
         Document,
+        Pairs,
         ZoneSettings,
     }
 
@@ -104,6 +105,9 @@ internal sealed class Simulator : IDisposable
 
     private World MakeWorld()
     {
+        // Followers commit only in groups without leases. A threshold among the delays turns that on and off.
+        bool hasPairs = _options.Seed % 4 == 0;
+        Prng pairs = Stream(ChanceOf.Pairs);
         var world = new World(new WorldOptions
         {
             Seed = _options.Seed,
@@ -130,7 +134,8 @@ internal sealed class Simulator : IDisposable
             UncompressedLogBytes = _swarm.UncompressedLogBytes,
             Configure = _options.HasZoneSettings ? ZoneSettings.Draw(Stream(ChanceOf.ZoneSettings)) : static it => it,
             Command = _options.Command,
-            Lease = Swarm.LeaseOf(Stream(ChanceOf.Reads)),
+            Lease = hasPairs && pairs.Chance(7, 8) ? null : Swarm.LeaseOf(Stream(ChanceOf.Reads)),
+            NearNs = !hasPairs ? long.MaxValue : pairs.Chance(3, 4) ? 0 : _swarm.Network.DelayMaxNs,
         }, _options.Memory);
         world.Trace.Writer = _options.Writer;
         world.Trace.HashEvery = _options.HashEvery;

@@ -127,6 +127,9 @@ internal sealed record WorldOptions
     /// <summary>Changes a replica's options at each start.</summary>
     public Func<EngineOptions, EngineOptions> Configure { get; init; } = static options => options;
 
+    /// <inheritdoc cref="Protocol.Raft.RaftOptions.NearNs"/>
+    public long NearNs { get; init; } = Protocol.Raft.PairQuorum.NearNs;
+
     /// <summary>Leases of the group; null for none.</summary>
     public LeaseOptions? Lease { get; init; }
 

@@ -14,6 +14,7 @@ public sealed class ExplorerTests
     [Theory]
     [InlineData("CountOldTermReplicas", "leader completeness", 1_000_000)]
     [InlineData("VoteForgotten", "election safety", 20_000)]
+    [InlineData("ReadMissesFollowerCommit", "stale read", 200_000)]
     public void AMutant_IsFoundWithinABoundedNumberOfStates(string name, string rule, int states)
     {
         Assert.True(Explorer.Run(BoundsOf(name)).IsComplete);
@@ -74,5 +75,7 @@ public sealed class ExplorerTests
     }
 
     private static ExplorerBounds BoundsOf(string name) =>
-        name == "VoteForgotten" ? ExplorerBounds.ForgottenVote : ExplorerBounds.Figure8;
+        name == "VoteForgotten" ? ExplorerBounds.ForgottenVote
+        : name == "ReadMissesFollowerCommit" ? ExplorerBounds.FollowerCommit
+        : ExplorerBounds.Figure8;
 }

@@ -17,7 +17,7 @@ public static class SpinModelTests
     {
         string script = Path.Combine(SourceTree.Root, "tests", "models", "check.sh");
         string[] lines = (await ChildProcess.RunAsync(["/bin/sh", script])).RequireSuccess().Split('\n');
-        Assert.Equal(3, lines.Count(static line => line.StartsWith("holds:", StringComparison.Ordinal)));
-        Assert.Equal(4, lines.Count(static line => line.StartsWith("broken:", StringComparison.Ordinal)));
+        Assert.Equal(6, lines.Count(static line => line.StartsWith("holds:", StringComparison.Ordinal)));
+        Assert.Equal(7, lines.Count(static line => line.StartsWith("broken:", StringComparison.Ordinal)));
     }
 }

@@ -11,7 +11,11 @@
  *
  * An entry is its term: one leader makes one entry per index and term.
  *
- * Planted bugs: -DFORGOTTEN_VOTE, -DOLD_TERM_COMMIT, -DEARLY_VOTE, -DANY_LOG.
+ * -DPAIRS lets a follower commit what it and the leader hold durably. Unlike the engine's, this leader may report its
+ * durable index before it has committed in its term. -DREADS adds one read, which a follower and the leader confirm.
+ *
+ * Planted bugs: -DFORGOTTEN_VOTE, -DOLD_TERM_COMMIT, -DEARLY_VOTE, -DANY_LOG, -DOLD_TERM_PAIR, -DREAD_AT_COMMIT,
+ * -DREAD_OF_ANY_TERM.
  */
 
 #ifndef TERMS
@@ -66,6 +70,17 @@ byte committed[ENTRIES + 1];
 byte committedIn[ENTRIES + 1];
 
 byte crashes;
+
+#ifdef PAIRS
+/* The highest index that a term's leader has reported durable. */
+byte reported[TERMS + 1];
+#endif
+
+#ifdef READS
+/* The term in which the follower asked, and what was committed anywhere by then. */
+byte readTerm;
+byte readFloor;
+#endif
 
 /* A step that may not be taken ends where it began. */
 #define REQUIRE(condition) if :: (condition) :: else -> goto again fi
@@ -357,6 +372,54 @@ active proctype raft()
         commitTo(chosen, sentUntil);
         leaderCommit[term[chosen]] = sentUntil
     }
+
+#ifdef PAIRS
+    /* A leader reports an index durable. */
+    :: atomic {
+        choose(chosen, 0, REPLICAS - 1);
+        REQUIRE(role[chosen] == LEADER && reported[term[chosen]] < durableLength[chosen]);
+        reported[term[chosen]]++
+    }
+
+    /* A follower holds a reported entry durably: it has acknowledged it, whether or not that arrives. */
+    :: atomic {
+        choose(chosen, 0, REPLICAS - 1);
+        REQUIRE(role[chosen] == FOLLOWER && commit[chosen] < matched[chosen]);
+        choose(sentUntil, commit[chosen] + 1, matched[chosen]);
+        REQUIRE(sentUntil <= reported[term[chosen]] && sentUntil <= acked[OF(term[chosen], chosen)]);
+#ifndef OLD_TERM_PAIR
+        REQUIRE(log[AT(chosen, sentUntil)] == term[chosen]);
+#endif
+        commitTo(chosen, sentUntil)
+    }
+#endif
+
+#ifdef READS
+    /* A follower asks for a read index. */
+    :: atomic {
+        choose(chosen, 0, REPLICAS - 1);
+        REQUIRE(readTerm == 0 && role[chosen] == FOLLOWER && leader[term[chosen]] != 0 && committed[1] != 0);
+        readTerm = term[chosen];
+        do
+        :: readFloor < ENTRIES && committed[readFloor + 1] != 0 -> readFloor++
+        :: else -> break
+        od
+    }
+
+    /* A leader that has committed in its term replies without a round. */
+    :: atomic {
+        choose(chosen, 0, REPLICAS - 1);
+        REQUIRE(readTerm != 0 && role[chosen] == LEADER && leaderCommit[term[chosen]] > 0);
+#ifndef READ_OF_ANY_TERM
+        REQUIRE(readTerm == term[chosen]);
+#endif
+#ifdef READ_AT_COMMIT
+        assert(commit[chosen] >= readFloor)
+#else
+        assert(commit[chosen] >= readFloor || reported[term[chosen]] >= readFloor)
+#endif
+    }
+#endif
 
     /* A replica loses what is not on its medium, and starts again. */
     :: atomic {

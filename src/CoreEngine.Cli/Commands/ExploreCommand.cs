@@ -35,10 +35,11 @@ internal static class ExploreCommand
         var minutes = Syntax.Option<double?>("--minutes", "Time limit in minutes.");
         var writes = Syntax.Option<bool>("--writes-apart", "Every completion of a write is a step.");
         var preVotes = Syntax.Option<bool>("--pre-votes", "Explores the messages of pre-votes too.");
+        var calls = Syntax.Option<bool>("--follower-calls", "Followers propose and commit, and one replica reads.");
         var command = new Command("explore", "Tries every order of events on a few real Raft cores, within bounds.")
         {
             terms, timeouts, entries, crashes, duplicates, drops, heartbeats, resends, flight, batch, depth, states,
-            minutes, writes, preVotes, members, changes, snapshots, transfers,
+            minutes, writes, preVotes, members, changes, snapshots, transfers, calls,
         };
         command.SetAction(parsed => Run(new ExplorerBounds
         {
@@ -63,6 +64,7 @@ internal static class ExploreCommand
                 : TimeSpan.MaxValue,
             WritesApart = parsed.GetValue(writes),
             PreVotes = parsed.GetValue(preVotes),
+            FollowerCalls = parsed.GetValue(calls),
         }));
         return command;
     }

@@ -37,7 +37,8 @@ public enum ReadProof : byte
 /// <param name="ConfigEpoch">Configuration whose voters confirmed.</param>
 /// <param name="Term">The term of the confirmation.</param>
 /// <param name="Index">The read reflects everything up to here.</param>
-/// <param name="Round">The confirmation round; rounds never count backwards within a term. 0 without one.</param>
+/// <param name="Round">The confirmation round; rounds never count backwards within a term. 0 without one, as
+/// when a follower's request has itself confirmed the leader.</param>
 /// <param name="Voters">Bit i is set if the member at index i confirmed.</param>
 /// <param name="Proof">How the frontier is known.</param>
 /// <param name="AgeNs">The maximum staleness in nanoseconds for a closed timestamp; otherwise 0.</param>

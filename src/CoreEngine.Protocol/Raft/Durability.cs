@@ -83,6 +83,7 @@ internal static class Durability
             ElectionTimer.OnHardStateDurable(state);
         }
 
+        ulong durableBefore = state.Frontiers.Durable;
         state.DurableTicket = ticket;
         state.Flush.End(ticket, state.NowNs);
         state.DiskProgressNs = state.NowNs;
@@ -96,9 +97,11 @@ internal static class Durability
                 break;
             case Role.Leader:
                 Replication.AdvanceCommit(state, outputs);
+                PairQuorum.OnDurable(state, durableBefore, outputs);
                 break;
             default:
                 FollowerAppend.AcknowledgeDurable(state, outputs);
+                PairQuorum.Commit(state, outputs);
                 break;
         }
     }

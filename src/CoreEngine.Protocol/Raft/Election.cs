@@ -315,6 +315,7 @@ internal static class Election
         state.LeaderOfTerm = 0;
         state.Matched = 0;
         state.Acknowledged = 0;
+        state.LeaderDurable = 0;
         state.RoundSeen = 0;
         state.EarlyProof = default;
         state.IsQuiescent = false;

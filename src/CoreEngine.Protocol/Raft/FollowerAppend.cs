@@ -231,8 +231,8 @@ internal static class FollowerAppend
         && header.Term <= leaderTerm
         && header.Term > 0;
 
-    /// <summary>Advances the commit index to the leader's, but not beyond the matched prefix.</summary>
-    private static void Commit(RaftState state, CommitCertificate proof, Outputs outputs)
+    /// <summary>Advances the commit index to a certificate's, but not beyond the matched prefix.</summary>
+    internal static void Commit(RaftState state, CommitCertificate proof, Outputs outputs)
     {
         // A commit notice can overtake its entries, and the leader does not repeat it before the next heartbeat.
         if (state.EarlyProof.Index > proof.Index)
@@ -260,6 +260,7 @@ internal static class FollowerAppend
         state.CommitProof = proof;
         state.Log.Configurations.Commit(proof.Index);
         outputs.Committed(proof);
+        FollowerReads.CompleteHeld(state, outputs);
     }
 
     // The snapshot at the log's base may come from a backup, whose voters were another cluster's.
@@ -276,7 +277,7 @@ internal static class FollowerAppend
         ulong.Max(ulong.Max(state.CommitIndex, state.CommitFloor), state.Matched);
 
     // The index that may be acknowledged: fsynced, readable and matching the leader's log.
-    private static ulong AckIndex(RaftState state) =>
+    internal static ulong AckIndex(RaftState state) =>
         ulong.Min(ulong.Min(state.Frontiers.Durable, state.Matched), CorruptionRules.Readable(state));
 
     private static void Reply(

@@ -1,12 +1,13 @@
 using CoreEngine.Model;
+using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>Linearizable reads on a follower, which gets a read index from the leader and applies up to it.</summary>
 /// <remarks>
-/// The reads of one turn share a request. A reply also completes the reads of earlier requests, because its heartbeat
-/// round began after them.
+/// The reads of one turn share a request. A reply also completes the reads of earlier requests, because a quorum
+/// confirmed the leader after them.
 /// </remarks>
 internal static class FollowerReads
 {
@@ -70,17 +71,33 @@ internal static class FollowerReads
             return ReceiveResult.Stale;
         }
 
-        while (state.ForwardedReads.Count > 0 && state.ForwardedReads.Oldest.Sequence <= header.Sequence)
+        if ((header.Flags & PairQuorum.UncommittedFlag) == 0 || body.Proof.Index <= state.CommitIndex)
         {
-            PendingRead read = state.ForwardedReads.Take();
-            outputs.CompleteRead(new ReadOutcome(read.ReadId, body.Proof.Index, body.Proof, body.Refusal));
+            Complete(state, header.Sequence, body, outputs);
+        }
+        else if ((state.HeldReplies ??= new()).Count < state.Options.ReadsMax)
+        {
+            // The next leader's log may never reach this index, so the reads stay where its election refuses them.
+            state.HeldReplies.Enqueue((header.Sequence, body.Proof));
         }
 
         return ReceiveResult.Accepted;
     }
 
+    /// <summary>Completes the reads whose index has been committed since their reply.</summary>
+    internal static void CompleteHeld(RaftState state, Outputs outputs)
+    {
+        while (state.HeldReplies is { Count: > 0 } held && held.Peek().Proof.Index <= state.CommitIndex)
+        {
+            (ulong sequence, ReadCertificate proof) = held.Dequeue();
+            Complete(state, sequence, new ReadIndexReplyBody(default, proof), outputs);
+        }
+    }
+
     internal static void Tick(RaftState state, Outputs outputs)
     {
+        // A snapshot also moves the commit index.
+        CompleteHeld(state, outputs);
         while (state.ForwardedReads.DeadlineNs <= state.NowNs)
         {
             ulong timeoutMs = (ulong)(TimeoutNs(state) / 1_000_000);
@@ -96,9 +113,19 @@ internal static class FollowerReads
     /// <summary>Refuses all pending reads, because their leader is gone.</summary>
     internal static void RefuseAll(RaftState state, Refusal refusal, Outputs outputs)
     {
+        state.HeldReplies = null;
         while (state.ForwardedReads.Count > 0)
         {
             Refuse(state.ForwardedReads.Take().ReadId, refusal, outputs);
+        }
+    }
+
+    private static void Complete(RaftState state, ulong sequence, in ReadIndexReplyBody body, Outputs outputs)
+    {
+        while (state.ForwardedReads.Count > 0 && state.ForwardedReads.Oldest.Sequence <= sequence)
+        {
+            PendingRead read = state.ForwardedReads.Take();
+            outputs.CompleteRead(new ReadOutcome(read.ReadId, body.Proof.Index, body.Proof, body.Refusal));
         }
     }
 
@@ -109,6 +136,10 @@ internal static class FollowerReads
         (state.Request, state.RequestTurn, state.ReadSentNs) = (state.Request + 1, state.Turn, state.NowNs);
         ref OutboundMessage message = ref outputs.Send();
         message.Header = state.HeaderTo(MessageType.ReadIndexRequest, state.Leader, state.Request, readId);
+        if (PairQuorum.MayCountSelf(state))
+        {
+            message.Header = message.Header with { Correlation = state.Incarnation, Flags = PairQuorum.ConfirmsFlag };
+        }
     }
 
     private static bool IsValid(RaftState state, in ReadIndexReplyBody body) =>

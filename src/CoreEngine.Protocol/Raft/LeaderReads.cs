@@ -32,7 +32,7 @@ internal static class LeaderReads
         bool isShared = state.RoundTurn == state.Turn;
         bool isInFlight = Confirmed(state) < state.Round;
         ulong round = isShared ? state.Round : state.Round + 1;
-        ulong index = state.HasCommittedInTerm ? state.CommitIndex : 0;
+        ulong index = state.HasCommittedInTerm ? PairQuorum.ReadIndex(state) : 0;
         long timeoutNs = state.HasCommittedInTerm ? TimeoutsMax * state.Options.ElectionMaxNs : AnchorTimeoutNs(state);
         var read = new PendingRead(readId, from, sequence, index, round, state.NowNs + timeoutNs);
         bool isOfLimbo = isOfKey && !state.HasCommittedInTerm;
@@ -57,7 +57,7 @@ internal static class LeaderReads
     }
 
     /// <summary>Handles a follower's request for a read index.</summary>
-    internal static ReceiveResult OnRequest(RaftState state, in Message message, Outputs outputs)
+    internal static ReceiveResult OnRequest(RaftState state, int member, in Message message, Outputs outputs)
     {
         if (!message.Body.IsEmpty)
         {
@@ -70,6 +70,17 @@ internal static class LeaderReads
             var read = new PendingRead(header.Correlation, header.From, header.Sequence, 0, 0, 0);
             Refuse(state, read, new Refusal(RefusalCode.NotLeader, state.Leader), outputs);
             return ReceiveResult.Stale;
+        }
+
+        if (PairQuorum.IsConfirmedBy(state, member, header))
+        {
+            CompletePaired(state, member, header, outputs);
+            return ReceiveResult.Accepted;
+        }
+
+        if (member >= 0 && state.LeaderDurable > state.CommitIndex)
+        {
+            Replication.AwaitCommit(state, member, state.LeaderDurable, outputs);
         }
 
         Add(state, header.Correlation, header.From, header.Sequence, outputs);
@@ -91,7 +102,8 @@ internal static class LeaderReads
             confirmed = Confirmed(state);
         }
 
-        while (state.HasCommittedInTerm && state.Reads.Count > 0 && state.Reads.Oldest.Round <= confirmed)
+        while (state.HasCommittedInTerm && state.Reads.Count > 0 && state.Reads.Oldest.Index <= state.CommitIndex
+            && state.Reads.Oldest.Round <= confirmed)
         {
             Complete(state, state.Reads.Take(), outputs);
         }
@@ -192,6 +204,21 @@ internal static class LeaderReads
         Reply(state, read, new ReadIndexReplyBody(default, proof), outputs);
     }
 
+    /// <summary>Replies without a round, after what the follower needs to commit the read index.</summary>
+    private static void CompletePaired(RaftState state, int member, in MessageHeader request, Outputs outputs)
+    {
+        ulong index = PairQuorum.ReadIndex(state);
+        Replication.AwaitCommit(state, member, index, outputs);
+        if (index > state.CommitIndex)
+        {
+            PairQuorum.Notify(state, member, index, outputs);
+        }
+
+        ReadCertificate proof = Certify(state, 0, index, PairQuorum.VotersWith(state, member));
+        var read = new PendingRead(request.Correlation, request.From, request.Sequence, index, 0, 0);
+        Reply(state, read, new ReadIndexReplyBody(default, proof), outputs);
+    }
+
     /// <summary>
     /// A quorum confirmed this leader, so no later one has committed anything. Entries that earlier leaders may have
     /// committed lie between the commit index and the no-op entry (LeaseGuard's limbo region).
@@ -215,6 +242,11 @@ internal static class LeaderReads
             }
         }
 
+        return Certify(state, round, index, voters);
+    }
+
+    private static ReadCertificate Certify(RaftState state, ulong round, ulong index, ulong voters)
+    {
         Invariant.Holds(state.Quorum.IsQuorum(voters));
         return new ReadCertificate(
             state.Options.Contract,
@@ -241,7 +273,10 @@ internal static class LeaderReads
     private static void Reply(RaftState state, in PendingRead read, in ReadIndexReplyBody body, Outputs outputs)
     {
         ref OutboundMessage message = ref Raft.Durability.Reply(state, outputs);
-        message.Header = state.HeaderTo(MessageType.ReadIndexReply, read.From, read.Sequence, read.ReadId);
+        message.Header = state.HeaderTo(MessageType.ReadIndexReply, read.From, read.Sequence, read.ReadId) with
+        {
+            Flags = body.Proof.Index > state.CommitIndex ? PairQuorum.UncommittedFlag : default,
+        };
         body.Write(message.Body);
         message.BodyLength = ReadIndexReplyBody.Bytes;
     }

@@ -93,7 +93,7 @@ internal static class MembershipChange
     }
 
     /// <summary>Whether the latest configuration and an entry of this term are committed.</summary>
-    private static bool IsSettled(RaftState state) =>
+    internal static bool IsSettled(RaftState state) =>
         state.HasCommittedInTerm && state.Configuration.Epoch <= state.CommitIndex;
 
     private static Refusal Validate(RaftState state, MemberChange change)

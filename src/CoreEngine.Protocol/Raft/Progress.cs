@@ -94,7 +94,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>The commit index last sent to the follower.</summary>
     internal ulong CommitSent;
 
-    /// <summary>The index of the last proposal that this follower forwarded. Its caller waits for the commit.</summary>
+    /// <summary>The last index whose commit a caller at this follower waits for, to write or to read.</summary>
     internal ulong Awaited;
 
     /// <summary>Learner: the target index and start time of the current catch-up round.</summary>

@@ -84,6 +84,12 @@ internal sealed record RaftOptions
     /// <summary>How long a new commit index may wait for an append to carry it; 0 sends it at the next tick.</summary>
     internal long NoticeDelayNs { get; init; }
 
+    /// <summary>
+    /// A leader with a quorum within this round trip uses no <see cref="PairQuorum"/>. With
+    /// <see cref="long.MaxValue"/>, the replica does not as a follower either.
+    /// </summary>
+    internal long NearNs { get; set; } = PairQuorum.NearNs;
+
     /// <summary>The lease duration; 0 disables leases. Part of the contract, so the same on all replicas.</summary>
     internal long LeaseNs { get; init; }
 

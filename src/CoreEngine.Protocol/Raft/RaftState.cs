@@ -1,3 +1,4 @@
+using System.Collections.Generic;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Log;
@@ -32,6 +33,9 @@ internal sealed class RaftState
 
     /// <summary>Follower: local reads that wait for the leader's read index, in request order.</summary>
     internal readonly ReadQueue ForwardedReads;
+
+    /// <summary>Follower: read replies whose index is not committed yet. Null until needed.</summary>
+    internal Queue<(ulong Sequence, ReadCertificate Proof)>? HeldReplies;
 
     /// <summary>Leader: single-key reads, which wait for a round but not for the no-op entry to commit.</summary>
     internal ReadQueue KeyReads = ReadQueue.None;
@@ -132,6 +136,9 @@ internal sealed class RaftState
 
     /// <summary>Follower: the durable index last acknowledged to this term's leader.</summary>
     internal ulong Acknowledged;
+
+    /// <summary>The highest index of a durable notice in this term: sent by a leader, accepted by a follower.</summary>
+    internal ulong LeaderDurable;
 
     /// <summary>Follower: the highest read round received from this term's leader.</summary>
     internal ulong RoundSeen;
@@ -373,6 +380,7 @@ internal sealed class RaftState
 
         Reads.ReleaseBuffers();
         ForwardedReads.ReleaseBuffers();
+        HeldReplies = ForwardedReads.Count == 0 ? null : HeldReplies;
     }
 
     /// <summary>Switches to a new configuration. <paramref name="peers"/> must use its member indexes.</summary>

@@ -6,7 +6,7 @@ namespace CoreEngine.Protocol.Raft;
 /// <param name="ReadId">The requester's ID for the read.</param>
 /// <param name="From">The requesting replica; 0 for a local caller.</param>
 /// <param name="Sequence">The sequence number of the follower's request.</param>
-/// <param name="Index">The commit index on arrival; 0 if the leader had not yet committed in its term.</param>
+/// <param name="Index">The read index on arrival; 0 if the leader had not yet committed in its term.</param>
 /// <param name="Round">The first heartbeat round that may confirm the read.</param>
 /// <param name="DeadlineNs">When the read times out.</param>
 internal readonly record struct PendingRead(

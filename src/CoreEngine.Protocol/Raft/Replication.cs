@@ -303,6 +303,17 @@ internal static class Replication
         }
     }
 
+    /// <summary>A follower's read waits for an index, so the follower must learn of its commit without delay.</summary>
+    internal static void AwaitCommit(RaftState state, int member, ulong index, Outputs outputs)
+    {
+        Progress peer = state.Peers[member];
+        peer.Awaited = ulong.Max(peer.Awaited, index);
+        if (peer.CommitSent < ulong.Min(index, state.CommitIndex))
+        {
+            SendEmpty(state, member, outputs);
+        }
+    }
+
     private static void OweNotice(RaftState state)
     {
         state.IsNoticeOwed = true;

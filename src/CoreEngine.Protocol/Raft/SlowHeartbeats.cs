@@ -96,7 +96,8 @@ internal static class SlowHeartbeats
         bool defers = state.CommitIndex < state.LastIndex && AreOn(state) && !state.Flush.IsMeasuring;
         for (int i = 0; defers && i < state.Peers.Length; i++)
         {
-            defers = i == state.Self || state.Peers[i].Match <= state.CommitIndex;
+            defers = (i == state.Self || state.Peers[i].Match <= state.CommitIndex)
+                && !PairQuorum.AwaitsNotice(state, i, state.Frontiers.Durable);
         }
 
         return defers && !state.Quorum.IsQuorum(state.SelfBit) && state.CommitIndex <= state.Frontiers.Durable;

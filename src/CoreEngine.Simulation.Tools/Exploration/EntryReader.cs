@@ -27,12 +27,12 @@ internal static class EntryReader
     }
 
     /// <summary>A batch of one command.</summary>
-    internal static byte[] Batch(int command)
+    internal static byte[] Batch(int command, EntryOrigin origin = default)
     {
         Span<byte> payload = stackalloc byte[4];
         BinaryPrimitives.WriteInt32LittleEndian(payload, command);
         byte[] batch = new byte[ProposalReader.SizeOf(payload.Length)];
-        ProposalReader.Write(batch, default, payload);
+        ProposalReader.Write(batch, origin, payload);
         return batch;
     }
 }

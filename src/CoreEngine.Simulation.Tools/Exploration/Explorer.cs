@@ -103,6 +103,7 @@ internal sealed class Explorer
             LocalSteps = _locals.StepCount,
             Messages = _messages.Count,
             StatesCommitted = _committed,
+            FollowerCommits = _rules.FollowerCommits,
             StatesChanged = _changed,
             StatesJoint = _joint,
             StatesRestoring = _restoring,
@@ -171,13 +172,14 @@ internal sealed class Explorer
 
             if (leads)
             {
-                int command = _from.UsedOf(Budget.Entries) + 1;
-                Try(place, new Input(InputKind.Propose, false, command), Budget.Entries, _bounds.Entries);
+                Propose(place);
                 Try(place, new Input(InputKind.Heartbeat), Budget.Heartbeats, _bounds.Heartbeats);
                 Try(place, new Input(InputKind.Resend), Budget.Resends, _bounds.Resends);
                 Lead(place);
             }
 
+            var read = new Input(InputKind.Read, false, _logs[_from.Committed].Length);
+            Try(place, read, Budget.Reads, _bounds.FollowerCalls ? 1 : 0);
             Try(place, new Input(InputKind.TakeSnapshot), Budget.Snapshots, _bounds.Snapshots);
             if (local.IsRestoring)
             {
@@ -192,6 +194,19 @@ internal sealed class Explorer
             {
                 DeliverOrDrop(i);
             }
+        }
+    }
+
+    private void Propose(int place)
+    {
+        int command = _from.UsedOf(Budget.Entries) + 1;
+        for (int origin = 1; origin <= _from.Locals.Length; origin++)
+        {
+            bool isForwarded = origin != place + 1;
+            Input input = isForwarded
+                ? new(InputKind.Forward, false, (16 * command) + origin)
+                : new(InputKind.Propose, false, command);
+            Try(place, input, Budget.Entries, isForwarded == _bounds.FollowerCalls ? _bounds.Entries : 0);
         }
     }
 

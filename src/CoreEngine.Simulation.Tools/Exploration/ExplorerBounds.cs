@@ -56,6 +56,10 @@ internal sealed record ExplorerBounds
     /// of the engine's elections.</summary>
     public bool PreVotes { get; init; }
 
+    /// <summary>Commands come from followers, which commit them without waiting for the leader, and some replica reads
+    /// once.</summary>
+    public bool FollowerCalls { get; init; }
+
     /// <summary>Steps from the start.</summary>
     public int DepthMax { get; init; } = int.MaxValue;
 
@@ -83,6 +87,16 @@ internal sealed record ExplorerBounds
         Crashes = 0,
         AppendEntriesMax = 1,
         InFlightMax = 4,
+    };
+
+    /// <summary>Bounds within which a read can miss a follower's commit.</summary>
+    internal static ExplorerBounds FollowerCommit { get; } = new()
+    {
+        TermMax = 1,
+        Timeouts = 1,
+        Crashes = 0,
+        FollowerCalls = true,
+        InFlightMax = 5,
     };
 
     /// <summary>Bounds within which a vote that a restart forgets gives a term two leaders.</summary>

@@ -37,6 +37,9 @@ internal sealed record ExplorerReport
     /// <summary>States in which a commit certificate exists.</summary>
     internal required int StatesCommitted { get; init; }
 
+    /// <summary>Steps in which a follower commits an entry before its leader.</summary>
+    internal required long FollowerCommits { get; init; }
+
     /// <summary>States in which a membership change is committed.</summary>
     internal required int StatesChanged { get; init; }
 
@@ -73,6 +76,11 @@ internal sealed record ExplorerReport
         {
             yield return Text($"states with other members committed {StatesChanged:N0}, with a leader in a joint ")
                 + Text($"configuration {StatesJoint:N0}, with a machine that restores a snapshot {StatesRestoring:N0}");
+        }
+
+        if (Bounds.FollowerCalls)
+        {
+            yield return Text($"forwarded commands, one read; a follower commits first in {FollowerCommits:N0} steps");
         }
 
         yield return "bounds: " + BoundsText();

@@ -17,6 +17,7 @@ internal enum Budget
     Changes,
     Snapshots,
     Transfers,
+    Reads,
 }
 
 /// <summary>A state of the whole cluster: replicas, messages in flight, consumed budgets, the leader of each term, and

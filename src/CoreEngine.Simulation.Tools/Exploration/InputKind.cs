@@ -43,6 +43,12 @@ internal enum InputKind
 
     /// <summary>The state machine has restored the received snapshot.</summary>
     Restored,
+
+    /// <summary>A command arrives that a follower has forwarded.</summary>
+    Forward,
+
+    /// <summary>A linearizable read begins.</summary>
+    Read,
 }
 
 /// <summary>One input to one replica.</summary>
@@ -50,7 +56,8 @@ internal enum InputKind
 /// <param name="LosesWrites">Whether the replica crashes in the same step. Messages sent immediately survive, and the
 /// step's writes are lost.</param>
 /// <param name="Operand">Deliver: the message. Propose: the command. Change: its number in the plan.
-/// SendSnapshot: to whom.</param>
+/// SendSnapshot: to whom. Forward: 16 times the command, plus the follower. Read: the length of the committed log.
+/// </param>
 internal readonly record struct Input(InputKind Kind, bool LosesWrites = false, int Operand = 0)
 {
     /// <summary>The input packed into an integer.</summary>

@@ -11,8 +11,8 @@ namespace CoreEngine.Simulation.Exploration;
 /// <remarks>
 /// Left out, because no decision of an exploration depends on them: clocks and deadlines (an input brings the time that
 /// it needs), the seed, timestamps, voters of a kept certificate, the numbers of tickets (their order counts), what a
-/// leader knows of followers while it does not lead, read rounds and notices (there are no reads here, and notices wait
-/// for the heartbeat), the campaign when pre-votes are not explored.
+/// leader knows of followers while it does not lead, read rounds and notices unless followers make calls (other
+/// notices wait for the heartbeat), the campaign when pre-votes are not explored.
 /// </remarks>
 internal static class LocalEncoding
 {
@@ -21,6 +21,11 @@ internal static class LocalEncoding
         writer.AddReplica(replica.Id);
         WriteDisk(writer, replica);
         WriteCore(writer, replica, preVotes);
+        if (replica.HasFollowerCalls)
+        {
+            WriteCalls(writer, replica.State);
+        }
+
         if (replica.State.Role == Role.Leader)
         {
             // Order by permuted ID, not member index, because a permutation reorders the peers.
@@ -31,7 +36,7 @@ internal static class LocalEncoding
                 if (peer != replica.Id && place >= 0)
                 {
                     writer.Add(name);
-                    WritePeer(writer, replica.State.Peers[place]);
+                    WritePeer(writer, replica.State.Peers[place], replica.HasFollowerCalls);
                 }
             }
         }
@@ -131,8 +136,36 @@ internal static class LocalEncoding
         writer.AddItems(Memory(replica));
     }
 
-    private static void WritePeer(CanonicalWriter writer, Progress peer)
+    private static void WriteCalls(CanonicalWriter writer, RaftState state)
     {
+        writer.Add(state.LeaderDurable);
+        writer.Add(state.Role == Role.Leader ? state.Round : state.RoundSeen);
+        writer.Add(state.Request);
+        writer.Add(state.IsNoticeOwed);
+        writer.Add(state.HeldReplies is { Count: > 0 } held ? held.Peek().Proof.Index : 0);
+
+        // There is one read, so only a repeated request can wait behind the oldest.
+        ReadQueue reads = state.Role == Role.Leader ? state.Reads : state.ForwardedReads;
+        writer.Add((ulong)reads.Count);
+        PendingRead[] ends = reads.Count == 0 ? [] : [reads.Oldest, reads.Newest];
+        foreach (PendingRead read in ends)
+        {
+            writer.AddReplica(read.From);
+            writer.Add(read.From == LeaderReads.LocalCaller ? read.ReadId : read.Sequence);
+            writer.Add(read.Index);
+            writer.Add(read.Round);
+        }
+    }
+
+    private static void WritePeer(CanonicalWriter writer, Progress peer, bool hasCalls)
+    {
+        if (hasCalls)
+        {
+            writer.Add(peer.Awaited);
+            writer.Add(peer.CommitSent);
+            writer.Add(peer.RoundEchoed);
+        }
+
         writer.Add((ulong)peer.State);
         writer.Add(peer.Match);
         writer.Add(peer.Next);

@@ -61,12 +61,16 @@ internal sealed partial class LocalReplica
             CommitStallNs = long.MaxValue / 64,
             SlowFlushFactor = 0,
             AppendEntriesMax = bounds.AppendEntriesMax,
+            Level = bounds.FollowerCalls ? FeatureLevels.Zones : FeatureLevels.Newest,
+            NearNs = 0,
         };
         Core = new RaftCore(_options, Disk.Recover(Group));
         Begin();
     }
 
     internal uint Id => _options.Replica;
+
+    internal bool HasFollowerCalls => _bounds.FollowerCalls;
 
     internal RaftCore Core { get; private set; }
 
@@ -152,9 +156,8 @@ internal sealed partial class LocalReplica
                 long silent = long.Max(_now + ElectionMinNs, State.HeartbeatDeadlineNs);
                 Turn(silent, static (_, _) => { });
                 break;
-            case InputKind.Propose:
-                byte[] batch = EntryReader.Batch(input.Operand);
-                Turn(Soon, (core, outputs) => core.Propose(new ProposalReader(batch), outputs));
+            case InputKind.Propose or InputKind.Forward or InputKind.Read:
+                Turn(Soon, (core, outputs) => Call(core, input, outputs));
                 break;
             case InputKind.Persist:
                 Persist();
@@ -182,6 +185,21 @@ internal sealed partial class LocalReplica
                 Deliver(_messages[input.Operand]);
                 break;
         }
+    }
+
+    private static void Call(RaftCore core, Input input, Outputs outputs)
+    {
+        if (input.Kind == InputKind.Read)
+        {
+            // The read's ID is the least index that it may get.
+            core.Read((ulong)input.Operand, outputs);
+            return;
+        }
+
+        byte[] batch = input.Kind == InputKind.Forward
+            ? EntryReader.Batch(input.Operand / 16, new EntryOrigin((uint)input.Operand % 16, 1, 1))
+            : EntryReader.Batch(input.Operand);
+        core.Propose(new ProposalReader(batch), outputs);
     }
 
     /// <summary>A later time at which leader stickiness has expired.</summary>
@@ -303,6 +321,14 @@ internal sealed partial class LocalReplica
             _held.Add(new HeldLetter(_outputs.SendAfterDurableTickets[i], message.Header, Gather(message)));
         }
 
+        foreach (ref readonly ReadOutcome read in _outputs.Reads)
+        {
+            if (read.Proof.IsValid && read.Index < read.ReadId)
+            {
+                Violation = $"stale read: replica {Id} reads at {read.Index}, {read.ReadId} was committed before";
+            }
+        }
+
         if (_outputs.CommitProof.IsValid)
         {
             Proof = _outputs.CommitProof;
@@ -341,7 +367,7 @@ internal sealed partial class LocalReplica
     /// <summary>Raft paper, figure 2: "updated on stable storage before responding".</summary>
     private bool IsClaimedTooEarly(in MessageHeader header, byte[] body)
     {
-        if (header.Type is MessageType.PreVoteRequest or MessageType.PreVoteReply)
+        if (header.Type is MessageType.PreVoteRequest or MessageType.PreVoteReply or MessageType.ReadIndexRequest)
         {
             return false;
         }
@@ -357,6 +383,7 @@ internal sealed partial class LocalReplica
                 && vote.Granted && header.Term == Disk.Term && Disk.Vote != header.To,
             MessageType.AppendReply => AppendReplyBody.TryRead(body, out AppendReplyBody reply)
                 && reply.Durable > ulong.Max(Disk.LastIndex, Disk.Snapshot?.Index ?? 0),
+            MessageType.DurableNotice => header.Sequence > Disk.LastIndex,
             _ => false,
         };
     }

@@ -55,7 +55,7 @@ internal readonly record struct Decision(ulong Replicas, int Configuration, ulon
 /// <param name="Sent">The messages sent.</param>
 /// <param name="Proof">The certificate that was produced; default when none.</param>
 /// <param name="Committed">The log up to the certificate's index.</param>
-/// <param name="Deciders">For a leader, the voters in the certificate.</param>
+/// <param name="Deciders">The voters in the certificate, if the replica may have counted them itself.</param>
 /// <param name="Electors">The voters that elected the replica in this step.</param>
 /// <param name="Violation">The violation, or null if there is none.</param>
 /// <param name="IsIdle">Whether nothing changed and nothing was sent.</param>
@@ -185,7 +185,8 @@ internal sealed class LocalTable(ExplorerBounds bounds, MessageTable messages, L
 
         bool leads = replica.State.Role == Role.Leader;
         AuthorityCertificate authority = replica.Core.Authority;
-        Decision deciders = leads ? DecisionOf(replica, replica.Proof.ConfigEpoch, replica.Proof.Voters) : default;
+        bool counts = leads || replica.State.LeaderDurable > 0;
+        Decision deciders = counts ? DecisionOf(replica, replica.Proof.ConfigEpoch, replica.Proof.Voters) : default;
         Decision electors = leads && !wasLeader
             ? DecisionOf(replica, authority.ConfigEpoch, authority.Voters)
             : default;

@@ -74,15 +74,26 @@ internal sealed class MessageTable(Permutations permutations)
                 writer.Add(IsGranted(body));
                 break;
             case MessageType.AppendEntries:
+                writer.Add(header.Sequence);
                 WriteAppend(writer, header.Group, body);
                 break;
             case MessageType.InstallSnapshot:
                 SnapshotImage.Read(LocalReplica.Contract, header.Group, body).Write(writer);
                 break;
+            case MessageType.ReadIndexReply:
+                Invariant.Holds(ReadIndexReplyBody.TryRead(body, header.Group, header.Term, out var read));
+                writer.Add(header.Sequence);
+                writer.Add(header.Flags);
+                writer.Add(read.Proof.Index);
+                break;
+            case MessageType.DurableNotice:
+                writer.Add(header.Sequence);
+                writer.Add(BinaryPrimitives.ReadUInt64LittleEndian(body));
+                break;
             case MessageType.Removed:
                 writer.Add(BinaryPrimitives.ReadUInt64LittleEndian(body));
                 break;
-            case MessageType.Forgotten:
+            case MessageType.Forgotten or MessageType.ReadIndexRequest:
                 writer.Add(header.Sequence);
                 break;
             default:
@@ -137,6 +148,7 @@ internal sealed class MessageTable(Permutations permutations)
     {
         Invariant.Holds(header.Type == MessageType.AppendReply);
         Invariant.Holds(AppendReplyBody.TryRead(body, out AppendReplyBody reply));
+        writer.Add(header.Sequence);
         writer.Add(reply.Durable);
         writer.Add(reply.Received);
         writer.Add((ulong)reply.Verdict);
@@ -159,6 +171,7 @@ internal sealed class MessageTable(Permutations permutations)
                 Text($"{reply.Verdict}, durable {reply.Durable}, received {reply.Received}"),
             MessageType.InstallSnapshot =>
                 $"[{string.Join(' ', SnapshotImage.Read(LocalReplica.Contract, header.Group, body).Items)}]",
+            MessageType.DurableNotice => Text($"durable {header.Sequence}"),
             _ => string.Empty,
         };
         return Text($"{header.Type} {header.From}->{header.To} t{header.Term} ({what})");

@@ -12,6 +12,9 @@ namespace CoreEngine.Simulation.Exploration;
 /// <param name="first">The first configuration.</param>
 internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
 {
+    /// <inheritdoc cref="ExplorerReport.FollowerCommits"/>
+    internal long FollowerCommits { get; private set; }
+
     /// <summary>Records a step's elections and commits, and checks them against earlier ones.</summary>
     /// <returns>The violation, or null if there is none.</returns>
     internal string? Advance(GlobalState state, int place, LocalStep step)
@@ -76,7 +79,15 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
                 + Text($"replica {local.Replica} commits {logs.Describe(step.Committed)}");
         }
 
-        if (local.Role == Role.Leader && CheckProof(state, place, step) is { } violation)
+        bool isFollowerFirst = local.Role != Role.Leader && !isShorter && step.Deciders != default;
+        FollowerCommits += isFollowerFirst ? 1 : 0;
+        if (isFollowerFirst && logs[step.Committed][^1].Term != local.Term)
+        {
+            return Text($"certificate: a follower of term {local.Term} counts for {logs.Describe(step.Committed)}");
+        }
+
+        bool hasCounted = local.Role == Role.Leader || isFollowerFirst;
+        if (hasCounted && CheckProof(state, place, step) is { } violation)
         {
             return violation;
         }
@@ -89,8 +100,7 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
             }
 
             state.Committed = step.Committed;
-            state.CommitConfiguration =
-                local.Role == Role.Leader ? step.Deciders.Configuration : state.CommitConfiguration;
+            state.CommitConfiguration = hasCounted ? step.Deciders.Configuration : state.CommitConfiguration;
         }
 
         return null;

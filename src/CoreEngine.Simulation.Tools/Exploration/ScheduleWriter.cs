@@ -22,6 +22,8 @@ internal static class ScheduleWriter
             {
                 InputKind.Deliver => (origin.IsDrop ? "lost: " : "arrives: ") + messages[input.Operand].Text,
                 InputKind.Propose => Text($"command {input.Operand} is proposed"),
+                InputKind.Forward => Text($"replica {input.Operand % 16} forwards command {input.Operand / 16}"),
+                InputKind.Read => "a read begins",
                 InputKind.TimeOut => "the election timeout ends",
                 InputKind.StepDown => "no quorum is reachable: steps down",
                 InputKind.Heartbeat => "the heartbeat is due",

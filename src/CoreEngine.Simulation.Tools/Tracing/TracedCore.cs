@@ -9,7 +9,7 @@ using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Simulation.Tracing;
 
-/// <summary>Wraps the real core and emits trace events without changing its behavior.</summary>
+/// <summary>Wraps the real core and emits trace events. It changes only that followers count no quorum.</summary>
 internal sealed class TracedCore : IRaftCore
 {
     private readonly RaftCore _core;
@@ -23,6 +23,8 @@ internal sealed class TracedCore : IRaftCore
 
     internal TracedCore(RaftCore core, Action<ProtocolEvent> emit)
     {
+        // In the specification only a leader counts a quorum.
+        core.State.Options.NearNs = long.MaxValue;
         _core = core;
         _emit = emit;
         _voters = VotersOf(core.State);

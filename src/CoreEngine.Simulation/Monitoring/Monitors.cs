@@ -37,6 +37,8 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
 
     internal ReadRounds Rounds { get; } = new(world);
 
+    internal PairChecker Pairs { get; } = new(world);
+
     internal CertificateChecker Certificates { get; } = new(world);
 
     internal AuthorityChecker Authority { get; } = new(world);
@@ -80,6 +82,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         }
 
         bool isTruncated = Frontiers.Observe(replica);
+        Pairs.Observe(replica);
         Prefix.Observe(replica);
         Configurations.Observe(replica);
         Rare.Sometimes(RareState.TailTruncated, isTruncated);
@@ -215,7 +218,11 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
                     RareState.ReadByLease, result.Point.Certificate.Proof == Model.Certificates.ReadProof.Lease);
             }
 
-            if (result.Point.Certificate.Proof == Model.Certificates.ReadProof.QuorumBarrier)
+            if (PairChecker.IsPaired(result.Point.Certificate))
+            {
+                Pairs.Granted(replica.Id, askedNs, result.Point.Certificate);
+            }
+            else if (result.Point.Certificate.Proof == Model.Certificates.ReadProof.QuorumBarrier)
             {
                 Rounds.Granted(replica.Id, askedNs, result.Point.Certificate);
             }
@@ -250,6 +257,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
 
         world.Tracer?.Sent(header, body);
         Quiescence.Sent(header);
+        Pairs.Sent(header, body);
         if (header.Type is (byte)MessageType.VoteRequest or (byte)MessageType.TimeoutNow)
         {
             OnCampaign(header, body);

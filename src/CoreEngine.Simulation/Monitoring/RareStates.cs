@@ -15,6 +15,8 @@ internal enum RareState
     ProposalUnknown,
     ForwardedAnswered,
     ReadAtFollower,
+    ReadWithoutRound,
+    FollowerCommittedFirst,
     ReadRefusedNoQuorum,
     DiskFull,
     SyncFailed,

@@ -271,7 +271,7 @@ internal sealed class Cluster
             {
                 Assert.True(known.AsSpan().SequenceEqual(record), $"committed entry {i} changed");
             }
-            else if (node.Role == Role.Leader)
+            else if (node.Role == Role.Leader || i <= node.State.LeaderDurable)
             {
                 _committed[i] = record;
             }

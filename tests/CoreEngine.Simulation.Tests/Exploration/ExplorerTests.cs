@@ -31,6 +31,29 @@ public static class ExplorerTests
         Assert.True(report.StatesCommitted > 10_000);
     }
 
+    [Theory]
+    [InlineData(1, 1, false, "fixed", 5)]
+    [InlineData(1, 0, true, "fixed", 4)]
+    [InlineData(2, 0, false, "fixed", 4)]
+    [InlineData(1, 0, false, "shrink", 4)]
+    public static void FollowerCalls_AreExploredToTheEnd(
+        int terms, int crashes, bool writesApart, string members, int inFlight)
+    {
+        ExplorerBounds bounds = ExplorerBounds.FollowerCommit with
+        {
+            TermMax = terms,
+            Timeouts = terms,
+            Crashes = crashes,
+            WritesApart = writesApart,
+            Members = PlanOf(members),
+            Changes = 1,
+            InFlightMax = inFlight,
+        };
+        ExplorerReport report = Explorer.Run(bounds, out Explorer explorer);
+        Assert.True(report.IsComplete && report.FollowerCommits > 0, string.Join('\n', report.Lines()));
+        Assert.Null(explorer.Locals.VerifyQuotient(every: 20).Difference);
+    }
+
     /// <summary>A medium that forgets the vote must be found, within few states, and told step by step.</summary>
     [Fact]
     public static void ForgottenVote_IsFound()

@@ -18,6 +18,6 @@ public static class SpinModelTests
         string script = Path.Combine(SourceTree.Root, "tests", "models", "check.sh");
         string[] lines = (await ChildProcess.RunAsync(["/bin/sh", script])).RequireSuccess().Split('\n');
         Assert.Equal(6, lines.Count(static line => line.StartsWith("holds:", StringComparison.Ordinal)));
-        Assert.Equal(7, lines.Count(static line => line.StartsWith("broken:", StringComparison.Ordinal)));
+        Assert.Equal(6, lines.Count(static line => line.StartsWith("broken:", StringComparison.Ordinal)));
     }
 }

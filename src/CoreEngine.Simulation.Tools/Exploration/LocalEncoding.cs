@@ -173,7 +173,9 @@ internal static class LocalEncoding
         writer.Add(peer.IsProbeSent);
         writer.Add(peer.State == ProgressState.Probe ? peer.ProbeLast : 0);
         writer.Add(peer.Incarnation != 0);
-        writer.Add((ulong)peer.Inflights.Count);
+
+        // No window fills here. Read rounds split the same entries into appends in many ways.
+        writer.Add(hasCalls ? 0 : (ulong)peer.Inflights.Count);
     }
 
     /// <summary>How many writes must complete until a ticket is durable.</summary>

@@ -213,6 +213,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
             if (isFresh)
             {
                 Reads.Ended(replica.Id, floor, result);
+                Pairs.CheckReadIndex(replica.Id, askedNs, result.Point.Certificate.Index);
                 Rare.Sometimes(RareState.ReadAtFollower, replica.IsRunning && !replica.IsLeader);
                 Rare.Sometimes(
                     RareState.ReadByLease, result.Point.Certificate.Proof == Model.Certificates.ReadProof.Lease);

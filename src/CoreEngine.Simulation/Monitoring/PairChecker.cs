@@ -21,6 +21,9 @@ internal sealed class PairChecker(World world)
     /// <summary>For each valid certificate without a round, when the latest request that it answers was sent.</summary>
     private readonly Dictionary<(uint Replica, ReadCertificate Proof), long> _confirmed = [];
 
+    /// <summary>The indexes that a follower committed before its leader, in order.</summary>
+    private readonly List<(long TimeNs, ulong Index)> _commits = [];
+
     /// <summary>Whether a certificate claims that a quorum confirmed the leader, but names no round.</summary>
     internal static bool IsPaired(in ReadCertificate proof) =>
         proof is { Proof: ReadProof.QuorumBarrier or ReadProof.ClosedTimestamp, Round: 0 };
@@ -61,12 +64,23 @@ internal sealed class PairChecker(World world)
         if (proof.Index > world.Monitors.Prefix.Length)
         {
             world.Monitors.Rare.Sometimes(RareState.FollowerCommittedFirst);
+            _commits.Add((world.Now, proof.Index));
             ulong term = core.Log.TermAt(proof.Index);
             world.Check(
                 Monitor.CommitCertificate,
                 term == proof.Term,
                 $"follower {replica.Id} of term {proof.Term} counted holders of index {proof.Index} of term {term}");
         }
+    }
+
+    /// <summary>A read index must cover earlier commits, even if the replica happens to have applied them.</summary>
+    internal void CheckReadIndex(uint replica, long askedNs, ulong index)
+    {
+        ulong floor = _commits.FindLast(commit => commit.TimeNs < askedNs).Index;
+        world.Check(
+            Monitor.LinearizableRead,
+            index >= floor,
+            $"replica {replica} got read index {index}, a follower had committed {floor} before the call");
     }
 
     /// <summary>A read without a round needs the reply to a request, which follows it unless it may be stale.</summary>

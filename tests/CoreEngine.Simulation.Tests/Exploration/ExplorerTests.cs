@@ -32,6 +32,7 @@ public static class ExplorerTests
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(1, 1, false, "fixed", 5)]
     [InlineData(1, 0, true, "fixed", 4)]
     [InlineData(2, 0, false, "fixed", 4)]

@@ -63,6 +63,12 @@ internal sealed class DeliveryLoop(
                     break;
                 }
 
+                // A typed state machine learns this from its log.
+                if (backlog is { AllowsPins: false, ConfiguredLimits: null } && _databases.HasSeveral)
+                {
+                    backlog.AllowsPins = await log.AllowsPinsAsync().ConfigureAwait(false);
+                }
+
                 StartRecording(recording.Token);
                 await ((Task)_wake.WaitAsync(Idle(drains), running.Token))
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

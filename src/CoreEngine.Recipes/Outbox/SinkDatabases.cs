@@ -34,8 +34,9 @@ internal sealed class SinkDatabases(EffectBacklog backlog, OutboxOptions options
         ?? Latest().Aggregate(backlog.SinkCount, static (highest, effect) => long.Max(highest, effect.SinkCount));
 
     /// <remarks>A complete database with a lower count than the group's shows that there is another.</remarks>
-    internal EffectPosition[] ChoosePins(DeliveryReport[] reports) =>
-        _pins.Choose(reports, _known.Count > 1 || _known.Any(item => item.Value.Count < backlog.SinkCount));
+    internal bool HasSeveral => _known.Count > 1 || _known.Any(item => item.Value.Count < backlog.SinkCount);
+
+    internal EffectPosition[] ChoosePins(DeliveryReport[] reports) => _pins.Choose(reports, HasSeveral);
 
     /// <summary>Delivers effects, or checks the databases if there are none.</summary>
     internal async Task<(DeliveryResult, Task?)> DeliverAsync(

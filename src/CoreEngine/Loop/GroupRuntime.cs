@@ -305,6 +305,7 @@ internal sealed class GroupRuntime : IGroupControl
         {
             Replica = replica,
             IsConnected = _loop.Peers.IsLinked(replica),
+            MinVersion = _loop.Peers.KnowsHistories(replica) == true ? new(0, 4) : null,
             SinceLastContact = contactNs == 0 ? null : TimeSpan.FromTicks((_loop.Shard.Now - contactNs) / 100),
             MatchIndex = match,
             Lag = match > Suffix.LastIndex ? 0 : Suffix.LastIndex - match,

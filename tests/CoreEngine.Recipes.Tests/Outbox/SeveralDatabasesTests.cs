@@ -41,7 +41,7 @@ public sealed class SeveralDatabasesTests : IDisposable
             string[] emitted = [.. Enumerable.Range(texts.Count, 10).Select(i => $"{keys[random.Next(5)]}{i}")];
             texts.AddRange(emitted);
             _log.TakeOver();
-            _log.Backlog.AllowsPins = allowsPins;
+            _log.AllowsPins = allowsPins;
             _log.Emit(emitted);
             await _log.LeadUntilAsync(CreateRouter(concurrency), Compacting with { RetainedEffects = retained });
         }
@@ -199,6 +199,7 @@ public sealed class SeveralDatabasesTests : IDisposable
             await cluster.SendAsync("a1");
             return backlogs.All(backlog => backlog.AllowsPins);
         });
+        await UntilAsync(new GroupLog(cluster.Id, cluster.Groups.Values.First().Group).AllowsPinsAsync);
         await cluster.SendAsync("b1", "b2");
         _ = await cluster.DrainAsync();
         await cluster.SendAsync("a2", "a3", "a4");
@@ -280,7 +281,7 @@ public sealed class SeveralDatabasesTests : IDisposable
     {
         ulong before = Restores;
         _log.TakeOver();
-        _log.Backlog.AllowsPins = true;
+        _log.AllowsPins = true;
         _log.Emit(texts);
         return _log.LeadUntilAsync(
             CreateRouter(), Compacting with { RetainedEffects = 2 }, () => _log.Pending == 0 || Restores > before);

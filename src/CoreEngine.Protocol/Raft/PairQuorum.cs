@@ -129,21 +129,23 @@ internal static class PairQuorum
 
     private static bool IsPaired(RaftState state, int member)
     {
-        bool isFar = member >= 0 && state.Peers[member].Path.TakesAtLeast(state.Options.NearNs);
+        bool isFar = member >= 0 && state.Peers[member] is { Level: > 0 } far
+            && far.Path.TakesAtLeast(state.Options.NearNs);
         if (!isFar || !MembershipChange.IsSettled(state) || !IsQuorumWith(state, member))
         {
             return false;
         }
 
-        int level = state.Options.Level;
+        bool allKnow = state.Options.Level >= FeatureLevels.Zones;
         ulong near = state.SelfBit;
         for (int i = 0; i < state.Peers.Length; i++)
         {
-            level = i == state.Self ? level : int.Min(level, state.Peers[i].Level);
-            near |= state.Peers[i].Path.TakesAtLeast(state.Options.NearNs) ? 0 : 1UL << i;
+            Progress peer = state.Peers[i];
+            allKnow &= i == state.Self || peer.KnowsPairs;
+            near |= peer.Level == 0 || peer.Path.TakesAtLeast(state.Options.NearNs) ? 0 : 1UL << i;
         }
 
-        return level >= FeatureLevels.Zones && !state.Quorum.IsQuorum(near);
+        return (allKnow || state.Configuration.Level >= FeatureLevels.Zones) && !state.Quorum.IsQuorum(near);
     }
 
     private static bool IsQuorumWith(RaftState state, int member) => state.Quorum.IsVoter(state.Self)

@@ -91,6 +91,9 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>The feature level that the follower reported in this term; 0 if unknown or disconnected.</summary>
     internal int Level;
 
+    /// <summary>Its last report in this term had the level for <see cref="PairQuorum"/>.</summary>
+    internal bool KnowsPairs;
+
     /// <summary>The commit index last sent to the follower.</summary>
     internal ulong CommitSent;
 
@@ -143,6 +146,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
         Incarnation = 0;
         FlushMicros = 0;
         Level = 0;
+        KnowsPairs = false;
         CommitSent = 0;
         Awaited = 0;
         RoundEnd = next - 1;

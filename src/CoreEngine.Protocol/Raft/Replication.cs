@@ -206,6 +206,7 @@ internal static class Replication
         peer.FlushMicros = body.FlushMicros;
         CommitStall.OnReply(state, peer, header.Flags, body);
         peer.Level = (int)ulong.Min(header.Correlation, int.MaxValue);
+        peer.KnowsPairs = peer.Level >= FeatureLevels.Zones;
         peer.AcceptsSlowHeartbeats = state.IsCrowded && (header.Flags & SlowHeartbeats.Flag) != 0;
         peer.RoundEchoed = ulong.Max(peer.RoundEchoed, header.Sequence);
         if (peer.Acknowledged(body.Durable, body.Received, state.NowNs))

@@ -48,6 +48,16 @@ public sealed class PairQuorumTests
     }
 
     [Fact]
+    public void AFollower_StillCommitsWhileTheThirdVoterIsDown()
+    {
+        Cluster cluster = Elected();
+        cluster[1].Turn(static (core, outputs) => core.LinkChanged(3, false, outputs));
+        Forward(cluster);
+        Flush(cluster, 1, 2);
+        Assert.Equal((1ul, 2ul), (cluster[1].Commit, cluster[2].Commit));
+    }
+
+    [Fact]
     public void AReadAtAnUncommittedIndex_EndsWithItsLeader()
     {
         Cluster cluster = Elected();

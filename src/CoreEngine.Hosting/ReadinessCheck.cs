@@ -170,9 +170,11 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         Engine engine, ShardedStore store, uint[] up, CancellationToken timeout) =>
         engine.Groups.Where(group => group.Name.StartsWith($"{store.Name}@", StringComparison.Ordinal)
                 && (group.Name == MapOf(store) || group.Members is { Epoch: > 0, IsRemoved: false }))
-            .Select(group => CheckAsync(MapOf(store), group, timeout)).Append(CheckMapAsync(store, up, timeout));
+            .Select(group => CheckAsync(MapOf(store), group, timeout))
+            .Append(CheckMapAsync(store, up, engine.Host.Options.GridFailures >= 0, timeout));
 
-    private static async Task<Finding> CheckMapAsync(ShardedStore store, uint[] up, CancellationToken timeout)
+    private static async Task<Finding> CheckMapAsync(
+        ShardedStore store, uint[] up, bool isGrid, CancellationToken timeout)
     {
         Task<MapResult> read = store.GetMapAsync(timeout);
         await ((Task)read).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -185,7 +187,8 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
 
         // A read decides: the map still lists replicas that a forced recovery removed, and not every replica is a peer.
         (RangeAssignment Range, Task Read)[] probes = [.. map.Map.Ranges
-            .Where(range => 2 * range.Replicas.Count(up.Contains) <= range.Replicas.Count)
+            .Where(range => range.Replicas.Count(up.Contains)
+                <= (isGrid ? range.Replicas.Count - 1 : range.Replicas.Count / 2))
             .Select(range => (range, store.GetAsync(range.Range.Start, timeout).AsTask()))];
         await Task.WhenAll(probes.Select(static it => it.Read)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         string lost = string.Join(", ", probes.Where(static it => !it.Read.IsCompletedSuccessfully)

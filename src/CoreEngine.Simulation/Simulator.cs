@@ -106,7 +106,7 @@ internal sealed class Simulator : IDisposable
     private World MakeWorld()
     {
         // Followers commit only in groups without leases. A threshold among the delays turns that on and off.
-        bool hasPairs = _options.Seed % 4 == 0;
+        bool hasPairs = _options.Seed % 4 <= (_options.HasZones ? 1UL : 0);
         Prng pairs = Stream(ChanceOf.Pairs);
         var world = new World(new WorldOptions
         {

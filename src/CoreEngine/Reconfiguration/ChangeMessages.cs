@@ -54,7 +54,11 @@ internal sealed record ChangePlan(
 /// <param name="Handover">Comes with <see cref="ChangeStage.Add"/>, because an older engine would take an unknown stage
 /// for a removal.</param>
 internal sealed record ChangeRequest(
-    ChangeStage Stage, ChangePlan Plan, uint[] Members, uint[] Running, HandoverRequest? Handover = null);
+    ChangeStage Stage, ChangePlan Plan, uint[] Members, uint[] Running, HandoverRequest? Handover = null)
+{
+    /// <summary>By replica, its <see cref="ChangeReply.NowNs"/> before the handover that a removal relies on.</summary>
+    public Dictionary<uint, long>? SurveyedNs { get; init; }
+}
 
 /// <param name="From">The retiring replicas that are still members of the documents.</param>
 /// <param name="Documents">Those that are open on some replica.</param>
@@ -77,9 +81,18 @@ internal sealed record ChangeReply(
     uint[]? Documents = null,
     GroupJoin[]? Closed = null)
 {
+    /// <summary>Survey: the replica's monotonic clock.</summary>
+    public long NowNs { get; init; }
+
+    /// <summary>Survey before a forced recovery: each group of which it is a member.</summary>
+    public RecoveryView[]? Recoveries { get; init; }
+
     /// <summary>Survey: the replica's <see cref="EngineOptions.Zone"/>.</summary>
     public string? Zone { get; init; }
 }
+
+/// <param name="IsSurvivor">By its own configuration, this replica is the one to recover the group.</param>
+internal sealed record RecoveryView(uint Replica, uint Group, string Name, ulong Epoch, bool IsSurvivor);
 
 /// <param name="IsServing">The replica is a voter that has caught up and has not paused.</param>
 internal sealed record TypedGroup(

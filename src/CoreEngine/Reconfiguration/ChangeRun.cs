@@ -30,6 +30,9 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
 
     internal ChangePlan Plan => plan;
 
+    /// <summary>Why repeating a forced recovery would not help, or null.</summary>
+    internal string? Conflict { get; private set; }
+
     /// <summary>The members once the change is complete.</summary>
     internal uint[] Target =>
         [.. _members.Union(plan.Add.Select(static it => it.Replica)).Where(id => !plan.Retires(id)).Order()];
@@ -85,9 +88,21 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
     /// <summary>Recovers the groups without a quorum, and returns them with what is left, or null.</summary>
     internal async Task<(uint[] Groups, string? Obstacle)> ForceAsync()
     {
+        uint[] known = _running;
         if (await SurveyAsync().ConfigureAwait(false) is { } unfit)
         {
             return ([], unfit);
+        }
+
+        // Each replica names the survivor among those that the previous survey found running.
+        if (!_running.SequenceEqual(known))
+        {
+            return ([], "replicas are starting or stopping");
+        }
+
+        if ((Conflict = FindRival()) is not null)
+        {
+            return ([], Conflict);
         }
 
         ChangeReply[] replies = await RequestAsync(ChangeStage.Force).ConfigureAwait(false);
@@ -118,6 +133,15 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
 
         return new ServingCheck(plan, surveys).FindLastServing(group);
     }
+
+    /// <summary>Replicas with different configurations could each recover a group, which would split it.</summary>
+    private string? FindRival() =>
+        (from views in _surveys.Values.SelectMany(static it => it.Recoveries ?? []).GroupBy(static it => it.Group)
+         from one in views.Where(static it => it.IsSurvivor)
+         from other in views
+         where other.Epoch > one.Epoch || (other.Epoch == one.Epoch && other.IsSurvivor && other != one)
+         select $"replica {other.Replica} has later members of group '{one.Name}' than replica {one.Replica}. Recover "
+             + $"at replica {other.Replica}, or stop the one that is to be given up").FirstOrDefault();
 
     /// <summary>Prefers the longest message, because a leader adds details that only it knows.</summary>
     private static string? ObstacleIn(ChangeReply[] all) =>
@@ -294,8 +318,13 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
     private Task<CallResult[]> CallAsync(
         uint[] replicas, ChangeStage stage, TimeSpan timeout, HandoverRequest? handover = null)
     {
-        byte[] request = JsonSerializer.SerializeToUtf8Bytes(
-            new ChangeRequest(stage, plan, _members, _running, handover), ChangeJson.Default.ChangeRequest);
+        var message = new ChangeRequest(stage, plan, _members, _running, handover)
+        {
+            SurveyedNs = stage == ChangeStage.Remove && DocumentSteps.RequestOf(host, plan, []) is not null
+                ? _surveys.ToDictionary(static it => it.Key, static it => it.Value.NowNs)
+                : null,
+        };
+        byte[] request = JsonSerializer.SerializeToUtf8Bytes(message, ChangeJson.Default.ChangeRequest);
         return Task.WhenAll(replicas.Select(id => _calls.CallAsync(id, Service, request, timeout, cancellationToken)));
     }
 

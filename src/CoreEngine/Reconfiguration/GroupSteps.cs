@@ -50,7 +50,16 @@ internal sealed class GroupSteps(
             return new(null, open, [], Typed: SurveyTyped(), Documents: DocumentSteps.Survey(host, documents))
             {
                 Zone = host.Options.Zone,
+                NowNs = host.Loop.Shard.FreshNow(),
+                Recoveries = _plan is not { Add: [], Remove: [] } ? null : Array.ConvertAll(
+                    OwnGroups(), it => new RecoveryView(_self, it.Number, it.Name, it.Members.Epoch, IsSurvivor(it))),
             };
+        }
+
+        if (request.SurveyedNs?.TryGetValue(_self, out long surveyedNs) == true
+            && host.Loop.Shard.FreshNow() - surveyedNs > RetirementFence.TrustedNs)
+        {
+            return new("the handover of the documents is too old, and is repeated", [], []);
         }
 
         return request.Handover is null
@@ -58,10 +67,12 @@ internal sealed class GroupSteps(
             : new(DocumentSteps.HandOver(host, documents, request), [], []);
     }
 
+    private Group[] OwnGroups() => [.. GroupsOf(host).Where(group => !group.Members.IsRemoved
+        && MemberIncarnations.HasIncarnation(group.Runtime.Configuration, _self, host.Incarnation))];
+
     private async Task<ChangeReply> ServeGroupsAsync(uint caller)
     {
-        Group[] groups = [.. GroupsOf(host).Where(group => !group.Members.IsRemoved
-            && MemberIncarnations.HasIncarnation(group.Runtime.Configuration, _self, host.Incarnation))];
+        Group[] groups = OwnGroups();
         if (FindLaterChange(Array.FindAll(groups, HasSuccessor)) is { } later)
         {
             return new(later, [], []);

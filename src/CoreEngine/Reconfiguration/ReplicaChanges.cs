@@ -120,7 +120,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         {
             (uint[] groups, string? obstacle) = await run.ForceAsync().ConfigureAwait(false);
             recovered.UnionWith(groups);
-            if (obstacle is null || MonotonicClock.Now() > end)
+            if (obstacle is null || run.Conflict is not null || MonotonicClock.Now() > end)
             {
                 return recovered.Count == 0
                     ? new(Outcome.Refused, $"Nothing was recovered: {obstacle ?? "every group has a running quorum"}.")

@@ -10,6 +10,9 @@ namespace CoreEngine.Documents;
 /// <remarks>It outlasts restarts and partitions, during which the removal may happen unseen. Thread-safe.</remarks>
 internal sealed class RetirementFence
 {
+    /// <summary>A removal may rely on the fence for this long after it was asked for.</summary>
+    internal const long TrustedNs = LeaseNs * 2 / 3;
+
     private const string FileName = "retiring.txt";
 
     /// <summary>A retirement may have been abandoned if it has not asked for this long.</summary>

@@ -22,7 +22,7 @@ internal sealed class HedgedCalls(IReplicaPort port)
     /// <summary>The calls that no extra request was charged to. Never negative.</summary>
     private int _credit;
 
-    /// <summary>Ends within two attempts. The request that loses is left to finish, so that it is measured.</summary>
+    /// <summary>Asks each replica at most once. A request that loses finishes too, so that it is measured.</summary>
     internal async Task<GroupReply> SendAsync(IReadOnlyList<uint> replicas, GroupCall call)
     {
         (ReplyTimes[] ranked, TimeSpan hedgeAfter, ReplyTimes? probed) = Plan(replicas);
@@ -40,8 +40,7 @@ internal sealed class HedgedCalls(IReplicaPort port)
         await ((Task)first).WaitAsync(hedgeAfter, port.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (first.IsCompleted || ranked.Length == 1 || !TrySpend(keeping: 0))
         {
-            GroupReply only = await first.ConfigureAwait(false);
-            return IsAnswer(only) || ranked.Length == 1 ? only : await AskAsync(ranked[1], call).ConfigureAwait(false);
+            return await AskInTurnAsync(first, ranked[1..], call).ConfigureAwait(false);
         }
 
         Task<GroupReply> second = AskAsync(ranked[1], call);
@@ -49,7 +48,7 @@ internal sealed class HedgedCalls(IReplicaPort port)
         GroupReply reply = await winner.ConfigureAwait(false);
         if (!IsAnswer(reply))
         {
-            return await (winner == first ? second : first).ConfigureAwait(false);
+            return await AskInTurnAsync(winner == first ? second : first, ranked[2..], call).ConfigureAwait(false);
         }
 
         lock (_lock)
@@ -58,6 +57,17 @@ internal sealed class HedgedCalls(IReplicaPort port)
             {
                 ranked[0].Demote();
             }
+        }
+
+        return reply;
+    }
+
+    private async Task<GroupReply> AskInTurnAsync(Task<GroupReply> pending, ReplyTimes[] others, GroupCall call)
+    {
+        GroupReply reply = await pending.ConfigureAwait(false);
+        for (int i = 0; i < others.Length && !IsAnswer(reply); i++)
+        {
+            reply = await AskAsync(others[i], call).ConfigureAwait(false);
         }
 
         return reply;

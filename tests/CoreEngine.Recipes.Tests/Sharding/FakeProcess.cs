@@ -32,9 +32,11 @@ internal sealed class FakeProcess : IReplicaPort
 
     public IReadOnlyList<uint> Replicas => _cluster.Replicas;
 
-    /// <summary>Only its own, as in a new cluster.</summary>
+    /// <summary>By default only its own, as in a new cluster.</summary>
     public IReadOnlyDictionary<uint, string> Zones =>
-        Replicas.Zip(_cluster.Zones).Where(it => it.First == Replica).ToDictionary();
+        Replicas.Zip(_cluster.Zones).Where(it => KnowsZones || it.First == Replica).ToDictionary();
+
+    internal bool KnowsZones { get; set; }
 
     public TimeProvider Time => Clock;
 

@@ -72,6 +72,15 @@ public sealed class NearestReadTests
     });
 
     [Fact]
+    public void The_last_running_host_answers() => RunReader(async (bank, reader) =>
+    {
+        bank.Cluster.Kill(bank.Cluster[2]);
+        bank.Cluster.Kill(bank.Cluster[3]);
+        await reader.ReadAsync(1);
+        Assert.Equal([2u, 3, 1], reader.Asked);
+    });
+
+    [Fact]
     public void Replicas_of_an_earlier_release_are_read_linearizably() => RunReader(async (_, reader) =>
     {
         reader.Process.RoundTrips = static _ => null;

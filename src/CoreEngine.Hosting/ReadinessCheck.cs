@@ -91,7 +91,8 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         (IReadOnlyList<ReplicaStatus> peers, int? tolerance) = (engine.Peers, engine.FaultTolerance);
         string[] down = [.. peers.Where(static peer => !peer.IsReachable)
             .Select(static peer => $"replica {peer.Replica} is unreachable since {peer.Since:u}")];
-        var zones = new ZoneHealth(engine.Host, peers);
+        var zones = new ZoneHealth(engine.Host, peers, [.. findings.SelectMany(static it => it.Ranges)
+            .Select(static it => it.Replicas).Where(hosts => !hosts.Contains(engine.Replica))]);
         string[] causes = [.. findings.Select(static it => it.Cause).Append(zones.Problem).OfType<string>(), .. down];
         causes = down.Length > 0 && tolerance >= 0 ? [.. causes, $"fault tolerance: {tolerance}"] : causes;
         return new HealthCheckResult(
@@ -194,10 +195,16 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         string lost = string.Join(", ", probes.Where(static it => !it.Read.IsCompletedSuccessfully)
             .Select(static it => $"{it.Range.Range} on replicas [{string.Join(", ", it.Range.Replicas)}]"));
         return new(MapOf(store), true, lost.Length == 0 ? null
-            : $"{store.Name}: no quorum answers for {lost}. Start them, or restore a backup if all are lost");
+            : $"{store.Name}: no quorum answers for {lost}. Start them, or restore a backup if all are lost")
+        {
+            Ranges = map.Map.Ranges,
+        };
     }
 
     /// <param name="Owner">The name under which <see cref="Rollout"/> lists it.</param>
     /// <param name="NeedsPeers">It is waiting for other replicas, rather than faulted or catching up.</param>
-    private sealed record Finding(string Owner, bool Serves, string? Cause, bool NeedsPeers = false);
+    private sealed record Finding(string Owner, bool Serves, string? Cause, bool NeedsPeers = false)
+    {
+        internal IReadOnlyList<RangeAssignment> Ranges { get; init; } = [];
+    }
 }

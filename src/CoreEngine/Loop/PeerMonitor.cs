@@ -2,8 +2,10 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Runtime.InteropServices;
+using System.Text;
 using CoreEngine.Context;
 using CoreEngine.IO.Transport;
+using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Wire;
@@ -13,7 +15,8 @@ namespace CoreEngine.Loop;
 /// <summary>Tracks which peers a shard hears from, for status reports, and measures their round trips.</summary>
 /// <remarks>Followers and idle groups exchange nothing, so each link gets a keep-alive: a call credit of zero, which
 /// older builds ignore. Its term field holds the sender's time, which the peer echoes. An echo's group field holds
-/// the peer's Unix time in seconds. It needs no deadline, because the shard turns at least once a second.</remarks>
+/// the peer's Unix time in seconds, and a ping's a hash of its zone.
+/// It needs no deadline, because the shard turns at least once a second.</remarks>
 internal sealed class PeerMonitor(ShardContext shard) : IShardService
 {
     private const long PeriodNs = 500_000_000;
@@ -28,6 +31,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
 
     private readonly Contact _noContact = new(0) { ContactNs = shard.FreshNow() };
     private readonly List<long> _clockOffsets = [];
+    private readonly uint _zoneHash = HashOf(shard.Options.Zone);
     private Contact[] _contacts = [];
     private long _nextNs;
 
@@ -79,6 +83,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
 
         if (header.Flags == Ping)
         {
+            contact?.ZoneHash = header.Group;
             Send(header.From, Echo, header.Term);
         }
         else if (header.Flags == Echo && contact is not null)
@@ -120,6 +125,13 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
             member.Replica == shard.Replica ? group.Fault is null : StatusOf(member.Replica).IsReachable;
     }
 
+    /// <summary>Any thread: whether a member last ran with a zone other than the stored one.</summary>
+    internal bool HasMoved(ConfigurationMember member) => member.Zone is not null
+        && (member.Replica == shard.Replica ? _zoneHash : Find(member.Replica)?.ZoneHash) is > 0 and var hash
+        && hash != HashOf(member.Zone);
+
+    private static uint HashOf(string? zone) => zone is null ? 0 : Crc32C.Compute(Encoding.UTF8.GetBytes(zone)) | 1;
+
     private void CompareClocks()
     {
         _clockOffsets.Clear();
@@ -153,8 +165,8 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
 
     private void Send(uint replica, ushort kind, ulong sentNs)
     {
-        uint seconds = kind == Echo ? uint.CreateSaturating(shard.WallNs / SecondNs) : 0;
-        var header = new FrameHeader((byte)MessageType.Call, kind, seconds, shard.Replica, replica, sentNs, 0, 0);
+        uint extra = kind == Echo ? uint.CreateSaturating(shard.WallNs / SecondNs) : _zoneHash;
+        var header = new FrameHeader((byte)MessageType.Call, kind, extra, shard.Replica, replica, sentNs, 0, 0);
         shard.FlushNeeded |= shard.Transport.TrySend(replica, Lane.Control, header, CallBody.Credit, default);
     }
 
@@ -177,6 +189,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         internal long ContactNs;
         internal long UpNs;
         internal bool IsConnected;
+        internal uint ZoneHash;
 
         /// <summary>When the newest ping that the peer has echoed was sent.</summary>
         internal long EchoedNs;

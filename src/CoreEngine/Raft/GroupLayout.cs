@@ -1,3 +1,4 @@
+using System;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO;
@@ -78,7 +79,9 @@ internal sealed class GroupLayout(GroupRuntime group, RaftState state)
         Refusal refusal = ConfigurationCheck.ValidateChange(now, LacksZone
             ? LayoutRules.With(now, now.Members[state.Self] with { Zone = Options.Zone })
             : LayoutRules.WithGrid(now, Options.GridFailures));
-        return refusal.Code != RefusalCode.None ? refusal.Statement
+        return refusal.Code == RefusalCode.TooFewZones && group.Name.Contains('#', StringComparison.Ordinal)
+            ? $"{refusal.Statement}. If this is a store's range, spread it with ShardedStore.MoveAsync"
+            : refusal.Code != RefusalCode.None ? refusal.Statement
             : now.Level < FeatureLevels.Zones
             ? "every member must be up, on a release with zones, without FeatureLevel"
             : now.IsJoint ? "a membership change is in joint consensus. Finish it"

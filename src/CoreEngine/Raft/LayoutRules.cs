@@ -42,9 +42,12 @@ internal static class LayoutRules
         ConfigurationCheck.ValidateChange(now, next).Code == RefusalCode.None
         && new QuorumSystem(next) is var quorums && quorums.IsQuorum(running) && quorums.IsElectionQuorum(running);
 
+    internal static bool Survives(Configuration members, string area, HashSet<uint> running) =>
+        QuorumSystem.HasQuorum(members, row => running.Contains(row.Replica) && IsOutside(row, area));
+
     /// <summary>A member that has not stored its zone yet may be in any.</summary>
-    internal static bool Survives(Configuration members, string area, HashSet<uint> running) => QuorumSystem.HasQuorum(
-        members, row => running.Contains(row.Replica) && row.Zone is not null && !LeaderRank.IsIn(row.Zone, area));
+    internal static bool IsOutside(ConfigurationMember row, string area) =>
+        row.Zone is not null && !LeaderRank.IsIn(row.Zone, area);
 
     internal static IEnumerable<string> AreasOf(IEnumerable<ConfigurationMember> rows) => rows
         .Select(static row => row.Zone).OfType<string>()

@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
 
@@ -172,6 +173,45 @@ public sealed class AutopilotTests
 
     private static Task StartAsync(HostCluster cluster, params int[] replicas) =>
         Task.WhenAll(replicas.Select(cluster.StartAsync));
+
+    [Fact]
+    public async Task A_voter_that_missed_its_demotion_is_not_recovered_beside_a_newer_one()
+    {
+        await using HostCluster cluster = Create(4);
+        cluster.Settings["InSyncTimeout"] = "2s";
+        await StartAsync(cluster, 1, 2, 3, 4);
+        await ExpectAsync(cluster, 1, [1, 2, 3, 4]);
+        await cluster.StopAsync(4);
+        await Polling.UntilAsync(() => Fleet.VotersOf(cluster.Tally(1, "a").Group) is [1, 2, 3]);
+        _ = await cluster.CountAsync(1, "a");
+        await cluster.StopAsync([2, 3, 1]);
+        await StartAsync(cluster, 1, 4);
+        await Polling.UntilAsync(() => cluster.Engine(4).Peers[0].IsReachable);
+
+        ReplicaChangeResult result = await cluster.Engine(4).ForceRecoverAsync(acceptDataLoss: true);
+        Assert.Equal(Outcome.Refused, result.Outcome);
+        Assert.Contains("replica 1 has later members", result.Message, StringComparison.Ordinal);
+        Assert.Equal(Outcome.Committed, (await cluster.Engine(1).ForceRecoverAsync(acceptDataLoss: true)).Outcome);
+    }
+
+    [Fact]
+    public async Task Health_names_a_zone_and_a_preference_that_are_not_in_force()
+    {
+        await using HostCluster cluster = Create(3);
+        (cluster.Settings["GridFailures"], cluster.Settings["PreferredZones:0"]) = ("1", "A");
+        foreach ((int replica, string zone) in new[] { (3, "c"), (2, "b"), (1, "a") })
+        {
+            cluster.Settings["Zone"] = zone;
+            await cluster.StartAsync(replica);
+        }
+
+        await UntilSaysAsync(cluster, 2, "no member is in PreferredZones [A]", HealthStatus.Degraded);
+        await Polling.UntilAsync(() => cluster.Engine(2).Groups.All(static it => it.Members.GridFailures == 1));
+        await cluster.StopAsync(3);
+        await cluster.StartAsync(3);
+        await UntilSaysAsync(cluster, 2, "the Zone of replica 3 is not the one", HealthStatus.Degraded);
+        await UntilSaysAsync(cluster, 2, "does not survive the loss of a", HealthStatus.Degraded);
+    }
 
     private static Task UntilSaysAsync(
         HostCluster cluster, int replica, string text, HealthStatus status = HealthStatus.Unhealthy) =>

@@ -70,7 +70,7 @@ internal sealed class Node : IEngineHost, IEngineShard
 
     public IEnumerable<Group> Groups => Server.HasGroups ? [Server.Journal, Server.Control] : [];
 
-    public IEnumerable<GroupRuntime> ObservedGroups => Groups.Select(static group => group.Runtime);
+    public IEnumerable<GroupRuntime> ObservedGroups => Server.HasGroups ? Loop.Groups.ToArray() : [];
 
     internal Server Server { get; }
 

@@ -67,7 +67,8 @@ run_project() {
     # Test processes end before the JIT's profiling pays off.
     time (cd "$root" && env DOTNET_TieredPGO=0 "${settings[@]}" dotnet test "$built/$name.dll" --nologo \
         --logger "trx;LogFileName=$name.trx" \
-        --blame-hang-timeout 12m --blame-hang-dump-type none --results-directory "$root/out/test-results" "$@") 2>&1 \
+        --blame-hang-timeout "${hang_timeout:-12m}" --blame-hang-dump-type none \
+        --results-directory "$root/out/test-results" "$@") 2>&1 \
         | tee "$log" \
         | grep -v -e '^Test run for' -e '^A total of' -e '^$' -e '^Additionally, path' -e 'Results File' \
             -e '^WARNING: Overwriting' -e "^Data collector 'Blame'"
@@ -112,7 +113,8 @@ run_tests() {
     place=$(mktemp -d)
     for lane in 1 2; do
         (renice -n 19 -p "$BASHPID" >/dev/null 2>&1 || true
-            run_lane "$place" "$simulated" "$@") >"$place/lane-$lane" 2>&1 &
+            # These get hardly any processor time until the other lane ends, which is no hang.
+            hang_timeout=40m run_lane "$place" "$simulated" "$@") >"$place/lane-$lane" 2>&1 &
         lanes+=($!)
     done
     run_lane "$place" "$timed" "$@"

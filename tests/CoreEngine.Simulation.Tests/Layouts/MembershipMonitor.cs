@@ -30,7 +30,7 @@ internal sealed class MembershipMonitor(Site site)
 
     internal void CheckMembers(Node node)
     {
-        foreach (Configuration now in node.ObservedGroups.Select(static group => group.Configuration))
+        foreach (Configuration now in node.ReplicatedGroups.Select(static group => group.Configuration))
         {
             ulong[] members = now.Epoch == 0 ? [] : [.. now.Members.ToArray().Select(static row => row.Incarnation)];
             Require(members is [] || _lineage.Count == 0 || _lineage.Overlaps(members), "second cluster");
@@ -63,7 +63,7 @@ internal sealed class MembershipMonitor(Site site)
     internal void CheckQuorum(Node coordinator, long withinNs)
     {
         Require(
-            coordinator.ObservedGroups.Any(group => HasQuorum(group.Configuration.Members.ToArray())),
+            coordinator.ReplicatedGroups.Any(group => HasQuorum(group.Configuration.Members.ToArray())),
             $"no quorum: replica {coordinator.Id} begins a change");
 
         bool HasQuorum(ConfigurationMember[] rows) =>

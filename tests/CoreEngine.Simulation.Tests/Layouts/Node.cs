@@ -72,6 +72,8 @@ internal sealed class Node : IEngineHost, IEngineShard
 
     public IEnumerable<GroupRuntime> ObservedGroups => Server.HasGroups ? Loop.Groups.ToArray() : [];
 
+    internal IEnumerable<GroupRuntime> ReplicatedGroups => Groups.Select(static group => group.Runtime);
+
     internal Server Server { get; }
 
     internal Coordinator Changes { get; }

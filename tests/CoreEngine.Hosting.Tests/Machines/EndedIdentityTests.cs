@@ -87,24 +87,6 @@ public sealed class EndedIdentityTests
     }
 
     [Fact]
-    public async Task A_replaced_replica_opens_a_document_while_another_member_is_down()
-    {
-        await using var cluster = new HostCluster(5, static _ => { });
-        await cluster.StartAllAsync();
-        Document[] documents = await Task.WhenAll(OpenAsync(1), OpenAsync(2), OpenAsync(3), OpenAsync(4), OpenAsync(5));
-        Assert.Equal(Outcome.Acknowledged, (await documents[4].Counter("n").AddAsync(7, copies: 5)).Outcome);
-        await cluster.StopAsync([4, 5], losesDisks: true);
-        await cluster.StartAsync([5], [1, 2, 3, 4, 5], joins: true);
-        _ = await cluster.ChangeAsync(1, [5], [5]);
-
-        DocumentCounter counter = (await OpenAsync(5)).Counter("n");
-        await Polling.UntilAsync(async () => (await counter.ReadAsync()).Value == 7);
-
-        async Task<Document> OpenAsync(int id) =>
-            await cluster.Engine(id).OpenDocumentAsync("notes", new DocumentOptions { Number = 7 });
-    }
-
-    [Fact]
     public async Task A_wiped_replica_does_not_serve_its_empty_state()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));

@@ -49,7 +49,6 @@ internal static class Pulling
 
         peer.ServedByNs = 0;
         peer.PullAtNs = long.MaxValue;
-        FetchFenced(sync, peer);
         if (TryWrite(sync, peer, out bool isWaiting))
         {
             if (sync.TrySend(peer, SyncMessage.Pull))
@@ -121,20 +120,6 @@ internal static class Pulling
             {
                 StateFetching.Start(sync, peer);
                 return;
-            }
-        }
-    }
-
-    /// <summary>A retired actor's events are refused until every member has reported, which one that is down prevents.
-    /// A replica that began empty cannot wait for that, and gets them within a state.</summary>
-    private static void FetchFenced(SyncState sync, SyncPeer peer)
-    {
-        for (int actor = 1; actor < peer.Known.Length && !sync.Document.IsReplaceable; actor++)
-        {
-            if (peer.Known[actor] > 0 && sync.Proposed[actor] == 0 && actor != peer.Actor
-                && sync.Document.Ends.TryGetValue(actor, out ActorEnd end) && !end.IsFinal)
-            {
-                StateFetching.Start(sync, peer);
             }
         }
     }

@@ -301,7 +301,7 @@ main() {
         bench)
             [ "${1:-}" != crdt-peers ] || crdt_peers "${@:2}"
             [ "${1:-}" != regions ] || regions "${@:2}"
-            [ "${1:-}" != cache ] || want "the cache cannot be compared with Redis" redis-server:redis-server
+            [[ ! ${1:-} =~ ^(cache|redis)$ ]] || want "Redis cannot be measured" redis-server:redis-server
             [ "${1:-}" != http ] || want "the web services cannot be loaded" wrk:wrk
             build
             exec "$root/bench/CoreEngine.Load/bin/$configuration/$framework/CoreEngine.Load" "$@"

@@ -1,14 +1,13 @@
 using System;
 using System.Collections.Generic;
-using System.ComponentModel;
 using System.IO;
 using System.Linq;
 using System.Net;
-using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Hosting;
+using CoreEngine.Load.Peers;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.StackExchangeRedis;
 using Microsoft.Extensions.Configuration;
@@ -37,11 +36,10 @@ internal static class CacheRows
 
     internal static async Task RunAsync(FeatureRun run)
     {
-        IPEndPoint[] addresses = FreePorts.Addresses(Replicas + 1);
-        using var server = new ProcessGroup(run.PathOf("redis"));
-        StartRedis(server, run.PathOf("redis"), addresses[Replicas]);
-        await server.FindLeaderAsync("redis-server", addresses[Replicas..], IsListeningAsync, run.Stop);
-        using var redis = new RedisCache(new RedisCacheOptions { Configuration = $"{addresses[Replicas]}" });
+        IPEndPoint[] addresses = FreePorts.Addresses(Replicas);
+        using var server = new RedisServers(run.PathOf("redis"), replicas: 0, run.Stop);
+        await server.StartAsync();
+        using var redis = new RedisCache(new RedisCacheOptions { Configuration = $"{server.Primary}" });
         IHost[] hosts = [.. Enumerable.Range(1, Replicas).Select(id => HostOf(run, id, addresses))];
         try
         {
@@ -130,40 +128,5 @@ internal static class CacheRows
         builder.Services.AddCoreEngine(builder.Configuration)
             .AddDistributedCache(options: new CacheOptions { Timeout = TimeSpan.FromSeconds(30) });
         return builder.Build();
-    }
-
-    private static void StartRedis(ProcessGroup server, string directory, IPEndPoint address)
-    {
-        try
-        {
-            server.Start(
-            [
-                "redis-server",
-                "--bind", $"{address.Address}",
-                "--port", $"{address.Port}",
-                "--dir", directory,
-                "--save", "",
-                "--appendonly", "yes",
-                "--appendfsync", "always",
-            ]);
-        }
-        catch (Win32Exception error)
-        {
-            throw new IOException($"redis-server cannot be started ({error.Message}): install that package", error);
-        }
-    }
-
-    private static async Task<bool> IsListeningAsync(IPEndPoint address)
-    {
-        using var client = new TcpClient();
-        try
-        {
-            await client.ConnectAsync(address);
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
     }
 }

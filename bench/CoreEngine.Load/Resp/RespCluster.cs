@@ -25,8 +25,9 @@ internal sealed class RespCluster(string directory, string tool, CancellationTok
         Directory.CreateDirectory(directory).FullName,
         new() { CreateReplica = id => ServerProcess.OnLoopback(directory, id, tool) });
 
-    private IPEndPoint _leader = new(IPAddress.Loopback, 0);
     private string _durability = "";
+
+    internal IPEndPoint Leader { get; private set; } = new(IPAddress.Loopback, 0);
 
     internal IReadOnlyList<ChildProcess> Processes => [.. _servers.Replicas.Select(static replica => replica.Process)];
 
@@ -36,13 +37,13 @@ internal sealed class RespCluster(string directory, string tool, CancellationTok
         await _servers.StartAsync().WaitAsync(stop);
         ReplicaView leader = ServerCluster.LeaderOf(await _servers.WaitAsync(
             static views => ServerCluster.LeaderOf(views) is not null, "no leader is known", StartPatience, stop))!;
-        (_leader, _durability) = (_servers.Endpoints[(int)leader.Replica - 1], leader.Acknowledgement);
+        (Leader, _durability) = (_servers.Endpoints[(int)leader.Replica - 1], leader.Acknowledgement);
     }
 
     /// <summary>Writes at least so many 16-byte values, and returns how many it wrote.</summary>
     internal async Task<long> FillAsync(long writes)
     {
-        using var caller = new RespCaller(_leader, payload: 16, pipeline: 256);
+        using var caller = new RespCaller(Leader, payload: 16, pipeline: 256);
         using var pace = new PeriodicTimer(ProbePace);
         caller.Start();
         (long done, long since) = (0, Stopwatch.GetTimestamp());
@@ -75,7 +76,7 @@ internal sealed class RespCluster(string directory, string tool, CancellationTok
     {
         int connections = key.Outstanding switch { < 16 => 1, < 256 => 4, _ => 16 };
         RespCaller[] callers = [.. Enumerable.Range(0, connections)
-            .Select(_ => new RespCaller(_leader, key.Payload, key.Outstanding / connections))];
+            .Select(_ => new RespCaller(Leader, key.Payload, key.Outstanding / connections))];
         Measurement row =
             RespCaller.Measure(key, callers, warmSeconds, seconds, () => ProcessGroup.CostsOf(Processes), stop);
         return row with { Durability = _durability };

@@ -1,0 +1,127 @@
+using System;
+using System.Collections.Generic;
+using System.CommandLine;
+using System.Globalization;
+using System.IO;
+using System.Linq;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
+using CoreEngine.Load.Features;
+using CoreEngine.Load.Resp;
+
+namespace CoreEngine.Load.Peers;
+
+/// <summary><c>redis</c>: SETs on three servers, against a Redis primary with two replicas.</summary>
+internal sealed class RedisCommand(BenchRun run, RespCluster ours, RedisServers redis)
+{
+    private const string Ours = "CoreEngine";
+    private const string Theirs = "Redis";
+    private const int Keys = 1000;
+
+    private static readonly Option<int> Rounds = Options.Of("--repetitions", "interleaved rounds", 5);
+
+    /// <summary>The counts give each measurement about two seconds.</summary>
+    private static readonly (string Flags, int Requests)[] Loads =
+    [
+        ("-c 64 -P 16 -d 256", 500_000), ("-c 64 -d 256", 80_000), ("-c 1 -d 256", 6000), ("-c 16 -d 65536", 5000),
+    ];
+
+    internal static Command Create() => BenchRun.Bind(
+        new Command("redis", "the server against Redis with two replicas and fsync")
+        {
+            Rounds, Options.Resp, Options.Home, Options.AllowMemory,
+        },
+        RunAsync);
+
+    private static async Task<bool> RunAsync(BenchRun run)
+    {
+        string tool = Options.RespTool(run.Get(Options.Resp))
+            ?? throw new IOException("no command-line tool is built; name it with --resp");
+        using var ours = new RespCluster(run.PathOf("resp"), tool, run.Stop);
+        using var redis = new RedisServers(run.PathOf("redis"), replicas: 2, run.Stop);
+        await Task.WhenAll(redis.StartAsync(), ours.StartAsync());
+        string banner = (await ChildProcess.RunAsync(["redis-server", "--version"])).RequireSuccess();
+        var version = Version.Parse(banner.Split("v=")[1].Split(' ')[0]);
+        run.Print($"peer:    Redis {version}");
+        var command = new RedisCommand(run, ours, redis);
+        foreach ((string flags, int requests) in Loads)
+        {
+            await command.CompareAsync(flags, server => BenchmarkAsync(server, flags, requests));
+        }
+
+        if (version < new Version(7, 2))
+        {
+            run.Print("WAITAOF is not measured, because it needs Redis 7.2");
+            return true;
+        }
+
+        await command.CompareAsync("64 callers, WAITAOF", server => CallAsync(server, waits: server == redis.Primary));
+        return true;
+    }
+
+    /// <remarks>The tool fails at the first error reply.</remarks>
+    private static async Task<(double Rate, long Count)> BenchmarkAsync(IPEndPoint server, string flags, int requests)
+    {
+        string line = $"redis-benchmark -h {server.Address} -p {server.Port} --csv -t set -r {Keys} -n {requests}";
+        string csv = (await ChildProcess.RunAsync($"{line} {flags}".Split(' '))).RequireSuccess();
+        string rate = csv.TrimEnd().Split('\n')[^1].Split(',')[1].Trim('"');
+        return (double.Parse(rate, CultureInfo.InvariantCulture), requests);
+    }
+
+    /// <summary>redis-benchmark cannot send two commands in turn, so both servers get this client.</summary>
+    private static async Task<(double Rate, long Count)> CallAsync(IPEndPoint server, bool waits)
+    {
+        byte[][] requests = [.. Enumerable.Range(0, Keys).Select(key => Encoding.ASCII.GetBytes(
+            $"*3\r\n$3\r\nSET\r\n$16\r\nkey:{key:D12}\r\n$256\r\n{new string('x', 256)}\r\n"
+            + (waits ? "WAITAOF 1 1 0\r\n" : "")))];
+        long total = 0;
+        Throughput result =
+            await Throughput.OfAsync(async () => total = await OverheadRows.RoundAsync(64, 2, RepeatAsync));
+        return (result.Rate, total);
+
+        async Task<long> RepeatAsync(CancellationToken end)
+        {
+            using var client = new TcpClient { NoDelay = true };
+            await client.ConnectAsync(server, CancellationToken.None);
+            byte[] expected = waits ? [.. "+OK\r\n*2\r\n:1\r\n"u8] : [.. "+OK\r\n"u8];
+            byte[] reply = new byte[expected.Length + (waits ? ":1\r\n".Length : 0)];
+            long count = 0;
+            for (; !end.IsCancellationRequested; count++)
+            {
+                await client.GetStream().WriteAsync(requests[Random.Shared.Next(Keys)], CancellationToken.None);
+                await client.GetStream().ReadExactlyAsync(reply, CancellationToken.None);
+                if (!reply.StartsWith(expected))
+                {
+                    throw new IOException($"a write failed: {Encoding.UTF8.GetString(reply)}");
+                }
+            }
+
+            return count;
+        }
+    }
+
+    private async Task CompareAsync(string name, Func<IPEndPoint, Task<(double Rate, long Count)>> load)
+    {
+        await JitWarmUp.RunAsync(ours.Processes, () => load(ours.Leader));
+        var runner = new Runner<Throughput>(int.Clamp(run.Get(Rounds), 1, 100));
+        runner.Add(Ours, () => MeasureAsync(ours.Leader, ours.Processes));
+        runner.Add(Theirs, () => MeasureAsync(redis.Primary, redis.Processes));
+        await runner.RunAsync(run.Stop);
+        IEnumerable<string> sides = runner.Names.Select(side =>
+            $"{side} {runner.Of(side, static it => it.Rate).Median,7:N0}/s, "
+            + $"{runner.Of(side, static it => it.CpuUs).Median,5:N1} us of CPU");
+        run.Print($"{name,-20} {string.Join("; ", sides)}; ratio {runner.Ratio(Ours, Theirs, static it => it.Rate)}");
+
+        async Task<Throughput> MeasureAsync(IPEndPoint server, IReadOnlyList<ChildProcess> processes)
+        {
+            var before = ProcessGroup.CostsOf(processes);
+            (double rate, long count) = await load(server);
+            await redis.SettleAsync();
+            return new(rate, ProcessGroup.CostsOf(processes).Since(before).CpuUs / (double)count, 0);
+        }
+    }
+}

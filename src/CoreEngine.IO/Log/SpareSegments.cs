@@ -28,6 +28,10 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <summary>With no spare ready, chunks of zeroes are this many times larger.</summary>
     private const int UrgentFactor = 16;
 
+    /// <summary>While writes are this large, a new file is only allocated. Zeroing would halve their bandwidth, and
+    /// the file system's extra work on the first write of a block hardly delays them.</summary>
+    private const int LargeWriteBytes = 192 * 1024;
+
     private const int HeaderBytes = LogFormat.HeaderPages * LogFormat.PageBytes;
 
     private readonly Spare[] _ready = new Spare[ReadyMax];
@@ -53,6 +57,9 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
 
     /// <summary>Bytes that may be zeroed while the log is busy.</summary>
     private long _credit;
+
+    /// <summary>The moving average of the log's writes.</summary>
+    private int _writeBytes;
 
     /// <summary>The segment whose file is being recycled; null for a new file.</summary>
     private Used? _used;
@@ -116,6 +123,8 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <summary>The file to name if the current step fails.</summary>
     internal string FileName => _step is Step.Rename or Step.SyncDirectory ? _name : _source;
 
+    private bool MayAllocate => _used is null && _zeroed >= HeaderBytes && IsLogBusy && _writeBytes >= LargeWriteBytes;
+
     /// <summary>Sets the sequence number of the next spare.</summary>
     internal void Begin(ulong next) => _next = next;
 
@@ -171,7 +180,11 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     internal bool IsLogBusy { get; set; }
 
     /// <summary>Grants zeroing credit for bytes that the log has written.</summary>
-    internal void LogWrote(int bytes) => _credit = long.Min(_credit + (ZeroesPerByte * (long)bytes), segmentBytes);
+    internal void LogWrote(int bytes)
+    {
+        _credit = long.Min(_credit + (ZeroesPerByte * (long)bytes), segmentBytes);
+        _writeBytes += (bytes - _writeBytes) / 16;
+    }
 
     /// <summary>Starts the next step if one is due and none is in flight.</summary>
     internal void Pump()
@@ -327,7 +340,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
 
         bool isUrgent = _count == 0;
         long rest = RangeOf(_step).Length - _zeroed;
-        _zeroing = (int)long.Min(rest, isUrgent ? (long)UrgentFactor * chunkBytes : chunkBytes);
+        _zeroing = (int)long.Min(rest, isUrgent || MayAllocate ? (long)UrgentFactor * chunkBytes : chunkBytes);
         if (_zeroed > 0 && !isUrgent && IsLogBusy && _credit < _zeroing)
         {
             return false;
@@ -348,6 +361,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     private IoOp OperationOf(Step step)
     {
         const IoFlags Slow = IoFlags.Background;
+        IoFlags zeroing = MayAllocate ? Slow | IoFlags.MayAllocate : Slow;
         return step switch
         {
             Step.Open => new IoOp(
@@ -359,7 +373,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
                 0,
                 _source),
             Step.Zero or Step.ZeroTail =>
-                new IoOp(IoKind.Zero, Slow, _file, RangeOf(step).From + _zeroed, 0, _zeroing),
+                new IoOp(IoKind.Zero, zeroing, _file, RangeOf(step).From + _zeroed, 0, _zeroing),
             Step.Sync => new IoOp(IoKind.Sync, Slow, _file, 0, 0, 0),
             Step.Rename => new IoOp(IoKind.Rename, Slow, 0, 0, 0, 0, _source, _name),
             Step.SyncDirectory => new IoOp(IoKind.SyncDirectory, Slow, 0, 0, 0, 0),

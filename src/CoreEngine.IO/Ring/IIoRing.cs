@@ -59,6 +59,9 @@ internal enum IoFlags : byte
 
     /// <summary>May be slow: must not delay other operations.</summary>
     Background = 16,
+
+    /// <summary>Zero: the range holds no data, so allocating it is enough where the file system can.</summary>
+    MayAllocate = 32,
 }
 
 /// <summary>One operation. The ring owns the buffer from enqueuing until the completion is reaped.</summary>

@@ -92,7 +92,7 @@ internal sealed class IoExecutor(int directory, bool isReadOnly) : IDisposable
                 WriteDurable(op.File, op.Buffer, op.Length, op.Offset),
             IoKind.Write => WriteFull(op.File, op.Buffer, op.Length, op.Offset),
             IoKind.Sync => SyncFile(op.File),
-            IoKind.Zero => Zero(op.File, op.Offset, op.Length),
+            IoKind.Zero => Allocate(op) ?? Zero(op.File, op.Offset, op.Length),
             IoKind.Rename => Check(NativeMethods.RenameAt(_directory, op.Path!, _directory, op.TargetPath!)),
             IoKind.Delete => Check(NativeMethods.UnlinkAt(_directory, op.Path!, 0)),
             IoKind.SyncDirectory => SyncDirectory(),
@@ -213,6 +213,14 @@ internal sealed class IoExecutor(int directory, bool isReadOnly) : IDisposable
     private int SyncDirectory() => NativeMethods.HasNative
         ? NativeMethods.NativeDirectorySync(_directory)
         : Check(NativeMethods.FSync(_directory));
+
+    /// <summary>Whether zeroes must be written after an allocation ended with this errno.</summary>
+    internal static bool CannotAllocate(int errno) =>
+        errno is Errno.NotSupported or Errno.NoSystemCall or Errno.Invalid or Errno.Interrupted;
+
+    private static int? Allocate(in IoOp op) => (op.Flags & IoFlags.MayAllocate) == 0 ? null
+        : NativeMethods.FAllocate(op.File, 0, op.Offset, op.Length) == 0 ? op.Length
+        : Marshal.GetLastPInvokeError() is var errno && CannotAllocate(errno) ? null : -errno;
 
     private int Zero(int file, long offset, int length)
     {

@@ -72,6 +72,9 @@ internal static partial class NativeMethods
     private static partial nint PWriteV2Call(
         long number, long file, in IoVector vector, long count, long offset, long offsetHigh, long flags);
 
+    [LibraryImport(Libc, EntryPoint = "fallocate", SetLastError = true)]
+    internal static partial int FAllocate(int file, int mode, long offset, long length);
+
     [LibraryImport(Libc, EntryPoint = "fdatasync", SetLastError = true)]
     internal static partial int FDataSync(int file);
 

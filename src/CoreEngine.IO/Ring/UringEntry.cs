@@ -9,6 +9,7 @@ internal enum UringOp : byte
     Sync = 3,
     PollAdd = 6,
     Cancel = 14,
+    Allocate = 17,
     OpenAt = 18,
     Close = 19,
     Read = 22,

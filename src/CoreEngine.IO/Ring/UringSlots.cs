@@ -109,6 +109,7 @@ internal sealed class UringSlots : IDisposable
             IoKind.Open => MustOpenAgain(ref slot, result),
             IoKind.Read => Advance(ref slot, ref result, mayEnd: true),
             IoKind.Write when (slot.Op.Flags & IoFlags.Durable) != 0 => RejectShortWrite(in slot, ref result),
+            IoKind.Zero when (slot.Op.Flags & IoFlags.MayAllocate) != 0 => MustWriteZeroes(ref slot, ref result),
             IoKind.Write or IoKind.Zero => Advance(ref slot, ref result, mayEnd: false),
             _ => false,
         };
@@ -130,6 +131,13 @@ internal sealed class UringSlots : IDisposable
         }
 
         return false;
+    }
+
+    private static bool MustWriteZeroes(ref Slot slot, ref int result)
+    {
+        slot.Op = slot.Op with { Flags = slot.Op.Flags & ~IoFlags.MayAllocate };
+        result = result == 0 ? slot.Op.Length : result;
+        return IoExecutor.CannotAllocate(-result);
     }
 
     /// <summary>Continues after a partial transfer. Only a read may end early, at the end of the file.</summary>
@@ -183,6 +191,12 @@ internal sealed class UringSlots : IDisposable
                 entry.Length = (uint)(op.Length - slot.Done);
                 entry.Offset = (ulong)(op.Offset + slot.Done);
                 entry.OpFlags = isDurable ? NativeMethods.WriteDataSync : 0u;
+                break;
+            case IoKind.Zero when (op.Flags & IoFlags.MayAllocate) != 0:
+                // The length goes into the address field, and the mode into the length field.
+                entry.Op = UringOp.Allocate;
+                entry.Address = (ulong)op.Length;
+                entry.Offset = (ulong)op.Offset;
                 break;
             case IoKind.Zero:
                 // Small chunks, so that a foreground write waits for at most one.

@@ -21,7 +21,7 @@ public sealed class SpareSegmentsTests : IDisposable
     {
         _ring.Fault = op =>
         {
-            if (op.Kind == IoKind.Zero)
+            if (op.Kind == IoKind.Zero && (op.Flags & IoFlags.MayAllocate) == 0)
             {
                 _zeroes.Add(op.Length);
             }
@@ -56,6 +56,22 @@ public sealed class SpareSegmentsTests : IDisposable
         });
         Assert.All(_zeroes, static length => Assert.Equal(Piece, length));
         Assert.InRange(written, (Segment / 4) - (2 * Piece), (Segment / 4) + (2 * Piece));
+    }
+
+    [Fact]
+    public void Io_BesideLargeWrites_OnlyTheFirstChunkIsWritten()
+    {
+        for (int i = 0; i < 32; i++)
+        {
+            _spares.LogWrote(1024 * 1024);
+        }
+
+        Run(() =>
+        {
+            _spares.LogWrote(1024 * 1024);
+            return _spares.Count < 2;
+        });
+        Assert.Equal([16 * Piece, Piece], _zeroes);
     }
 
     [Fact]

@@ -15,6 +15,21 @@ public abstract partial class IoRingConformance
     private const int ZeroBytes = 244 * 4096;
 
     [Fact]
+    public void Io_AnAllocatedRangeReadsAsZeroes()
+    {
+        using IRingPlace place = NewPlace();
+        using IIoRing ring = place.Open();
+        using var slab = new AlignedSlab(8192);
+        slab.GetSpan().Fill(0x5A);
+        int file = Run(ring, new IoOp(IoKind.Open, IoFlags.Create | IoFlags.Direct, 0, 0, 0, 0, "a"));
+        Assert.Equal(4096, Run(ring, new IoOp(IoKind.Write, IoFlags.Durable, file, 0, slab.Address, 4096)));
+        Assert.Equal(ZeroBytes, Run(ring, new IoOp(IoKind.Zero, IoFlags.MayAllocate, file, 4096, 0, ZeroBytes)));
+        Assert.Equal(4096, Run(ring, new IoOp(IoKind.Read, IoFlags.None, file, ZeroBytes, slab.Address, 8192)));
+        Assert.False(slab.Slice(0, 4096).ContainsAnyExcept((byte)0));
+        Assert.Equal(0, Run(ring, new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0)));
+    }
+
+    [Fact]
     public void Io_WritesComeBackAndNamesLast()
     {
         using IRingPlace place = NewPlace();

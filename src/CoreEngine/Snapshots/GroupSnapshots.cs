@@ -87,7 +87,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>When the group's snapshots next need a turn.</summary>
     internal long Deadline => long.Min(
         long.Min(MaySchedule ? _schedule.DeadlineFor(group.Options.Snapshots) : long.MaxValue, _retry.Deadline),
-        long.Min(Transfer.Deadline, Retention?.Deadline ?? long.MaxValue));
+        long.Min(
+            Transfer.Deadline, long.Min(Retention?.Deadline ?? long.MaxValue, _taking?.Deadline ?? long.MaxValue)));
 
     /// <summary>Any thread: requests a snapshot now. The waiter is null if nobody needs the result.</summary>
     internal void Request(TaskCompletionSource<SnapshotResult>? waiter)

@@ -44,6 +44,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private readonly ReadOnlyMemory<byte> _checkpoints;
     private readonly ReadOnlyMemory<byte> _releases;
     private readonly SnapshotAgreement? _agreement;
+    private readonly SnapshotPace _pace;
     private SessionSection? _sessions;
     private byte[]? _certificate;
     private SnapshotSink? _sink;
@@ -71,6 +72,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         _configuration = configuration;
         _stage = applier.Sessions;
         _shard = shard;
+        _pace = new(shard.Log.DurableEnd);
         _group = group;
         _waker = waker;
         _index = group.Frontiers.Applied;
@@ -111,6 +113,9 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
 
     /// <summary>Why there is no snapshot. Default if it was superseded and should be tried again.</summary>
     internal Refusal Refusal { get; private set; }
+
+    /// <summary>The end of a pause. Monotonic nanoseconds.</summary>
+    internal long Deadline => _pace.ResumesNs > _shard.Now ? _pace.ResumesNs : long.MaxValue;
 
     /// <summary>Advances the snapshot. Returns true if any work was done.</summary>
     internal bool Step()
@@ -224,6 +229,13 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         if (_encoder.IsAtEnd)
         {
             return WriteTrailerOrFinish(_sink!);
+        }
+
+        // Members that must agree on a snapshot wait for each other, and a full log waits for the snapshot.
+        if (_agreement is null && !_shard.Log.IsOutOfSpace
+            && !_pace.MayContinue(_encoder.MachineBytes, _shard.Log.DurableEnd, _shard.Now))
+        {
+            return false;
         }
 
         if (!Volatile.Read(ref _mayHaveBytes))

@@ -13,6 +13,7 @@ namespace CoreEngine.Load.Features;
 internal static class GroupRows
 {
     private const int Outstanding = 1024;
+    private const int Depth = 16;
     private const int Repetitions = 5;
 
     /// <summary>Groups at rest that are written to.</summary>
@@ -32,7 +33,9 @@ internal static class GroupRows
             runner.Add(name, async () => run.Rows.Add(await MeasureAsync(cluster, run.Seconds)));
         }
 
+        runner.Add("deep", async () => run.Rows.Add(await MeasureAsync(middle, run.Seconds, Depth * many)));
         await runner.RunAsync(run.Stop);
+        run.Print($"rate, {many:N0} groups x {Depth} in flight / 1: {runner.Ratio("deep", "one", it => it.Rate)}");
         foreach (var (smaller, larger) in variants.Zip(variants[1..]))
         {
             string groups = $"{larger.Cluster.Shape.Groups:N0} groups";
@@ -46,9 +49,9 @@ internal static class GroupRows
     }
 
     /// <summary>Spreads 16-byte writes over all groups, and leaves the cluster quiescent for the next one.</summary>
-    internal static async Task<Measurement> MeasureAsync(LoadCluster cluster, double seconds)
+    internal static async Task<Measurement> MeasureAsync(LoadCluster cluster, double seconds, int calls = Outstanding)
     {
-        var key = new RowKey($"cluster-{cluster.Shape.Groups}-groups", 16, Outstanding);
+        var key = new RowKey($"cluster-{cluster.Shape.Groups}-groups", 16, calls);
         Measurement measured = await cluster.MeasureAsync(key, warmSeconds: 2, seconds);
         await LeadAsync(cluster);
         return measured;

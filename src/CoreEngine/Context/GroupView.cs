@@ -42,7 +42,7 @@ internal sealed class GroupView
 
         long version = _version;
         Volatile.Write(ref _version, version + 1);
-        Interlocked.MemoryBarrier();
+        Volatile.WriteBarrier();
         _frontiers = frontiers;
         _status = status;
         _sample = sample;

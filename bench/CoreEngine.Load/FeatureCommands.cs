@@ -94,6 +94,7 @@ internal static class FeatureCommands
             "many groups against one, and ten times as many against those, at equal total load",
             GroupRows.RunAsync,
             Size("--groups", "groups", 1_000)),
+        Of("shards", "CPU per write, two shards against one", GroupRows.RunShardsAsync, Size("--groups", "groups", 8)),
         Of("idle", "CPU and memory used by idle groups", GroupRows.RunIdleAsync, Size("--groups", "groups", 10_000)),
         Of(
             "hog",

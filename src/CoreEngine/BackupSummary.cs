@@ -23,7 +23,7 @@ public sealed class BackupSummary
     /// <summary>When it was started, by that replica's clock.</summary>
     public DateTimeOffset CreatedAt { get; internal init; }
 
-    /// <summary>The shard count, which a restored cluster must keep.</summary>
+    /// <summary>The shard count. A restored cluster needs at least as many.</summary>
     public int Shards { get; internal init; }
 
     /// <summary>The size of the backup.</summary>

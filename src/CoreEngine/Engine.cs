@@ -112,7 +112,7 @@ public sealed partial class Engine : IAsyncDisposable
     /// <param name="cluster">The cluster ID, shared by all replicas.</param>
     /// <param name="replica">The replica ID, from 1 and unique in the cluster.</param>
     /// <param name="segmentBytes">Bytes of a log segment; must match <see cref="EngineOptions.SegmentBytes"/>.</param>
-    /// <param name="shards">The permanent shard count; must match <see cref="EngineOptions.Shards"/>.</param>
+    /// <param name="shards">The directory's shard count; must match <see cref="EngineOptions.Shards"/>.</param>
     /// <exception cref="EngineOpenException">The directory is already formatted or cannot be written.</exception>
     public static void Format(
         string directory, ClusterId cluster, uint replica, long segmentBytes = 64L * 1024 * 1024, int shards = 1) =>

@@ -139,7 +139,7 @@ public sealed record EngineOptions
     public long SegmentBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>The number of shards, from 1 (the default) to 64. Each has its own thread, log and connections. It must
-    /// match the formatted directory and the other replicas.</summary>
+    /// match the formatted directory and the other replicas. Restoring a backup can raise it.</summary>
     public int Shards { get; init; } = 1;
 
     /// <summary>The CPU to pin each shard's thread to, numbered as in <c>lscpu</c>. CPUs may repeat and are not
@@ -291,8 +291,9 @@ public sealed record GroupOptions
     /// <summary>The group ID, from 1 and equal on all replicas. The default is 1.</summary>
     public uint Group { get; init; } = 1;
 
-    /// <summary>The group's shard, from 0. It is permanent and must be equal on all replicas. The default, null, keeps
-    /// an existing group's shard and derives a new group's shard from its ID.</summary>
+    /// <summary>The group's shard, from 0. It must be equal on all replicas, and can change only at the first opening
+    /// after a restore. The default, null, keeps an existing group's shard and derives a new group's from its ID.
+    /// </summary>
     public int? Shard { get; init; }
 
     /// <summary>The IDs of the replicas that bootstrap this Raft group, equal on all of them. Each must be online once.

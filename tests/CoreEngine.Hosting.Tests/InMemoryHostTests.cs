@@ -137,6 +137,26 @@ public sealed class InMemoryHostTests
     }
 
     [Fact]
+    public async Task A_test_starts_from_a_backup_with_fewer_shards_and_a_pinned_group()
+    {
+        await using var cluster = await InMemoryCluster.StartAsync(1);
+        Group group = await cluster[1].OpenGroupAsync("shop", new Tally(), GroupOptions.Raft());
+        _ = await HostCluster.CommitAsync(group.As<Tally>(), new Add("tea", 5));
+        using var scratch = new ScratchDirectory();
+        await using (FileStream file = File.Create(scratch.Sub("backup")))
+        {
+            _ = await cluster[1].BackupAsync(file);
+        }
+
+        using IHost host = await StartAsync(
+            static engine => engine.AddGroup<Tally>("shop", static options => options with { Group = 1, Shard = 0 }),
+            scratch.Sub("backup"));
+
+        var after = await host.Services.GetRequiredService<IGroup<Tally>>().ProposeAsync(new Add("tea"));
+        Assert.Equal(6, after.Reply.Value);
+    }
+
+    [Fact]
     public async Task A_test_starts_from_a_backup_of_a_store_on_several_replicas()
     {
         var options = new ShardedStoreOptions

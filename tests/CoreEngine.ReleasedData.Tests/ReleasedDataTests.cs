@@ -60,11 +60,21 @@ public sealed class ReleasedDataTests : IDisposable
 
     [FakeTimeTheory]
     [MemberData(nameof(Archives), "typed documents recipes versions transactions")]
-    public Task A_backup_restores_to_the_same_state(string archive) => CheckAsync(archive, () =>
+    public Task A_backup_restores_to_the_same_state(string archive) => CheckAsync(archive, DeleteData);
+
+    [FakeTimeTheory]
+    [MemberData(nameof(Archives), "typed documents recipes")]
+    public Task A_backup_restores_into_more_shards(string archive) => CheckAsync(archive, () =>
+    {
+        DeleteData();
+        File.WriteAllText(Path.Combine(_root, Samples.SampleCluster.MoreShardsFile), string.Empty);
+    });
+
+    private void DeleteData()
     {
         Directory.Delete(Path.Combine(_root, "replica-1"), recursive: true);
         Array.ForEach(Directory.GetFiles(_root, "*.db*"), File.Delete);
-    });
+    }
 
     private async Task CheckAsync(string archive, Action prepare)
     {

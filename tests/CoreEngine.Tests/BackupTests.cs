@@ -194,7 +194,6 @@ public sealed class BackupTests
         await AssertRefusedAsync([.. "SQLite format 3"u8], options, "not a CoreEngine backup");
         await AssertRefusedAsync([.. "CoreEngine backup\n"u8, 4], options, "version 4");
         await AssertRefusedAsync(backup, options with { Cluster = new ClusterId(9, 9) }, $"from cluster {Cluster.Id}");
-        await AssertRefusedAsync(backup, options with { Shards = 2 }, "shard");
         using Stream unseekable = PipeReader.Create(new System.Buffers.ReadOnlySequence<byte>(backup)).AsStream();
         await Assert.ThrowsAsync<BackupException>(
             async () => await Engine.RestoreAsync(unseekable, cluster.OptionsOf(1)));

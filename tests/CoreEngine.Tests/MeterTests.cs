@@ -65,6 +65,7 @@ public sealed class MeterTests
         "coreengine.samples.dropped",
         "coreengine.scrub.bytes",
         "coreengine.scrub.passes",
+        "coreengine.shard.busy",
         "coreengine.snapshot.bytes.captured",
         "coreengine.snapshot.bytes.written",
         "coreengine.undecided",
@@ -110,6 +111,7 @@ public sealed class MeterTests
             .Where(static name => !name.StartsWith("coreengine.peer.", StringComparison.Ordinal))
             .Order(StringComparer.Ordinal));
         Assert.InRange(values["coreengine.disk.latency"], 1e-7, 600);
+        Assert.InRange(values["coreengine.shard.busy"], 1e-7, 3600);
         Assert.True(values["coreengine.proposals"] >= 50);
         Assert.True(values["coreengine.applied"] >= 50);
         Assert.True(values["coreengine.elections"] >= 1);

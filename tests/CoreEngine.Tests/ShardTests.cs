@@ -82,6 +82,45 @@ public sealed class ShardTests
     }
 
     [Fact]
+    public async Task A_restore_into_more_shards_spreads_the_groups_that_are_not_pinned()
+    {
+        // With four shards, the IDs alone give the shards 3, 1 and 0.
+        (uint Id, int? Before, int? After, int Expected)[] groups = [(3, null, null, 3), (4, 0, 0, 0), (5, null, 2, 2)];
+        await using Cluster old = await Cluster.OpenAsync(1, static options => options with { Shards = 2 });
+        foreach ((uint id, int? before, _, _) in groups)
+        {
+            await CommitAsync(await OpenAsync(old, 1, id, before, new RecordingMachine()), id);
+        }
+
+        using var backup = new MemoryStream();
+        _ = await old.Engine(1).BackupAsync(backup);
+        await using Cluster cluster = Cluster.Unformatted(1, static options => options);
+        var fewer = await Assert.ThrowsAsync<BackupException>(() => cluster.RestoreAsync(backup.ToArray()));
+        Assert.Contains("at least 2", fewer.Message, StringComparison.Ordinal);
+        cluster.Options = static options => options with { Shards = 4 };
+        _ = await cluster.RestoreAsync(backup.ToArray());
+
+        // A start that does not open a group leaves its shard undecided.
+        await cluster.StartAsync(1);
+        for (int start = 1; start <= 2; start++)
+        {
+            await cluster.StopAsync(1);
+            await cluster.StartAsync(1);
+            foreach ((uint id, _, int? after, int expected) in groups)
+            {
+                var machine = new RecordingMachine();
+                await CommitAsync(await OpenAsync(cluster, 1, id, start == 1 ? after : null, machine), id);
+                Assert.Equal(expected, ShardOf(cluster, 1, id));
+                Assert.Equal(start + 1, machine.Heads.Values.Count(head => head == id));
+            }
+        }
+
+        await cluster.StopAsync(1);
+        await cluster.StartAsync(1);
+        await Assert.ThrowsAsync<EngineOpenException>(() => OpenAsync(cluster, 1, 5, 0, new RecordingMachine()));
+    }
+
+    [Fact]
     public async Task Another_number_of_shards_or_a_missing_or_foreign_shard_is_refused_and_nothing_is_lost()
     {
         await using Cluster cluster = await Cluster.OpenAsync(

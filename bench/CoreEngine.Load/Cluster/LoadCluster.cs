@@ -61,7 +61,7 @@ internal sealed class LoadCluster : IAsyncDisposable
         for (uint replica = 1; replica <= replicas; replica++)
         {
             string home = Path.Combine(directory, $"replica-{replica}");
-            Engine.Format(home, cluster, replica);
+            Engine.Format(home, cluster, replica, shards: shape.Shards);
             settings.Add(new ReplicaSettings(replica, home, ports, queueBytes) { Shape = shape });
         }
 
@@ -116,7 +116,7 @@ internal sealed class LoadCluster : IAsyncDisposable
         ReplicaSettings first = _replicas[0].Settings;
         uint number = (uint)_replicas.Count + 1;
         string home = Path.Combine(_directory, $"replica-{number}");
-        Engine.Format(home, _cluster, number);
+        Engine.Format(home, _cluster, number, shards: first.Shape.Shards);
         ReplicaSettings settings = first with
         {
             Replica = number,

@@ -34,6 +34,7 @@ internal sealed record ReplicaSettings(uint Replica, string Directory, int[] Por
             .Where(number => number != Replica)
             .Select(number => new Peer(number, AddressOf(number)))],
         Join = Shape.IsJoining,
+        Shards = Shape.Shards,
         DiskRing = Shape.Ring,
         PeerTransport = Shape.Transport,
         TransportSecurity = Shape.IsTls ? Security() : null,

@@ -15,6 +15,8 @@ internal sealed record ReplicaShape
     /// <summary>Groups per replica; the first has number 1.</summary>
     public int Groups { get; init; } = 1;
 
+    public int Shards { get; init; } = 1;
+
     /// <summary>Bytes of state beside the counts, for snapshots and for queries; 0 for none.</summary>
     public long StateBytes { get; init; }
 

@@ -9,7 +9,7 @@ using CoreEngine.Load.Raw;
 
 namespace CoreEngine.Load.Features;
 
-/// <summary>Many groups in one shard: under load against one group, and at rest.</summary>
+/// <summary>Many groups: under load against one group, on two shards against one, and at rest.</summary>
 internal static class GroupRows
 {
     private const int Outstanding = 1024;
@@ -48,10 +48,29 @@ internal static class GroupRows
         run.Print($"elections under load, in all runs: {elections:N0}");
     }
 
+    /// <summary>The same groups and load on one shard and on two. Contention would raise the CPU per write.</summary>
+    internal static async Task RunShardsAsync(FeatureRun run)
+    {
+        var shape = new ReplicaShape { Groups = (int)run.Size };
+        await using LoadCluster one = await run.StartAsync("one", shape);
+        await using LoadCluster two = await run.StartAsync("two", shape with { Shards = 2 });
+        var runner = new Runner<Measurement>(Repetitions);
+        foreach ((string name, LoadCluster cluster) in new[] { ("one", one), ("two", two) })
+        {
+            await LeadAsync(cluster);
+            runner.Add(name, async () => run.Rows.Add(await MeasureAsync(cluster, run.Seconds)));
+        }
+
+        await runner.RunAsync(run.Stop);
+        run.Print($"CPU per write, two shards / one: {runner.Ratio("two", "one", static row => row.CpuUsPerOp)}");
+        run.Print($"rate, two shards / one: {runner.Ratio("two", "one", static row => row.Rate)}");
+    }
+
     /// <summary>Spreads 16-byte writes over all groups, and leaves the cluster quiescent for the next one.</summary>
     internal static async Task<Measurement> MeasureAsync(LoadCluster cluster, double seconds, int calls = Outstanding)
     {
-        var key = new RowKey($"cluster-{cluster.Shape.Groups}-groups", 16, calls);
+        string shards = cluster.Shape.Shards > 1 ? $"-{cluster.Shape.Shards}-shards" : "";
+        var key = new RowKey($"cluster-{cluster.Shape.Groups}-groups{shards}", 16, calls);
         Measurement measured = await cluster.MeasureAsync(key, warmSeconds: 2, seconds);
         await LeadAsync(cluster);
         return measured;

@@ -41,7 +41,7 @@ internal static class BackupCommands
             Syntax.Option<string?>("--directory", "For a hosted service: the data directory to create."),
             Syntax.Option<uint?>("--replica", "The replica ID, unless --config or the host name gives it."),
             Syntax.Option<string?>("--cluster", "With --directory: the cluster. Default: the backup's."),
-            Syntax.Option<int?>("--shards", "With --directory: the service's Shards. Default: 1."),
+            Syntax.Option<int?>("--shards", "With --directory: its Shards, at least the backup's. Default: 1."),
             Syntax.Option<long?>("--segment-bytes", "With --directory: its SegmentBytes, if it sets it."),
         };
         command.SetAction((parsed, _) => RestoreAsync(

@@ -129,7 +129,7 @@ internal sealed class LogOpener : IDisposable
                 LogOpenStatus.OtherReplica,
                 $"The directory was formatted for {superblock.Shards} shard(s), and {_options.Shards} are configured: "
                 + "groups in the other shards would be lost. "
-                + $"Set Shards to {superblock.Shards}; another number needs a new directory, joined as a new replica.");
+                + $"Set Shards to {superblock.Shards}; to raise the number, restore a backup on every replica.");
         }
 
         return superblock.Shard == _options.Shard

@@ -169,6 +169,9 @@ internal sealed class SnapshotStore : IDisposable
         }
     }
 
+    /// <summary>Forgets a group's snapshot, whose file the caller takes over.</summary>
+    internal void Disown(uint group) => _newest.Remove(group);
+
     /// <summary>Whether a snapshot of the group is being written, published or aborted.</summary>
     internal bool IsWriting(uint group) =>
         _temporaries.Contains(SnapshotFormat.TemporaryOf(group))

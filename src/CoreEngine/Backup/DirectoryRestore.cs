@@ -60,6 +60,7 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
             using var snapshots = new RestoredSnapshots(options.Directory, id, identity.Incarnation)
             {
                 IsForTest = options.Memory is not null,
+                RaisedShards = options.Shards > info.Shards ? options.Shards : null,
             };
             reader = new BackupReader(backup, snapshots, cancellationToken);
             if ((await reader.ReadAsync().ConfigureAwait(false)).Id != info.Id)
@@ -95,8 +96,9 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
         string? problem = (source ?? options.Cluster) is { } expected && expected != info.Cluster
             ? $"The backup is from cluster {info.Cluster}, not {expected}. If it is the right backup, name its cluster "
                 + "with sourceCluster (--from-cluster, RestoreFromCluster)."
-            : info.Shards != options.Shards
-            ? $"The backup has {info.Shards} shard(s), but {options.Shards} are configured. Use the original count."
+            : info.Shards > options.Shards
+            ? $"The backup has {info.Shards} shard(s), but {options.Shards} are configured. The count can only rise: "
+                + $"set Shards (--shards) to at least {info.Shards}."
             : isSigned && (options.Cluster ?? info.Cluster) == info.Cluster
             ? "The backup has groups with signing keys, which must not sign two histories under one cluster ID. "
                 + $"Configure a new cluster ID, and pass {info.Cluster} as sourceCluster (--from-cluster, "

@@ -22,6 +22,10 @@ internal sealed class RestoredSnapshots(string directory, ulong backup, ulong in
     /// <summary>Turns HotStuff groups into signed Raft groups, which a test can run on one replica.</summary>
     internal bool IsForTest { get; init; }
 
+    /// <summary>The new shard count, if it exceeds the backup's. Groups then go where a joining replica will put them.
+    /// Documents stay, and so does the control group, whose ID maps to shard 0.</summary>
+    internal int? RaisedShards { get; init; }
+
     /// <summary>The superblock's feature bits that the snapshots need.</summary>
     internal uint Features { get; private set; }
 
@@ -30,7 +34,8 @@ internal sealed class RestoredSnapshots(string directory, ulong backup, ulong in
     internal void Begin(ItemHeader item)
     {
         Publish();
-        _home = ShardStorage.DirectoryOf(directory, item.Shard);
+        int shard = RaisedShards is { } shards && !item.IsDocument ? ShardPlacement.Of(item.Id, shards) : item.Shard;
+        _home = ShardStorage.DirectoryOf(directory, shard);
         _ = PrivateFiles.CreateDirectory(_home);
         _file = PrivateFiles.Create(Path.Combine(_home, SnapshotFormat.TemporaryOf(item.Id)));
         _file.Position = SnapshotFormat.FirstChunk;

@@ -6,6 +6,7 @@ namespace CoreEngine.Context;
 internal sealed class LoopCounters
 {
     internal long Turns;
+    internal long BusyNs;
     internal long Proposals;
     internal long Applied;
     internal long FramesSent;

@@ -182,6 +182,11 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
     private void AddShard()
     {
         LoopCounters counters = _loop.Shard.Counters;
+        _ = _meter.CreateObservableCounter(
+            "coreengine.shard.busy",
+            () => new Measurement<double>(counters.BusyNs / 1e9, _tags),
+            "s",
+            "Time that the shard's thread has worked. Its rate is the shard's load, from 0 to 1.");
         Count("coreengine.proposals", "Proposals taken into the log here.", () => counters.Proposals);
         Count("coreengine.applied", "Entries applied to state machines.", () => counters.Applied);
         Count("coreengine.conflicts", "Proposals overwritten by another leader's entries.", () => counters.Superseded);

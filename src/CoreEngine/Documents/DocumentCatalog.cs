@@ -41,7 +41,7 @@ public sealed class DocumentCatalog
     public async ValueTask<Document> OpenAsync(string name, CancellationToken cancellationToken = default)
     {
         byte[] key = KeyOf(name);
-        Document partition = await PartitionAsync(ShardOf(key), cancellationToken).ConfigureAwait(false);
+        Document partition = await PartitionOfAsync(name, key, cancellationToken).ConfigureAwait(false);
         return await NamedDocuments.OpenAsync(partition, name, key, _options.OpenTimeout, cancellationToken)
             .ConfigureAwait(false);
     }
@@ -52,7 +52,7 @@ public sealed class DocumentCatalog
     public async ValueTask<Document?> FindAsync(string name, CancellationToken cancellationToken = default)
     {
         byte[] key = KeyOf(name);
-        Document partition = await PartitionAsync(ShardOf(key), cancellationToken).ConfigureAwait(false);
+        Document partition = await PartitionOfAsync(name, key, cancellationToken).ConfigureAwait(false);
         return NamedDocuments.Find(partition, name, key, out _);
     }
 
@@ -61,7 +61,7 @@ public sealed class DocumentCatalog
     /// <exception cref="EngineOpenException">The replica has not joined the cluster in time.</exception>
     public async ValueTask<bool> ExistsAsync(string name, CancellationToken cancellationToken = default)
     {
-        Document partition = await PartitionAsync(ShardOf(KeyOf(name)), cancellationToken).ConfigureAwait(false);
+        Document partition = await PartitionOfAsync(name, KeyOf(name), cancellationToken).ConfigureAwait(false);
         return NamedDocuments.Exists(partition, name);
     }
 
@@ -70,7 +70,7 @@ public sealed class DocumentCatalog
     public async ValueTask<bool> IsDeletedAsync(string name, CancellationToken cancellationToken = default)
     {
         byte[] key = KeyOf(name);
-        Document partition = await PartitionAsync(ShardOf(key), cancellationToken).ConfigureAwait(false);
+        Document partition = await PartitionOfAsync(name, key, cancellationToken).ConfigureAwait(false);
         return NamedDocuments.Find(partition, name, key, out ulong generation) is null && generation > 0;
     }
 
@@ -108,7 +108,7 @@ public sealed class DocumentCatalog
         string name, int copies = 1, CancellationToken cancellationToken = default)
     {
         byte[] key = KeyOf(name);
-        Document partition = await PartitionAsync(ShardOf(key), cancellationToken).ConfigureAwait(false);
+        Document partition = await PartitionOfAsync(name, key, cancellationToken).ConfigureAwait(false);
         return await NamedDocuments.DeleteAsync(partition, name, key, copies, cancellationToken).ConfigureAwait(false);
     }
 
@@ -140,7 +140,23 @@ public sealed class DocumentCatalog
             nameof(name));
     }
 
-    private int ShardOf(byte[] key) => DocumentPartitions.ShardOf(key, _host.Options.Shards);
+    /// <summary>A name stays in the partition that first held it, which is a lower one if a restore has added shards.
+    /// </summary>
+    /// <remarks>Replicas agree: a partition opens only with all its restored names, and keeps deleted ones.</remarks>
+    private async ValueTask<Document> PartitionOfAsync(string name, byte[] key, CancellationToken cancellationToken)
+    {
+        int home = DocumentPartitions.ShardOf(key, _host.Options.Shards);
+        for (int shard = home; shard >= 0 && home > 0; shard--)
+        {
+            Document partition = await PartitionAsync(shard, cancellationToken).ConfigureAwait(false);
+            if (NamedDocuments.WasUsed(partition, name))
+            {
+                return partition;
+            }
+        }
+
+        return await PartitionAsync(home, cancellationToken).ConfigureAwait(false);
+    }
 
     private async Task<DocumentOpening[]> OpenPartitionsAsync()
     {

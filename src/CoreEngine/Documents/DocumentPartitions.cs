@@ -18,7 +18,7 @@ internal static class DocumentPartitions
     internal static string NameOf(int shard) =>
         string.Create(CultureInfo.InvariantCulture, $"coreengine.documents.{shard}");
 
-    /// <summary>The shard of a named document.</summary>
+    /// <summary>The shard of a new name. It never falls as the shard count rises.</summary>
     internal static int ShardOf(ReadOnlySpan<byte> name, int shards) => ShardPlacement.Of(Crc32C.Compute(name), shards);
 
     internal static bool IsPartition(uint id, string name) =>

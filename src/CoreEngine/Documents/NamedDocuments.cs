@@ -60,6 +60,8 @@ internal static class NamedDocuments
     internal static bool Exists(Document partition, string name) =>
         DocumentDirectory.Exists(DirectoryOf(partition).Find(name)?.Generation ?? 0);
 
+    internal static bool WasUsed(Document partition, string name) => DirectoryOf(partition).Find(name)?.Generation > 0;
+
     internal static IEnumerable<string> List(Document partition, string prefix) =>
         from pair in DirectoryOf(partition).Entries
         where DocumentDirectory.Exists(pair.Value.Generation) && pair.Key.StartsWith(prefix, StringComparison.Ordinal)

@@ -109,6 +109,29 @@ internal sealed class GroupRecovery(
         Join(new() { [id] = group }, snapshots, index);
     }
 
+    /// <summary>The name of a group that a restore has written and the log has no record of; otherwise null.</summary>
+    internal string? RestoredNameOf(uint id) =>
+        Corruptions.Count == 0 && Peek(id) is { Descriptor: null, NeedsSnapshotMarker: true } group
+        && RestorePoint.Of(group.Snapshot) is { IsDocument: false } point ? point.Name : null;
+
+    /// <summary>Forgets such a group, and returns its snapshot.</summary>
+    internal SnapshotFile TakeRestored(uint id, SnapshotStore snapshots)
+    {
+        SnapshotFile file = _groups[id].Snapshot!;
+        snapshots.Disown(id);
+        Release(id);
+        return file;
+    }
+
+    /// <summary>Takes over such a group from another shard, once its file is in this one's directory.</summary>
+    internal void AddRestored(SnapshotFile file, SnapshotStore snapshots)
+    {
+        uint id = file.Manifest.Group;
+        snapshots.Publish(file);
+        Of(id).Snapshot = file;
+        Join(new() { [id] = Of(id) }, snapshots, null);
+    }
+
     /// <summary>The group's tombstone is in the log.</summary>
     internal void Delete(uint group)
     {

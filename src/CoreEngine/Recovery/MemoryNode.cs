@@ -20,6 +20,22 @@ internal sealed class MemoryNode(ClusterId cluster, MemoryNetwork network)
 
     internal static MemoryNode Alone(ClusterId cluster) => new(cluster, new MemoryNetwork());
 
+    /// <summary>Moves a file between two shards.</summary>
+    internal void Move(string name, int source, int target)
+    {
+        MemoryStream file;
+        lock (_directories[source])
+        {
+            file = _directories[source][name];
+            _ = _directories[source].Remove(name);
+        }
+
+        lock (_directories[target])
+        {
+            _directories[target].Add(name, file);
+        }
+    }
+
     /// <summary>Copies the files of a data directory into memory, before the engine opens.</summary>
     internal void Load(string directory, int shards)
     {

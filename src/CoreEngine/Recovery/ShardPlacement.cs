@@ -8,15 +8,20 @@ namespace CoreEngine.Recovery;
 /// from the group ID. Thread-safe.
 /// </summary>
 /// <remarks>
-/// The shard count and each assignment are permanent. They must be equal on all replicas, because a shard connects only
-/// to the same shard of its peers.
+/// Only a restore changes the shard count or an assignment. They must be equal on all replicas, because a shard
+/// connects only to the same shard of its peers.
 /// </remarks>
 internal sealed class ShardPlacement(int shards)
 {
     internal const int ShardsMax = 64;
 
+    private const int Moving = -1;
+
     private readonly Lock _gate = new();
     private readonly Dictionary<uint, int> _assigned = [];
+
+    /// <summary>The names of the restored groups that nothing has opened or removed yet.</summary>
+    private readonly Dictionary<uint, string> _restored = [];
 
     /// <summary>
     /// The default shard, by Fibonacci hashing (Knuth, The Art of Computer Programming 3, 6.4), which spreads
@@ -27,10 +32,15 @@ internal sealed class ShardPlacement(int shards)
 
     /// <summary>Records that a shard's log holds a group.</summary>
     /// <exception cref="EngineOpenException">Another shard's log holds it too.</exception>
-    internal void Record(uint group, int shard)
+    internal void Record(uint group, int shard, string? restoredName)
     {
         lock (_gate)
         {
+            if (restoredName is not null)
+            {
+                _restored[group] = restoredName;
+            }
+
             if (!_assigned.TryAdd(group, shard))
             {
                 throw new EngineOpenException(
@@ -46,6 +56,32 @@ internal sealed class ShardPlacement(int shards)
         lock (_gate)
         {
             return _assigned.ContainsKey(group);
+        }
+    }
+
+    /// <summary>Reserves a restored group whose first opening requests another shard.</summary>
+    /// <returns>The shard to move it from; null if it stays.</returns>
+    internal int? BeginMove(uint group, string name, int target)
+    {
+        lock (_gate)
+        {
+            if (_restored.GetValueOrDefault(group) != name || _assigned[group] == target
+                || target < 0 || target >= shards)
+            {
+                return null;
+            }
+
+            _ = _restored.Remove(group);
+            (int source, _assigned[group]) = (_assigned[group], Moving);
+            return source;
+        }
+    }
+
+    internal void EndMove(uint group, int target)
+    {
+        lock (_gate)
+        {
+            _assigned[group] = target;
         }
     }
 
@@ -67,6 +103,12 @@ internal sealed class ShardPlacement(int shards)
             {
                 assigned = wanted ?? Of(group, shards);
                 _assigned.Add(group, assigned);
+            }
+
+            _ = _restored.Remove(group);
+            if (assigned == Moving)
+            {
+                throw new EngineOpenException($"group {group} is being moved to its shard; await its first opening");
             }
 
             return wanted is null || wanted == assigned

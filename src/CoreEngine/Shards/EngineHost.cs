@@ -206,12 +206,24 @@ internal sealed class EngineHost : IEngineHost
     public ValueTask<Group> OpenGroupAsync(
         string name, IStateMachine machine, GroupOptions options, CancellationToken cancellationToken)
     {
+        if (options is { IsLocal: false, Shard: { } pin } && _placement.BeginMove(options.Group, name, pin) is { } from)
+        {
+            return MoveAndOpenAsync(from, pin);
+        }
+
         bool isCurrent = Roster.Spans(options) && Roster.HasGroups && !Roster.IsJoining;
         uint[] members = isCurrent ? Roster.InitialMembers : Roster.Configured;
         var membership = new GroupMembership(members, _seed, Incarnation) { IsCurrent = isCurrent };
         EngineShard shard = _shards[_placement.Assign(options.Group, options.Shard)];
         RequireProtocol(options.Factory.Kind, name);
         return shard.OpenGroupAsync(new GroupRequest(name, machine, options), membership, cancellationToken);
+
+        async ValueTask<Group> MoveAndOpenAsync(int source, int target)
+        {
+            await RestoredGroupMove.RunAsync(options.Group, _shards[source], _shards[target]).ConfigureAwait(false);
+            _placement.EndMove(options.Group, target);
+            return await OpenGroupAsync(name, machine, options, cancellationToken).ConfigureAwait(false);
+        }
     }
 
     /// <summary>Any thread: closes or deletes a group.</summary>
@@ -325,7 +337,7 @@ internal sealed class EngineHost : IEngineHost
     {
         foreach (uint group in storage.Recovery.Groups.Concat(storage.Recovery.Deleted))
         {
-            placement.Record(group, storage.Number);
+            placement.Record(group, storage.Number, storage.Recovery.RestoredNameOf(group));
         }
     }
 

@@ -5,6 +5,7 @@ using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
+using CoreEngine.Context;
 using CoreEngine.Diagnostics;
 using CoreEngine.Documents;
 using CoreEngine.IO;
@@ -45,6 +46,7 @@ internal sealed class EngineShard : IEngineShard
             Snapshots = storage.Snapshots,
         };
         Loop = ShardBuilder.Create(setup, watchesPeers: true);
+        Recovery = storage.Recovery;
         RecoveryText = storage.Report;
         OpenReader = storage.OpenReader;
         _openings = new GroupOpenings(Loop, storage.Recovery, Admit);
@@ -65,6 +67,9 @@ internal sealed class EngineShard : IEngineShard
     public CallService? Rpc { get; }
 
     public int Number { get; }
+
+    /// <summary>Shard's thread only.</summary>
+    internal GroupRecovery Recovery { get; }
 
     internal string RecoveryText { get; }
 
@@ -192,9 +197,13 @@ internal sealed class EngineShard : IEngineShard
     {
         var spin = new IdleSpin(Loop.Shard.Options.SpinFor.Ticks * 100);
         long closeDeadline = long.MaxValue;
+        LoopCounters counters = Loop.Shard.Counters;
+        long busySince = 0;
         while (Loop.Fault is null)
         {
+            // A turn that did work is followed by the next at once, so timing it needs no further clock reading.
             long now = MonotonicClock.Now();
+            counters.BusyNs += busySince == 0 ? 0 : now - busySince;
             long wall = long.Clamp((DateTime.UtcNow - DateTime.UnixEpoch).Ticks, 0, LogTime.WallNsMax / 100) * 100;
             bool any = Loop.Turn(now, wall);
             any |= !_stopping && _openings.Step();
@@ -208,6 +217,7 @@ internal sealed class EngineShard : IEngineShard
                 }
             }
 
+            busySince = any ? now : 0;
             if (any)
             {
                 spin.Worked(now);

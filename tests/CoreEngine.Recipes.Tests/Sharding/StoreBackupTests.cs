@@ -54,7 +54,7 @@ public sealed class StoreBackupTests
             backup = replicas.Length > 1 ? await BackUpAsync(source.Engines[4], "test") : backup;
         }
 
-        await using var again = new DiskStore(new(), 1);
+        await using var again = new DiskStore(new(), 1) { Options = static options => options with { Shards = 3 } };
         _ = await again.RestoreAsync(backup);
         RangeMap merged = await again.StartAllAsync();
         Assert.Equal(["", "b", "h"], merged.Ranges.Select(static range => range.Range.Start.ToString()));

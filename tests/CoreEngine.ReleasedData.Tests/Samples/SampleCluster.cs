@@ -67,6 +67,8 @@ internal sealed class Replica(Engine engine, string root) : IAsyncDisposable
 /// <summary>Runs a sample's replicas in this process.</summary>
 internal static class SampleCluster
 {
+    internal const string MoreShardsFile = "more-shards";
+
     private const int SegmentBytes = 1 << 20;
 
     private static readonly ClusterId Cluster = new(7, 7);
@@ -147,6 +149,7 @@ internal static class SampleCluster
             Listen = self.Address,
             Peers = [.. peers.Where(peer => peer != self)],
             SegmentBytes = SegmentBytes,
+            Shards = File.Exists(Path.Combine(root, MoreShardsFile)) ? 3 : 1,
             NamedDocuments = new() { Snapshots = sample.Snapshots },
             ProposalTimeout = TimeSpan.FromMinutes(1),
             Log = line => Console.Error.WriteLine($"{self.Replica}: {line}"),

@@ -148,6 +148,42 @@ public sealed class NamedDocumentTests
     }
 
     [Fact]
+    public async Task Restores_into_more_shards_keep_old_names_for_a_joiner_too_and_spread_new_ones()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1, Quick);
+        await WriteAllAsync(cluster, 1, "1");
+        List<string> names = [.. Names];
+        foreach (int shards in new[] { 2, 3 })
+        {
+            using var backup = new MemoryStream();
+            _ = await cluster.Engine(1).BackupAsync(backup);
+            await cluster.StopAsync(1);
+            Directory.Delete(cluster.Directory(1), recursive: true);
+            cluster.Options = options => Quick(options) with { Shards = shards };
+            _ = await cluster.RestoreAsync(backup.ToArray());
+            await cluster.StartAsync(1);
+            await WriteAllAsync(cluster, 1, $"{shards}");
+            names.AddRange(Enumerable.Range(0, 12).Select(i => $"{shards}/{i}"));
+            Document[] all = await Task.WhenAll(names.Select(name => Open(cluster, 1, name)));
+            Assert.Equal(shards, all.DistinctBy(static document => document.Replication.Loop).Count());
+            Assert.Equal(names.Order(StringComparer.Ordinal), await cluster.Engine(1).Documents.ListAsync());
+        }
+
+        cluster.Format(2);
+        await cluster.StartAsync(2);
+        Task writing = WriteAllAsync(cluster, 2, "joiner");
+        await AddAsync((await Open(cluster, 1, "ann")).Control, cluster, 2, default);
+        await writing;
+        foreach (string name in Names)
+        {
+            Document document = await Open(cluster, 1, name);
+            await UntilAsync(async () => await ItemsOf(document) is ["1", "2", "3", "joiner"]);
+            Assert.Equal(1, (await cluster.Engine(2).Documents.DeleteAsync(name)).Result);
+            Assert.True(await cluster.Engine(2).Documents.IsDeletedAsync(name));
+        }
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task A_joiner_and_its_reformatted_successor_receive_every_shard()
     {

@@ -140,7 +140,7 @@ public sealed class StorageTests
         await site.StartAsync(1);
         Assert.True((await site.JoinAsync(1)).Has(Typing(new string('x', 3000))));
 
-        await using var restored = new Site(1);
+        await using var restored = new Site(1) { Options = static options => options with { Shards = 4 } };
         await restored.RestoreAsync(backup.ToArray());
         await restored.StartAsync(1);
         Assert.True((await restored.JoinAsync(1)).Has(Typing(new string('x', 3000))));

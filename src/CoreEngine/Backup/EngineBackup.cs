@@ -123,10 +123,16 @@ internal static class EngineBackup
         List<GroupBackup> groups = [];
         List<DocumentReplication> documents = [];
         List<(uint Id, string Name)> unopened = [];
+        int? moves = host.CountMoves();
         foreach (IEngineShard shard in host.Shards.ToArray())
         {
             unopened.AddRange(await OnShardAsync(shard.Loop, () => Collect(shard, groups, documents, omitted))
                 .WaitAsync(cancellationToken).ConfigureAwait(false));
+        }
+
+        if (moves is null || moves != host.CountMoves())
+        {
+            throw new BackupException("A restored group is moving to its shard. Try again once it is open.");
         }
 
         // Read after the groups, because an owner registers before it opens any.

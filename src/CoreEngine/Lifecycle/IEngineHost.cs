@@ -33,4 +33,7 @@ internal interface IEngineHost
 
     ValueTask<Group> OpenGroupAsync(
         string name, IStateMachine machine, GroupOptions options, CancellationToken cancellationToken);
+
+    /// <summary>How many groups have changed shards; null while one is listed by none.</summary>
+    int? CountMoves() => 0;
 }

@@ -22,6 +22,7 @@ internal sealed class ShardPlacement(int shards)
 
     /// <summary>The names of the restored groups that nothing has opened or removed yet.</summary>
     private readonly Dictionary<uint, string> _restored = [];
+    private int _moves;
 
     /// <summary>
     /// The default shard, by Fibonacci hashing (Knuth, The Art of Computer Programming 3, 6.4), which spreads
@@ -82,6 +83,16 @@ internal sealed class ShardPlacement(int shards)
         lock (_gate)
         {
             _assigned[group] = target;
+            _moves++;
+        }
+    }
+
+    /// <inheritdoc cref="Lifecycle.IEngineHost.CountMoves"/>
+    internal int? CountMoves()
+    {
+        lock (_gate)
+        {
+            return _assigned.ContainsValue(Moving) ? null : _moves;
         }
     }
 

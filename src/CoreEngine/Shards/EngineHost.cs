@@ -226,6 +226,8 @@ internal sealed class EngineHost : IEngineHost
         }
     }
 
+    public int? CountMoves() => _placement.CountMoves();
+
     /// <summary>Any thread: closes or deletes a group.</summary>
     internal Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken) =>
         _placement.Contains(id)

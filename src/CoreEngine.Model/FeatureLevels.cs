@@ -28,7 +28,7 @@ public static class FeatureLevels
 
     /// <summary>
     /// From here on the replicas of a typed group check that their application releases agree, and a key table may hold
-    /// more than 2,097,152 keys. A group enters this level only when it is typed or asks for such a table.
+    /// more than 2,097,152 keys. A group enters this level only when it is typed or needs such a table.
     /// </summary>
     public const int Releases = 5;
 

@@ -321,8 +321,9 @@ public sealed record GroupOptions
     public int ProposalsMax { get; init; } = Limits.ProposalsMax;
 
     /// <summary>How many idempotency keys the group remembers, from 16,384 to 16,777,216, rounded up to a power of two.
-    /// The default, zero, means 2,097,152 with Raft, and with HotStuff 4,194,304 for a typed state machine and 16,384
-    /// for others. Replies are cached up to 64 bytes per key of this limit. Memory follows use.</summary>
+    /// The default, zero, means 2,097,152 with Raft, doubled as needed while every member's memory budget allows. With
+    /// HotStuff it means 4,194,304 for a typed state machine and 16,384 for others.
+    /// Replies are cached up to 64 bytes per key of this limit. Memory follows use.</summary>
     /// <remarks>Set it on all replicas. A Raft group keeps the largest value of any replica that has proposed a key. It
     /// needs <see cref="FeatureLevels.KeyExpiry"/> above 16,384, and <see cref="FeatureLevels.Releases"/> above
     /// 2,097,152. In a HotStuff group the value is permanent, and replicas with another value are ignored.</remarks>

@@ -5,6 +5,7 @@ using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.IO;
 using CoreEngine.Model;
+using CoreEngine.Shards;
 using CoreEngine.Tests.HotStuff;
 using CoreEngine.Tests.Support;
 using Xunit;
@@ -43,6 +44,44 @@ public class KeyCapacityTests
         Assert.Equal(FeatureLevels.KeyExpiry, cluster.Group(1).FeatureLevel);
         Assert.True((await ProposeAsync(cluster.Group(1), 0)).IsRepeat);
         Assert.Equal(2_097_152 - (12 * 4096), cluster.Runtime(1).Sessions.Keys!.Free);
+    }
+
+    [Fact]
+    public async Task Default_capacity_grows_only_as_far_as_every_member_confirms()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(
+            3, static options => options with { MemoryBudgetBytes = options.Replica == 3 ? 600L << 20 : 1L << 40 });
+        await CommitAsync(cluster.Group(1), 0, 1);
+        async Task<bool> OfferAsync(uint replica, int scale)
+        {
+            Engine engine = cluster.Engine(replica);
+            await new KeyTableGrowth(engine.Host, engine.Calls).OfferAsync(cluster.Runtime(replica), scale);
+            return cluster.Runtime(replica).Sessions.GrownKeyScale == scale;
+        }
+
+        Assert.False(await OfferAsync(1, 9));
+        foreach (uint replica in cluster.Replicas)
+        {
+            await UntilAsync(() => OfferAsync(replica, 8), timeout: Cluster.Patience);
+        }
+
+        await AwaitScaleAsync(cluster, 8);
+        await cluster.StopAsync(3);
+        Assert.False(await OfferAsync(1, 9));
+        await cluster.StartAsync(3);
+        await AwaitScaleAsync(cluster, 8);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Default_capacity_doubles_when_it_is_half_used()
+    {
+        await using Cluster cluster =
+            await Cluster.OpenAsync(2, static options => options with { MemoryBudgetBytes = 1L << 40 });
+        await CommitAsync(cluster.Group(1), 0, 1_048_576);
+        Assert.Equal(FeatureLevels.KeyExpiry, cluster.Group(1).FeatureLevel);
+        await CommitAsync(cluster.Group(1), 1_048_576, 1);
+        await AwaitScaleAsync(cluster, 8);
     }
 
     [Fact]
@@ -155,6 +194,12 @@ public class KeyCapacityTests
 
         Assert.NotEqual(0, cluster.Runtime(3).Snapshots.Installed);
     }
+
+    /// <summary>Repeats a key, because only a proposal carries a scale into the log.</summary>
+    private static Task AwaitScaleAsync(Cluster cluster, int scale) => UntilAsync(
+        async () => (await ProposeAsync(cluster.Group(1), 0)).IsRepeat
+            && cluster.Replicas.All(replica => cluster.Runtime(replica).Sessions.Keys?.Scale == scale),
+        timeout: Cluster.Patience);
 
     private static async Task CommitAsync(Group group, int first, int count)
     {

@@ -95,8 +95,8 @@ internal static class HttpRows
                 $"TransportSecurity:KeyFile={files.Of((uint)replica).Key}",
                 $"TransportSecurity:TrustFile={files.Trust}",
 
-                // No key expires during a run, and a fast machine would fill the default table.
-                $"Groups:{service.Name}:MaxIdempotencyKeys=16777216",
+                // The Orders sample lowers the capacity.
+                $"Groups:{service.Name}:MaxIdempotencyKeys=0",
             ];
             return settings.Select(static setting => $"--CoreEngine:{setting}").ToArray();
         })];

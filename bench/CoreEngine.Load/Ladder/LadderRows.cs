@@ -71,12 +71,8 @@ internal static class LadderRows
 
         await using var cluster = new LadderCluster(run.PathOf(row), (int)run.Size, run.Stop);
         await cluster.OpenAsync(row);
-
-        // The default table holds 2,097,152 keys, and none expires during a measurement.
-        bool isKeyed = row.EndsWith("-keyed", StringComparison.Ordinal);
-        _ = await cluster.RunAsync(run.Get(Warm), isKeyed ? 700_000 : long.MaxValue);
-        Throughput result =
-            await Throughput.OfAsync(() => cluster.RunAsync(run.Seconds, isKeyed ? 1_350_000 : long.MaxValue));
+        _ = await cluster.RunAsync(run.Get(Warm));
+        Throughput result = await Throughput.OfAsync(() => cluster.RunAsync(run.Seconds));
         if (cluster.Failures > 0)
         {
             run.Print($"{row}: {cluster.Failures:N0} calls failed and were not counted; last: {cluster.LastFailure}");

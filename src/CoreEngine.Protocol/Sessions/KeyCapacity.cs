@@ -9,7 +9,7 @@ internal static class KeyCapacity
     internal const int ScaleMax = 10;
     internal const int Max = Limits.IdempotencyKeysMax << ScaleMax;
 
-    /// <summary>The default of a Raft group, and the most that feature level 4 allows.</summary>
+    /// <summary>A Raft group's default until it grows, and the most that feature level 4 allows.</summary>
     internal const int DefaultScale = 7;
 
     internal static int Of(int scale) => Limits.IdempotencyKeysMax << scale;

@@ -36,6 +36,10 @@ internal sealed class SessionStage
     /// none is configured.</summary>
     internal int? SignedKeyScale { get; set; }
 
+    /// <summary>Any thread: the scale above the default that this replica proposes, or 0. Applying never reads it.
+    /// </summary>
+    internal int GrownKeyScale { get; set; }
+
     /// <summary>Whether the group is in strict mode at the applied index, so that no member runs 0.2.0.</summary>
     internal bool IsStrict { get; set; }
 

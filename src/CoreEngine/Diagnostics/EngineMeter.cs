@@ -61,7 +61,7 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
             "1 where io_uring was wanted and is not used, of disk and network; the log says why.");
     }
 
-    internal IEnumerable<GroupRuntime> Groups => _groups;
+    internal GroupRuntime[] Groups => _groups;
 
     internal int? FaultTolerance => _groups.Min(_loop.PeerMonitor!.ToleranceOf);
 

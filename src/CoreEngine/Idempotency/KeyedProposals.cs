@@ -44,7 +44,7 @@ internal static class KeyedProposals
     private static ProposalTerms TermsOf(GroupRuntime group, IdempotencyKey key)
     {
         var identity = EntryIdentity.OfKey(key.High, key.Low, key.RetentionSeconds, key.RetentionEntries);
-        int scale = group.Options.KeyScale ?? KeyCapacity.DefaultScale;
+        int scale = group.Options.KeyScale ?? int.Max(KeyCapacity.DefaultScale, group.Sessions.GrownKeyScale);
         return new ProposalTerms(group.Configuration.Level switch
         {
             >= FeatureLevels.Releases => identity.WithKeyScale(scale, prefersEarly: true),

@@ -33,6 +33,7 @@ internal sealed class SessionExpiry(ShardContext shard, GroupRuntime group, IRaf
     internal static int KeyLevelOf(GroupRuntime runtime) => (runtime.Options.KeyScale, runtime.Sessions.Keys) switch
     {
         ( > KeyCapacity.DefaultScale, _) => FeatureLevels.Releases,
+        (null, not null) when runtime.Sessions.GrownKeyScale > 0 => FeatureLevels.Releases,
         ( > 0, _) or (_, { HasMixedRetentions: true }) or (null, { Count: >= BusyKeys }) => FeatureLevels.KeyExpiry,
         _ => 0,
     };

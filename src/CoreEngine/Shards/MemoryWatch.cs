@@ -1,5 +1,6 @@
 using System;
 using System.Buffers.Binary;
+using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Context;
@@ -12,16 +13,19 @@ namespace CoreEngine.Shards;
 /// whose writes would otherwise keep filling this replica.</summary>
 internal static class MemoryWatch
 {
+    internal const long KeyBytes = 80;
+
     private const string Service = "coreengine.memory";
     private const int IntervalMs = 500;
     private const int ReportLifetimeMs = 3000;
-    private const long KeyBytes = 80;
 
     /// <summary>Runs until the engine is disposed.</summary>
     internal static async Task RunAsync(EngineHost host, PeerCalls calls)
     {
         HeapBudget budget = host.Options.Budget!;
-        budget.DataBytes = () => host.Shards.ToArray().SelectMany(static shard => shard.ObservedGroups).Sum(SizeOf);
+        budget.DataBytes = () => GroupsOf(host).Sum(static it => (it.Machine.MemoryBytes ?? 0) + KeyBytesOf(it));
+        var growth = new KeyTableGrowth(host, calls);
+        using IDisposable growthHandler = growth.Serve(budget);
         using IDisposable handler = host.Shards[0].Rpc!.Handlers.Register(Service, (peer, report, _) =>
         {
             if (BinaryPrimitives.TryReadInt32LittleEndian(report.Span, out int percent))
@@ -36,6 +40,7 @@ internal static class MemoryWatch
         string? evictions = null;
         for (; !host.IsDisposed; await Task.Delay(IntervalMs).ConfigureAwait(false))
         {
+            growth.Poll();
             int percent = budget.PercentOf(budget.Measure());
             hasWarned &= percent >= HeapBudget.AmplePercent || budget.Problem is not null;
             if (!hasWarned && budget.Problem is { } problem)
@@ -62,8 +67,11 @@ internal static class MemoryWatch
         }
     }
 
-    private static long SizeOf(GroupRuntime group) => (group.Machine.MemoryBytes ?? 0)
-        + (group.Sessions.Keys is { } keys ? (keys.Count * KeyBytes) + keys.Replies.BytesHeld : 0);
+    internal static IEnumerable<GroupRuntime> GroupsOf(EngineHost host) =>
+        host.Shards.ToArray().SelectMany(static shard => shard.ObservedGroups);
+
+    internal static long KeyBytesOf(GroupRuntime group) =>
+        group.Sessions.Keys is { } keys ? (keys.Count * KeyBytes) + keys.Replies.BytesHeld : 0;
 
     private static void Report(EngineHost host, PeerCalls calls, int percent)
     {

@@ -1,4 +1,6 @@
 using System.Linq;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.HotStuff;
 using Xunit;
 
 namespace CoreEngine.HotStuff.Tests;
@@ -11,6 +13,7 @@ public sealed class CostTests
     [Theory]
     [InlineData(0, 11, 24)]
     [InlineData(1, 11, 27)]
+    [InlineData(3, 11, 26)]
     public void A_batch_costs_no_repeated_or_surplus_check(int origin, int signatures, int verifications)
     {
         Cluster cluster = Settled();
@@ -33,6 +36,28 @@ public sealed class CostTests
         cluster.RunUntil(() => follower.Committee.Signatures > signed);
 
         Assert.Same(durable, follower.Disk.Safety);
+    }
+
+    [Fact]
+    public void An_origin_checks_a_forged_vote_once_and_commits_without_the_leaders_QC()
+    {
+        Cluster cluster = Settled();
+        Node origin = cluster[3];
+        cluster.Filter = (from, to, type, body) =>
+        {
+            if (from.Index == 0 && to == origin && type == MessageType.HotStuffVote)
+            {
+                _ = origin.Core.Receive(from.Replica, type, [.. body[..^1], (byte)(body[^1] ^ 1)]);
+            }
+
+            return type != MessageType.HotStuffCertificates;
+        };
+
+        (uint, ulong) batch = origin.Submit();
+        cluster.RunUntil(() => origin.Has(batch), 6 * Cluster.Hop);
+
+        Assert.True(cluster[1].Core.Import(origin.Log[^1].Encoded, origin.Log[^1].Proof), "invalid proof");
+        Assert.Equal(1, origin.Core.Dropped(DropReason.Forged));
     }
 
     private static Cluster Settled()

@@ -25,6 +25,11 @@ internal sealed class CertificateReader(ReplicaState state)
             return DropReason.Forged;
         }
 
+        if (QC.View == state.EarlyQC && (from == state.Leader || from == state.LeaderOf(QC.View.Term)))
+        {
+            state.EarlyQC = null;
+        }
+
         if (QC.View < state.HighQC.View || state.TermAfter(QC, TC) < state.Term)
         {
             Reply(from);

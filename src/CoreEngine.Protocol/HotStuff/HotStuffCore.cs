@@ -19,6 +19,7 @@ internal sealed class HotStuffCore
     private readonly Committer _committer;
     private readonly BlockSync _sync;
     private readonly Proposer _proposer;
+    private readonly OriginVotes _origin;
     private readonly Voter _voter;
     private readonly Pacemaker _pacemaker;
 
@@ -44,7 +45,8 @@ internal sealed class HotStuffCore
         _committer = new Committer(_state, _pool);
         _sync = new BlockSync(_state, _committer);
         _proposer = new Proposer(_state, _pool);
-        _voter = new Voter(_state, _pool, _proposer);
+        _origin = new OriginVotes(_state, _pool);
+        _voter = new Voter(_state, _pool, _proposer, _origin);
         _pacemaker = new Pacemaker(_state, _pool, _relay);
     }
 
@@ -96,6 +98,7 @@ internal sealed class HotStuffCore
         if (IsActive)
         {
             _voter.SendDurableVote();
+            _ = Count(_origin.Certify());
         }
 
         _committer.DeliverReady();
@@ -223,7 +226,7 @@ internal sealed class HotStuffCore
     {
         MessageType.HotStuffProposal or MessageType.HotStuffTimeout or MessageType.HotStuffCertificates =>
             DispatchCertified(from, type, body),
-        MessageType.HotStuffVote => _proposer.OnVote(from, body),
+        MessageType.HotStuffVote => _voter.OnVote(from, body),
         MessageType.HotStuffBatch => _pool.OnBatch(body),
         MessageType.HotStuffFetch => _sync.OnFetch(from, body),
         MessageType.HotStuffBlock => _sync.OnBlock(body),

@@ -11,6 +11,7 @@ internal sealed class LeaderTimer(ReplicaState state)
 
     private ulong _failedTerm = state.Safety.HighTC.View.Term;
     private View _certified;
+    private bool _isEarly;
     private Wait? _roundStart;
     private long _probeAt;
 
@@ -31,6 +32,7 @@ internal sealed class LeaderTimer(ReplicaState state)
     internal bool Tick(bool hasWork)
     {
         ObserveCertificates();
+        ObserveEarlyQC();
         if (!hasWork)
         {
             _roundStart = null;
@@ -87,5 +89,18 @@ internal sealed class LeaderTimer(ReplicaState state)
 
         _excessNs = state.Next(_certified).Term == state.Term ? _excessNs : 0;
         (_certified, _roundStart) = (state.HighQC.View, null);
+    }
+
+    /// <summary>A round that began with an early QC would count the leader's delay twice. It begins again with the
+    /// leader's copy, and the wait for that counts as excess.</summary>
+    private void ObserveEarlyQC()
+    {
+        if (_isEarly && state.EarlyQC is null && _roundStart is { } start)
+        {
+            _excessNs += long.Max(state.Elapsed(start) - state.PathNs, 0);
+            _roundStart = null;
+        }
+
+        _isEarly = state.EarlyQC == _certified;
     }
 }

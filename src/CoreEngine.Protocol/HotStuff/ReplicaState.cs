@@ -57,6 +57,9 @@ internal sealed class ReplicaState
 
     internal Certificate HighQC => Safety.HighQC;
 
+    /// <summary>The view of a QC that this replica formed as an origin, until a leader has sent it too.</summary>
+    internal View? EarlyQC { get; set; }
+
     /// <summary>The current term. Only a certificate raises it.</summary>
     internal ulong Term => TermAfter(HighQC, Safety.HighTC);
 

@@ -5,7 +5,7 @@ using CoreEngine.Model.Signing;
 namespace CoreEngine.Protocol.HotStuff;
 
 /// <summary>Checks proposals, persists a vote with its blocks, and sends the vote once that is durable.</summary>
-internal sealed class Voter(ReplicaState state, BatchPool pool, Proposer proposer)
+internal sealed class Voter(ReplicaState state, BatchPool pool, Proposer proposer, OriginVotes origin)
 {
     /// <summary>The last view whose block was validated, so that an invalid one is checked only once.</summary>
     private View _validated;
@@ -66,14 +66,19 @@ internal sealed class Voter(ReplicaState state, BatchPool pool, Proposer propose
         ByteList vote = state.Outbox.Begin();
         signed.WriteTo(vote);
         int leader = state.LeaderOf(Rules.LastVote.View.Term);
-        if (leader == state.Committee.Self)
+        ulong collectors = (1UL << leader) | OriginsOf(Rules.LastVote);
+        state.Outbox.Broadcast(MessageType.HotStuffVote, vote.Span, except: ~collectors);
+        if (((collectors >> state.Committee.Self) & 1) != 0)
         {
-            _ = proposer.OnVote(leader, vote.Span);
+            _ = OnVote(state.Committee.Self, vote.Span);
         }
-        else
-        {
-            state.Outbox.Send(leader, MessageType.HotStuffVote, vote.Span);
-        }
+    }
+
+    /// <summary>Collects a vote as the leader of its view, or else as the origin of a batch.</summary>
+    internal DropReason OnVote(int from, ReadOnlySpan<byte> body)
+    {
+        DropReason reason = proposer.OnVote(from, body);
+        return reason == DropReason.Stale ? origin.OnVote(from, body) : reason;
     }
 
     /// <summary>Votes for the latest proposal once its blocks are here. One vote is written at a time.</summary>
@@ -107,6 +112,24 @@ internal sealed class Voter(ReplicaState state, BatchPool pool, Proposer propose
         }
 
         return reason;
+    }
+
+    /// <summary>A bitmap of the members that wait for the parent of an empty block to commit.</summary>
+    /// <remarks>Under load, votes to every origin would be quadratic, and an early QC would start the leader's timer
+    /// a whole block transfer too soon.</remarks>
+    private ulong OriginsOf(in Statement vote)
+    {
+        ulong origins = 0;
+        if (state.Store.Find(vote.BlockId) is { Block.BatchCount: 0 }
+            && state.Store.Find(vote.ParentId) is { } stored && stored.Block.Height > state.Root.Height)
+        {
+            for (int i = 0; i < stored.Block.BatchCount; i++)
+            {
+                origins |= 1UL << stored.Block[i].Origin;
+            }
+        }
+
+        return origins;
     }
 
     private bool IsOpen(View view) =>

@@ -135,11 +135,14 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
                 return;
             }
 
+            // Only the leader verifies a vote on arrival.
+            var type = (MessageType)header.Type;
+            bool isVerified = type is MessageType.HotStuffTimeout or MessageType.HotStuffProposal
+                || (type == MessageType.HotStuffVote && Consensus.Core.Leader == _loop.Shard.Replica);
             DropReason reason = Dispatch(peer, header, body);
             Links.Track(peer, header, body.Length, reason);
             Count(reason);
-            if (reason is DropReason.Forged or DropReason.None && (MessageType)header.Type
-                is MessageType.HotStuffVote or MessageType.HotStuffTimeout or MessageType.HotStuffProposal)
+            if (isVerified && reason is DropReason.Forged or DropReason.None)
             {
                 peer.HasBadSignature = reason == DropReason.Forged;
             }

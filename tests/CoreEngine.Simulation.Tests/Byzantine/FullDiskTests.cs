@@ -160,6 +160,9 @@ public sealed class FullDiskTests
     private static void AssertAllWrite(ByzantineWorld world)
     {
         world.RunUntil(() => world.Replicas.All(static replica => replica.Driver.Reserve.FullReplica == 0));
+
+        // A write ends as Unknown if its replica skips blocks by installing a snapshot.
+        world.RunUntil(() => world.Replicas.All(each => each.Machine.Entries.Count == world.History.Entries.Count));
         world.CommitEverywhere();
         Array.ForEach(world.Ids, id => world.Commit(id));
     }

@@ -44,6 +44,7 @@ internal static class RegionsCommand
         new("grid", static site => new QuorumRows(site).GridAsync()),
         new("in-sync", static site => new QuorumRows(site).InSyncAsync()),
         new("hedged", HedgeRows.RunAsync),
+        new("hotstuff", DelayRows.RunAsync),
         Rates("5mbit", new(new Link(30, Mbit: 5)), megabytes: 4, callers: 16, valueKib: 32),
         Rates("50mbit", new(new Link(30, Mbit: 50)), megabytes: 40, callers: 64, valueKib: 64),
         Rates("unlimited", new(new Link(150), LargeMtu), megabytes: 150, callers: 48, valueKib: 256),

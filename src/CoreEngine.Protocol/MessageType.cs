@@ -93,6 +93,10 @@ internal enum MessageType : byte
     /// <summary>Tells a batch's origin which of its commands the sender's validator rejects.</summary>
     HotStuffRejection = 72,
 
+    /// <summary>Asks which height a linearizable read must wait for; see <see cref="HotStuff.ReadQuorum"/>.</summary>
+    HotStuffReadQuery = 73,
+    HotStuffReadAnswer = 74,
+
     /// <summary>The range of committed entries that the sender can supply.</summary>
     HotStuffStatus = 80,
 

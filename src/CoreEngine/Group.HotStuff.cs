@@ -24,7 +24,7 @@ public sealed partial class Group
         : [];
 
     /// <summary>The read with which a readiness probe shows that this replica has a quorum and has caught up.</summary>
-    /// <remarks>A linearizable read commits two HotStuff blocks, so it is left for a group that is in doubt.</remarks>
+    /// <remarks>A linearizable HotStuff read costs signatures, so it is left for a group that is in doubt.</remarks>
     internal Read ReadinessRead =>
         _runtime.Driver is HotStuffDriver { Readiness.QuorumIndex: { } index }
         && StallExplainer.Explain(_runtime.Context, _runtime.Context.Shard.FreshNow()).Failing is ProgressCondition.None

@@ -84,7 +84,8 @@ public sealed class TargetTests
     [Fact]
     public void The_HotStuff_workload_exercises_sync_snapshots_and_failover()
     {
-        HashSet<string> expected = ["HotStuffVote", "HotStuffTimeout", "HotStuffSyncReply", "SnapshotChunk"];
+        HashSet<string> expected =
+            ["HotStuffVote", "HotStuffTimeout", "HotStuffReadAnswer", "HotStuffSyncReply", "SnapshotChunk"];
 
         Assert.Empty(expected.Except(HotStuffPeerTarget.SentTypeNames));
     }

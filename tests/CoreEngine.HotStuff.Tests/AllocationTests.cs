@@ -29,6 +29,7 @@ public class AllocationTests
             }
 
             Assert.True(hosts[3].Core.Height > start + 100);
+            Assert.True(hosts[3].Core.Reads.Confirmed > 0);
         }));
     }
 
@@ -80,6 +81,7 @@ public class AllocationTests
             _inbox.Clear();
             Core.Persisted(_ticket);
             _ = Core.TrySubmit("command"u8, out _);
+            Core.Reads.Request((ulong)now);
             Core.Tick(now, now);
         }
     }

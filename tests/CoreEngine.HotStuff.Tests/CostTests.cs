@@ -60,6 +60,21 @@ public sealed class CostTests
         Assert.Equal(1, origin.Core.Dropped(DropReason.Forged));
     }
 
+    [Fact]
+    public void A_read_costs_three_signatures_and_two_checks()
+    {
+        Cluster cluster = Settled();
+        cluster[1].Read();
+        cluster.Run(10 * Cluster.Hop);
+        (long signed, long verified) = Totals(cluster);
+
+        cluster[1].Read();
+        cluster.Run(2 * Cluster.Hop);
+
+        Assert.False(cluster[1].IsReading);
+        Assert.Equal((signed + 3, verified + 2), Totals(cluster));
+    }
+
     private static Cluster Settled()
     {
         var cluster = new Cluster();

@@ -34,8 +34,8 @@ internal static class Program
             int committing = ParallelEnumerable.Range(0, count).Count(i => RandomRuns.Named(i, scenario) > 0);
             double seconds = (Environment.CpuUsage.TotalTime - start).TotalSeconds;
             Console.WriteLine(
-                $"{name}: {count} scenarios, no fork, all committed after healing and {committing} before; "
-                + $"{seconds:F0} CPU seconds");
+                $"{name}: {count} scenarios, no fork or stale read, all committed after healing "
+                + $"and {committing} before; {seconds:F0} CPU seconds");
             return 0;
         }
         catch (AggregateException error)

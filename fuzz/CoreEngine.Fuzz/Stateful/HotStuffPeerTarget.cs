@@ -78,6 +78,11 @@ internal sealed class HotStuffPeerTarget(ByzantineWorld world, FrameEdit[] edits
         world[1].Start();
         Write(0);
         Converge();
+        foreach (ByzantineReplica replica in world.Replicas)
+        {
+            Task read = world.Clients.ReadAsync(replica);
+            world.RunUntil(() => read.IsCompleted);
+        }
     }
 
     private void Write(int padding)

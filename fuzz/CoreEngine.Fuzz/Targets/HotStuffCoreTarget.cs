@@ -11,7 +11,7 @@ namespace CoreEngine.Fuzz.Targets;
 
 /// <summary>Feeds a HotStuff core stored records and messages. Every signature verifies, to reach all code.</summary>
 /// <remarks>An input is a series of <c>u8 kind | u8 sender | u16 length | body</c>. Kinds 0 to 2 restart the core with
-/// a state, a safety record or a saved block; the others are message types.</remarks>
+/// a state, a safety record or a saved block, and 3 submits a batch; the others are message types.</remarks>
 internal static class HotStuffCoreTarget
 {
     private static readonly CoreOptions Options = new() { BaseTimeoutNs = 30, MaxClockSkewNs = 1000 };
@@ -33,6 +33,10 @@ internal static class HotStuffCoreTarget
             {
                 host.Restart(input[0], input[4..end]);
             }
+            else if (input[0] == 3)
+            {
+                _ = host.Core.TrySubmit(input[4..end], out _);
+            }
             else
             {
                 isAccepted |= host.Core.Receive(input[1], (MessageType)input[0], input[4..end]) == DropReason.None;
@@ -46,7 +50,7 @@ internal static class HotStuffCoreTarget
         return isAccepted;
     }
 
-    /// <summary>What replica 2 receives and stores in a commit and a failover, then the remaining types.</summary>
+    /// <summary>What replica 2 receives and stores in a read, a commit and a failover, then the other types.</summary>
     private static byte[][] Seeds()
     {
         var network = new Queue<(uint To, byte[] Frame)>();
@@ -55,6 +59,7 @@ internal static class HotStuffCoreTarget
         for (long now = 0; now < 100; now++)
         {
             _ = now is 0 or 20 && hosts[2].Core.TrySubmit([1], out _);
+            received.AddRange(now is 10 && hosts[1].Core.TrySubmit([2], out _) ? Frame(3, 0, [2]) : []);
             Array.ForEach(hosts, host => host.Tick(now));
             while (network.TryDequeue(out (uint To, byte[] Frame) sent))
             {
@@ -130,6 +135,7 @@ internal static class HotStuffCoreTarget
         internal void Tick(long now)
         {
             Core.Persisted(_ticket);
+            Core.Reads.Request(1);
             Core.Tick(now, now);
         }
     }

@@ -18,6 +18,7 @@ internal enum SignatureDomain : byte
     Handover = 10,
     KeyGeneration = 11,
     Outcome = 12,
+    Read = 13,
 }
 
 /// <summary>Where a signature is valid. Every signed message starts with its domain and scope.</summary>

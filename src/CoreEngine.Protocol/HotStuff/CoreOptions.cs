@@ -27,6 +27,9 @@ internal sealed record CoreOptions
     /// <summary>No transfer excuses a leader that keeps an origin's next batch waiting for this long.</summary>
     public long BatchWaitNsMax { get; init; } = long.MaxValue;
 
+    /// <summary>Differs for each start of the replica, so that answers to earlier reads cannot be replayed.</summary>
+    public uint BootId { get; init; }
+
     /// <summary>The retransmission interval.</summary>
     internal long RetryNs => long.Max(BaseTimeoutNs / 3, 1);
 

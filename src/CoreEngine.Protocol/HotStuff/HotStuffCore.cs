@@ -48,7 +48,10 @@ internal sealed class HotStuffCore
         _origin = new OriginVotes(_state, _pool);
         _voter = new Voter(_state, _pool, _proposer, _origin);
         _pacemaker = new Pacemaker(_state, _pool, _relay);
+        Reads = new ReadQuorum(_state);
     }
+
+    internal ReadQuorum Reads { get; }
 
     /// <summary>When to tick next: 0 after any event, and <see cref="long.MaxValue"/> while idle.</summary>
     internal long Deadline => _state.Deadline;
@@ -104,6 +107,7 @@ internal sealed class HotStuffCore
         _committer.DeliverReady();
         if (IsActive)
         {
+            Reads.Tick();
             _relay.Tick(_pacemaker.TimeoutNs);
             _proposer.Tick(wallNs, _pacemaker.TimeoutNs);
             _ = Count(_voter.Vote(wallNs, _pacemaker.PatienceNs));
@@ -231,6 +235,8 @@ internal sealed class HotStuffCore
         MessageType.HotStuffFetch => _sync.OnFetch(from, body),
         MessageType.HotStuffBlock => _sync.OnBlock(body),
         MessageType.HotStuffEvidence => _state.Witness.OnEvidence(body),
+        MessageType.HotStuffReadQuery => Reads.OnQuery(from, body),
+        MessageType.HotStuffReadAnswer => Reads.OnAnswer(from, body),
         _ => DropReason.Malformed,
     };
 

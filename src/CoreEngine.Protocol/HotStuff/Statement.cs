@@ -4,7 +4,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.HotStuff;
 
-/// <summary>The signed fields of a proposal or vote. Timeouts and batches sign the same layout.</summary>
+/// <summary>The signed fields of a proposal or vote. Timeouts, batches and reads sign the same layout.</summary>
 /// <param name="View">The view of the proposal.</param>
 /// <param name="Justify">The view of the quorum certificate (QC) that justifies it.</param>
 /// <param name="Height">The height of the block.</param>
@@ -18,6 +18,8 @@ internal readonly record struct Statement(View View, View Justify, ulong Height,
 
     internal static Statement ForBatch(ulong sequence, in Digest body) =>
         new(default, default, sequence, body, default);
+
+    internal static Statement ForRead(ulong number, in Digest nonce) => new(new(0, number), default, 0, nonce, default);
 
     /// <summary>Consumes a statement. Rejects counters so large that arithmetic on them could overflow.</summary>
     internal static bool TryRead(scoped ref ReadOnlySpan<byte> source, out Statement statement)

@@ -110,6 +110,19 @@ internal sealed class Forger(ByzantineReplica replica)
         return frame with { Body = [.. certificates, .. Sign(domain, statement), .. block ?? BlockOf(frame)] };
     }
 
+    /// <summary>Answers a read query with any height. Null for other or malformed frames.</summary>
+    internal Frame? AnswerRead(Frame frame, ulong height)
+    {
+        ReadOnlySpan<byte> body = frame.Body;
+        if (frame.Type != MessageType.HotStuffReadQuery || !Statement.TryRead(ref body, out Statement query))
+        {
+            return null;
+        }
+
+        byte[] answer = Sign(SignatureDomain.Read, query with { Height = height });
+        return Create(MessageType.HotStuffReadAnswer, frame.Header.From, answer);
+    }
+
     /// <summary>Proposes another block in the same view. Frames without a block are returned as they are.</summary>
     internal Frame WithBlock(Frame frame, Action<List<byte[]>> editBatches, long laterByNs = 0)
     {

@@ -81,6 +81,15 @@ internal sealed class Liar(ByzantineWorld world, ByzantineReplica replica, Prng 
     private void Receive(Frame frame)
     {
         Remember(frame);
+
+        // A false answer matters most beside the lies that keep its reader behind.
+        if (_lie != Lie.None && frame.Type == MessageType.HotStuffReadQuery
+            && _forger.AnswerRead(frame, random.Chance(3, 4) ? 0 : random.EdgeValue()) is { } answer)
+        {
+            world.Count("false read answers");
+            replica.Endpoint.Send(answer);
+        }
+
         if (_lie == Lie.VoteForAll && frame.Type == MessageType.HotStuffProposal
             && Forger.StatementOf(frame) is { } proposal)
         {

@@ -25,6 +25,7 @@ internal sealed class GroupLinks(
     private const ulong NotVotingFlag = 1;
     private const ulong FullFlag = 2;
     private const ulong ReadsReportsFlag = 4;
+    private const ulong AnswersReadsFlag = 8;
     private const long NsPerMs = 1_000_000;
 
     internal List<PeerReport> Peers { get; } = [];
@@ -39,6 +40,9 @@ internal sealed class GroupLinks(
 
     /// <summary>A quorum of voting members has reported within an election timeout.</summary>
     internal bool HasQuorum { get; private set; }
+
+    /// <summary>A quorum of those members answers read queries.</summary>
+    internal bool HasReadQuorum { get; private set; }
 
     /// <summary>Whether a replica votes: this one, or a peer that has said so within an election timeout.</summary>
     internal bool IsUpAndVoting(uint replica) => replica == shard.Replica ? isVoting()
@@ -172,6 +176,7 @@ internal sealed class GroupLinks(
         peer.ValidUntilNs = shard.Now + (shard.Options.ElectionMax.Ticks * 100);
         peer.IsVoting = (header.Term & NotVotingFlag) == 0;
         peer.ReadsReports = (header.Term & ReadsReportsFlag) != 0;
+        peer.AnswersReads = (header.Term & AnswersReadsFlag) != 0;
         peer.IsFull = (header.Term & FullFlag) != 0;
         long wallMs = long.Min((long)(header.Term >> FlagBits), long.MaxValue / NsPerMs);
         peer.ClockOffsetNs = wallMs == 0 ? null : (wallMs * NsPerMs) - long.Max(shard.WallNs, 0);
@@ -207,7 +212,8 @@ internal sealed class GroupLinks(
             body = delivery is null ? body[..sizeof(ulong)] : body;
             BinaryPrimitives.WriteUInt64LittleEndian(body, group.Suffix.BaseIndex);
             ulong wallMs = (ulong)long.Max(shard.WallNs / NsPerMs, 1);
-            ulong flags = (isVoting() ? 0 : NotVotingFlag) | (shard.IsLogFull ? FullFlag : 0) | ReadsReportsFlag;
+            ulong flags = (isVoting() ? 0 : NotVotingFlag) | (shard.IsLogFull ? FullFlag : 0)
+                | ReadsReportsFlag | AnswersReadsFlag;
             _ = Send(replica, MessageType.HotStuffStatus, LastIndexFor(replica), body, (wallMs << FlagBits) | flags);
         }
     }
@@ -235,13 +241,17 @@ internal sealed class GroupLinks(
     private void CountQuorum()
     {
         KeyRing ring = ledger.State.Ring;
-        int voting = 0;
+        (int voting, int answering) = (0, 0);
         for (int i = 0; i < ring.Count; i++)
         {
-            voting += IsUpAndVoting(ring[i].Replica) ? 1 : 0;
+            if (IsUpAndVoting(ring[i].Replica))
+            {
+                voting++;
+                answering += Find(ring[i].Replica) is { AnswersReads: false } ? 0 : 1;
+            }
         }
 
-        HasQuorum = voting >= ring.Quorum;
+        (HasQuorum, HasReadQuorum) = (voting >= ring.Quorum, answering >= ring.Quorum);
         QuorumContactNs = HasQuorum ? shard.Now : QuorumContactNs;
     }
 }
@@ -258,6 +268,9 @@ internal sealed class PeerReport(ShardContext shard, uint replica)
 
     /// <summary>It accepts a status with a delivery report. A replica of 0.3.0 does not.</summary>
     internal bool ReadsReports { get; set; }
+
+    /// <summary>It knows read queries. A replica of 0.3.0 does not.</summary>
+    internal bool AnswersReads { get; set; }
 
     internal ulong LastIndex { get; set; }
 

@@ -37,7 +37,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         Links = new GroupLinks(loop.Shard, loop.Peers, group.Context, Ledger, settings, () => Consensus!.Core.IsVoting);
         Pace = new RoundPace(loop.Shard, Links, Writes);
         Batches = new OwnBatches(loop, group);
-        Reads = new OrderedReads(loop.Shard, group.Context, Batches);
+        Reads = new OrderedReads(loop.Shard, group.Context, this);
         Reconfigurations = new Reconfigurations(loop, group, this);
         Reserve = new LogReserve(loop.Shard, group.Context, this, loop.Proposals.RingMemory);
         Consensus = new Consensus(loop.Shard, group, recovered.Votes, this, _dropped);
@@ -109,6 +109,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     /// <summary>Any thread. Its fields may come from two consecutive turns.</summary>
     internal HotStuffStatus Status { get; private set; }
 
+    internal bool CanCommit => Obstacle.Code == RefusalCode.None && !Consensus.Core.IsChangingLeader;
+
     /// <summary>Why a new batch could not commit now, or default.</summary>
     private Refusal Obstacle =>
         !Consensus.Core.IsVoting ? new(RefusalCode.NotSigningMember)
@@ -172,8 +174,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
             _rejected.WithdrawIfBlocked();
             Reads.Expire(Obstacle);
             _sessions.Expire(Obstacle);
-            bool canCommit = Obstacle.Code == RefusalCode.None && !Consensus.Core.IsChangingLeader;
-            Readiness.Update(canCommit, Links, Ring, _group.Suffix.LastIndex);
+            Readiness.Update(CanCommit, Links, Ring, _group.Suffix.LastIndex);
         }
 
         if (Health.IsOutdated)
@@ -209,6 +210,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     public bool Flush()
     {
         Reads.Grant();
+        Reads.Query();
 
         // Waiting writes get the next batch, which serves the reads too. Otherwise steady reads would take every one.
         if (Reads.NeedsBatch && _group.QueueHeldSince == 0 && Batches.HasControlCapacity

@@ -100,6 +100,30 @@ internal sealed class Adversary
         return isComplete ? tc : null;
     }
 
+    /// <summary>Starts a read, answers it with height 0, and lets one honest member answer too.</summary>
+    /// <returns>Whether the read was confirmed.</returns>
+    internal bool Read(int reader, int other)
+    {
+        byte[] query = StartRead(reader);
+        _ = Send(reader, MessageType.HotStuffReadAnswer, Forge.ReadAnswer(0, query));
+        int before = Intercepted.Count;
+        _ = Send(other, MessageType.HotStuffReadQuery, query, reader);
+        foreach (var sent in Intercepted[before..].Where(static it => it.Type == MessageType.HotStuffReadAnswer))
+        {
+            _ = Send(reader, sent.Type, sent.Body, other);
+        }
+
+        return !Cluster[reader].IsReading;
+    }
+
+    /// <returns>The query.</returns>
+    internal byte[] StartRead(int reader)
+    {
+        Cluster[reader].Read();
+        Cluster.Run(2 * Cluster.Hop);
+        return Intercepted.FindLast(static sent => sent.Type == MessageType.HotStuffReadQuery).Body;
+    }
+
     /// <summary>Falls silent and releases the network. The three honest members must then commit.</summary>
     internal void Heal()
     {

@@ -21,6 +21,7 @@ internal sealed class Cluster
 
     private readonly PriorityQueue<Action, (long Time, long Order)> _events = new();
     private long _order;
+    private (int Height, ulong Terms) _lastRead;
 
     /// <param name="twins">The first members, which get a second node each after the others.</param>
     internal Cluster(int members = 4, int rounds = 0, int twins = 0, int[]? leaders = null, KeyRing? ring = null)
@@ -65,6 +66,9 @@ internal sealed class Cluster
 
     /// <summary>Nodes that always keep a batch open.</summary>
     internal Node[] Busy { get; set; } = [];
+
+    /// <summary>Nodes that start a read after each new commit, and whenever one of them changes its term.</summary>
+    internal Node[] Readers { get; set; } = [];
 
     internal Node this[int index] => Nodes[index];
 
@@ -133,6 +137,9 @@ internal sealed class Cluster
 
     private long TickAll()
     {
+        (int, ulong) progress = (Monitor.History.Count, Readers.Aggregate(0UL, (sum, node) => sum + node.Core.Term));
+        Array.ForEach(progress == _lastRead ? [] : Readers, static node => node.Read());
+        _lastRead = progress;
         foreach (Node node in Busy)
         {
             if (node.Core.OpenBatches == 0)
@@ -149,6 +156,7 @@ internal sealed class Cluster
                 Assert.True(ticks < 8, "the core spins");
                 node.Core.Tick(Now, Wall);
                 Assert.True(node.Core.Fault is null, "fork");
+                node.CheckReads();
             }
 
             next = node.IsUp ? long.Min(next, node.Core.Deadline) : next;
@@ -162,6 +170,7 @@ internal sealed class Cluster
         {
             DropReason reason = to.IsUp ? to.Core.Receive(from.Replica, type, body) : DropReason.None;
             Assert.False(reason is DropReason.Malformed or DropReason.Forged, "a core sent an invalid message");
+            to.CheckReads();
         });
 
     private void CatchUp()

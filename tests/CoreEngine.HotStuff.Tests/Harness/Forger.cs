@@ -75,6 +75,13 @@ internal sealed class Forger(Cluster cluster, KeyRing? ring = null)
 
     internal byte[] Vote(int member, in Statement vote) => Bytes(Sign(member, SignatureDomain.Vote, vote).WriteTo);
 
+    /// <summary>An answer that names height 0.</summary>
+    internal byte[] ReadAnswer(int member, ReadOnlySpan<byte> query)
+    {
+        _ = Statement.TryRead(ref query, out Statement statement);
+        return Bytes(Sign(member, SignatureDomain.Read, statement).WriteTo);
+    }
+
     internal byte[] Timeout(int member, ulong term, View reported = default) =>
     [
         .. Certificates(Genesis),

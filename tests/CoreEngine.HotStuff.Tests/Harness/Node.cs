@@ -4,6 +4,7 @@ using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
+using Xunit;
 
 namespace CoreEngine.HotStuff.Tests;
 
@@ -24,7 +25,11 @@ internal sealed class Node : IHotStuffHost
 
     private readonly Cluster _cluster;
     private readonly List<byte[]> _blocks = [];
+
+    /// <summary>For each read since the start, the height that honest nodes had delivered when it began.</summary>
+    private readonly List<int> _readFloors = [];
     private ulong _ticket;
+    private uint _restarts;
 
     internal Node(Cluster cluster, int index, int member)
     {
@@ -48,6 +53,8 @@ internal sealed class Node : IHotStuffHost
     internal bool IsUp { get; set; } = true;
 
     internal bool IsHonest { get; set; } = true;
+
+    internal bool IsReading => Core.Reads.Confirmed < (ulong)_readFloors.Count;
 
     internal bool HasEnded { get; private set; }
 
@@ -113,9 +120,21 @@ internal sealed class Node : IHotStuffHost
         _blocks.RemoveRange(Disk.Blocks, _blocks.Count - Disk.Blocks);
         Log.RemoveRange(Disk.Log, Log.Count - Disk.Log);
         byte[] state = Log.Count == 0 ? [] : Log[^1].State;
-        Core = new HotStuffCore(_cluster.Options, Committee, this, state, Disk.Safety, _blocks);
+        CoreOptions options = _cluster.Options with { BootId = ++_restarts };
+        Core = new HotStuffCore(options, Committee, this, state, Disk.Safety, _blocks);
+        _readFloors.Clear();
         IsUp = true;
     }
+
+    internal void Read()
+    {
+        _readFloors.Add(_cluster.Monitor.History.Count);
+        Core.Reads.Request((ulong)_readFloors.Count);
+    }
+
+    internal void CheckReads() => Assert.True(
+        !IsHonest || Core.Reads.Confirmed == 0 || Log.Count >= _readFloors[(int)Core.Reads.Confirmed - 1],
+        "stale read");
 
     internal (uint Origin, ulong Sequence) Submit(byte[]? body = null)
     {

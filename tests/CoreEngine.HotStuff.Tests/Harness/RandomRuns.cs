@@ -54,6 +54,8 @@ internal static class RandomRuns
             {
                 _ = liar.Extend(qc, choice < 5 ? tc : null, pair);
             }
+
+            _ = liar.Read(pair[step % 2], pair[1 - (step % 2)]);
         }
 
         int committed = liar.Cluster.Monitor.History.Count;
@@ -77,7 +79,7 @@ internal static class RandomRuns
         int loss = (int)random.Between(0, 40);
         cluster.Filter = (_, _, _, _) => !random.Chance(loss, 100);
         cluster.Latency = (_, _) => random.Between(1, random.Chance(1, 20) ? 2 * Cluster.Timeout : 5 * Cluster.Hop);
-        cluster.Busy = cluster.Nodes;
+        cluster.Busy = cluster.Readers = cluster.Nodes;
         for (int step = 0; step < 8; step++)
         {
             cluster.Run(random.Between(0, 2 * Cluster.Timeout));

@@ -9,7 +9,7 @@ namespace CoreEngine.HotStuff.Tests;
 
 /// <summary>Twins (Bano and others 2021): two correct cores with one key act as a Byzantine member.</summary>
 /// <remarks>A scenario gives each term a leader and a partition. Afterwards the network heals, and every honest node
-/// must commit a new batch.</remarks>
+/// must commit a new batch. Honest nodes read throughout, and no read may miss a commit.</remarks>
 internal sealed class Twins
 {
     /// <summary>Four terms, each with one of four leaders and one of six partitions.</summary>
@@ -64,11 +64,13 @@ internal sealed class Twins
     private int Execute()
     {
         (_cluster.Filter, _cluster.Busy) = (Passes, _cluster.Nodes);
+        _cluster.Readers = Array.FindAll(_cluster.Nodes, static node => node.IsHonest);
         Predicate<Node> isPast = node => node.Core.Term > (ulong)_steps.Length;
         _cluster.RunUntil(() => Array.Exists(_cluster.Nodes, isPast));
         int committed = _cluster.Monitor.History.Count;
         (_cluster.Filter, _cluster.Busy) = (null, []);
         _cluster.Commit(_cluster[_cluster.Ring.Count - 1].Submit());
+        _cluster.RunUntil(() => !Array.Exists(_cluster.Readers, static node => node.IsReading));
         return committed;
     }
 

@@ -21,6 +21,7 @@ public sealed class ByzantineSimulatorTests
         Assert.All(
             ["writes Committed", "writes repeated", "reads", "dishonest frames received", "runs with progress"],
             name => Assert.InRange(results.Sum(result => result.Counts.GetValueOrDefault(name)), 8, long.MaxValue));
+        Assert.Contains(results, result => result.Counts.ContainsKey("false read answers"));
         Assert.Equal(results[1].Hash, Run(2, null).Hash);
     }
 

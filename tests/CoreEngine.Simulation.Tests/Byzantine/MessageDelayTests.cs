@@ -1,5 +1,6 @@
 using System;
 using System.Linq;
+using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Simulation.Efficiency;
 using Xunit;
@@ -24,6 +25,40 @@ public sealed class MessageDelayTests
 
         // A write can wait for the round of a checkpoint.
         Assert.InRange(taken[taken.Length / 2], delays, delays + 0.1);
+    }
+
+    [Theory]
+    [InlineData(4, 1)]
+    [InlineData(4, 3)]
+    [InlineData(7, 6)]
+    public void A_read_takes_two_delays_and_writes_nothing(int members, uint reader)
+    {
+        using RealCluster cluster = Start(members);
+        ulong[] LogEnds() => [.. cluster.HotStuff!.Replicas.Select(static it => it.Loop.Shard.Log.DurableEnd)];
+        ulong[] before = LogEnds();
+
+        double[] taken = Measure(
+            cluster, () => Assert.True(cluster.Await(cluster.ReadAsync(reader)).Point.Certificate.IsValid));
+        cluster.RunFor(Bft.Second);
+
+        Assert.All(taken, static delays => Assert.InRange(delays, 2, 2.1));
+        Assert.Equal(before, LogEnds());
+    }
+
+    [Fact]
+    public void Overlapping_reads_under_steady_writes_take_at_most_three_delays()
+    {
+        using RealCluster cluster = Start(4);
+        var reads = new Task<QueryResult<int>>[200];
+        for (int i = 0; i < reads.Length; i++)
+        {
+            _ = cluster.WriteAsync(2);
+            reads[i] = cluster.ReadAsync(3);
+            cluster.RunFor(DelayNs / 10);
+            Assert.True(i < 30 || reads[i - 30].IsCompleted, $"read {i - 30} is late");
+        }
+
+        Assert.All(reads, read => Assert.True(cluster.Await(read).Point.IsGranted));
     }
 
     private static RealCluster Start(int members)

@@ -60,12 +60,12 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
         }
     }
 
-    /// <summary>Runs the callers, and returns the number of successful calls.</summary>
-    internal async Task<long> RunAsync(double seconds)
+    /// <summary>Runs the callers until either limit is reached, and returns the number of successful calls.</summary>
+    internal async Task<long> RunAsync(double seconds, long callsMax = long.MaxValue)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
         end.CancelAfter(TimeSpan.FromSeconds(seconds));
-        (_done, _doneMax, _failures) = (0, long.MaxValue, 0);
+        (_done, _doneMax, _failures) = (0, callsMax, 0);
         await Task.WhenAll(Enumerable.Range(0, callers).Select(caller => _call(caller % _engines.Count, end.Token)));
         return _done;
     }

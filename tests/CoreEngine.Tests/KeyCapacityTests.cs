@@ -49,8 +49,9 @@ public class KeyCapacityTests
     [Fact]
     public async Task Default_capacity_grows_only_as_far_as_every_member_confirms()
     {
+        // Scale 10 needs 2,304 MiB. Scale 8 leaves 1,724 MiB for the heap of the other tests.
         await using Cluster cluster = await Cluster.OpenAsync(
-            3, static options => options with { MemoryBudgetBytes = options.Replica == 3 ? 600L << 20 : 1L << 40 });
+            3, static options => options with { MemoryBudgetBytes = options.Replica == 3 ? 2300L << 20 : 1L << 40 });
         await CommitAsync(cluster.Group(1), 0, 1);
         async Task<bool> OfferAsync(uint replica, int scale)
         {
@@ -59,7 +60,7 @@ public class KeyCapacityTests
             return cluster.Runtime(replica).Sessions.GrownKeyScale == scale;
         }
 
-        Assert.False(await OfferAsync(1, 9));
+        Assert.False(await OfferAsync(1, 10));
         foreach (uint replica in cluster.Replicas)
         {
             await UntilAsync(() => OfferAsync(replica, 8), timeout: Cluster.Patience);
@@ -70,6 +71,23 @@ public class KeyCapacityTests
         Assert.False(await OfferAsync(1, 9));
         await cluster.StartAsync(3);
         await AwaitScaleAsync(cluster, 8);
+    }
+
+    [Fact]
+    public async Task Default_capacity_does_not_grow_into_memory_that_the_application_uses()
+    {
+        // Scale 8 needs 576 MiB. A typed state is like this array: it reports no size.
+        await using Cluster cluster =
+            await Cluster.OpenAsync(1, static options => options with { MemoryBudgetBytes = 580L << 20 });
+        await CommitAsync(cluster.Group(1), 0, 1);
+        byte[] state = new byte[8 << 20];
+        GC.Collect();
+
+        Engine engine = cluster.Engine(1);
+        await new KeyTableGrowth(engine.Host, engine.Calls).OfferAsync(cluster.Runtime(1), 8);
+
+        Assert.Equal(0, cluster.Runtime(1).Sessions.GrownKeyScale);
+        GC.KeepAlive(state);
     }
 
     [Fact]

@@ -142,7 +142,7 @@ internal sealed class HeapBudget(long? configuredBytes)
     }
 
     /// <summary>The live heap at the last full collection.</summary>
-    private static long SurvivedBytes()
+    internal static long SurvivedBytes()
     {
         GCMemoryInfo blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
         GCMemoryInfo background = GC.GetGCMemoryInfo(GCKind.Background);

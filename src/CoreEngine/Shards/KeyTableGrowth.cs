@@ -25,12 +25,14 @@ internal sealed class KeyTableGrowth(EngineHost host, PeerCalls calls)
     private ulong _applied;
 
     /// <summary>Replies to a group ID with the bytes of the budget that other data leaves for its keys.</summary>
+    /// <remarks>Only the live heap includes state machines that report no size, such as typed ones.</remarks>
     internal IDisposable Serve(HeapBudget budget) => host.Shards[0].Rpc!.Handlers.Register(Service, (_, request, _) =>
     {
         uint id = BinaryPrimitives.ReadUInt32LittleEndian(request.Span);
         long held = MemoryWatch.GroupsOf(host).Where(group => group.Id == id).Sum(MemoryWatch.KeyBytesOf);
+        long used = long.Max(budget.DataBytes!(), HeapBudget.SurvivedBytes());
         byte[] reply = new byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(reply, budget.Bytes - long.Max(0, budget.DataBytes!() - held));
+        BinaryPrimitives.WriteInt64LittleEndian(reply, budget.Bytes - long.Max(0, used - held));
         return new(reply);
     });
 

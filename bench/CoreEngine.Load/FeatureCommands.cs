@@ -28,6 +28,9 @@ internal static class FeatureCommands
 {
     private const long MiB = 1024 * 1024;
 
+    internal static readonly Option<double> Sustain =
+        Options.Of("--sustain", "seconds of one more run, to compare with the short ones", 0.0).Within(0, 86_400);
+
     private static readonly Option<double> Seconds = Options.Of("--seconds", "seconds per row", 3.0);
 
     internal static IEnumerable<Command> Create() => [.. UnderLoad(), .. WithLargeState()];
@@ -80,7 +83,8 @@ internal static class FeatureCommands
             HttpRows.RunAsync,
             Repetitions(),
             HttpRows.Services,
-            HttpRows.Connections),
+            HttpRows.Connections,
+            Sustain),
         Of(
             "cache",
             "IDistributedCache on three replicas against Microsoft's Redis cache, interleaved, 256 B",

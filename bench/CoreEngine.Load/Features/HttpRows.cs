@@ -55,9 +55,17 @@ internal static class HttpRows
         IPEndPoint[] bareAddresses = await StartAsync(run, bare, Web, static _ => ["--Bare=true"]);
         IPEndPoint[] addresses = await StartAsync(run, replicated, service.Program, index => settings[index]);
         var runner = new Runner<Round>((int)run.Size) { WarmUpRounds = WarmUpRounds };
-        runner.Add(Bare, async () => await LoadAsync(run, service, bare, bareAddresses));
-        runner.Add(Replicated, async () => await LoadAsync(run, service, replicated, addresses));
+        runner.Add(Bare, async () => await LoadAsync(run, service, bare, bareAddresses, run.Seconds));
+        runner.Add(Replicated, async () => await LoadAsync(run, service, replicated, addresses, run.Seconds));
         await runner.RunAsync(run.Stop);
+        if (run.Get(FeatureCommands.Sustain) is > 0 and var seconds)
+        {
+            Round all = await LoadAsync(run, service, replicated, addresses, seconds);
+            run.Print($"{service.Name} for {seconds:N0} s: {all.Rate:N0} requests/s, "
+                + $"{all.Rate / runner.Of(Replicated, static round => round.Rate).Median:F2} of the short runs; "
+                + $"p99 {all.P99Ms:N0} ms, longest {all.LongestMs:N0} ms");
+        }
+
         return runner;
     }
 
@@ -69,6 +77,7 @@ internal static class HttpRows
             run.Print($"  {name,-18} {runner.Of(name, static round => round.Rate).Median,9:N0} requests/s, "
                 + $"p50 {runner.Of(name, static round => round.P50Ms).Median:N1} ms, "
                 + $"p99 {runner.Of(name, static round => round.P99Ms).Median:N1} ms, "
+                + $"longest {runner.Of(name, static round => round.LongestMs).Median:N0} ms, "
                 + $"{runner.Of(name, static round => round.CpuUs).Median:N1} CPU us/request in the servers");
         }
 
@@ -144,19 +153,20 @@ internal static class HttpRows
         }
     }
 
-    private static async Task<Round> LoadAsync(FeatureRun run, Service service, ProcessGroup servers, IPEndPoint[] at)
+    private static async Task<Round> LoadAsync(
+        FeatureRun run, Service service, ProcessGroup servers, IPEndPoint[] at, double seconds)
     {
         string script = run.PathOf("load.lua");
         await File.WriteAllTextAsync(script, ScriptOf(service, at), run.Stop);
         Counters before = ProcessGroup.CostsOf(servers.Members);
         string output = await WrkAsync(
-            $"-t{Servers}", $"-c{run.Get(Connections)}", $"-d{Math.Ceiling(run.Seconds)}s", "--timeout=30s",
+            $"-t{Servers}", $"-c{run.Get(Connections)}", $"-d{Math.Ceiling(seconds)}s", "--timeout=30s",
             $"--script={script}", $"http://{at[0]}");
         Usage usage = ProcessGroup.CostsOf(servers.Members).Since(before);
         double[] figures = [.. output.TrimEnd().Split('\n')[^1].Split(' ')
             .Select(static text => double.Parse(text, CultureInfo.InvariantCulture))];
-        return figures is [> 0 and var requests, var microseconds, var p50, var p99, 0]
-            ? new Round(requests / microseconds * 1e6, p50 / 1000, p99 / 1000, usage.CpuUs / requests)
+        return figures is [> 0 and var requests, var microseconds, var p50, var p99, var longest, 0]
+            ? new Round(requests / microseconds * 1e6, p50 / 1000, p99 / 1000, longest / 1000, usage.CpuUs / requests)
             : throw new IOException($"requests to {service.Name} failed:\n{output}{servers.LastLines}");
     }
 
@@ -192,8 +202,8 @@ internal static class HttpRows
 
         function done(summary, latency)
           local e = summary.errors
-          print(string.format("%d %d %d %d %d", summary.requests, summary.duration, latency:percentile(50),
-            latency:percentile(99), e.connect + e.read + e.write + e.status + e.timeout))
+          print(string.format("%d %d %d %d %d %d", summary.requests, summary.duration, latency:percentile(50),
+            latency:percentile(99), latency.max, e.connect + e.read + e.write + e.status + e.timeout))
         end
         """;
 
@@ -201,5 +211,5 @@ internal static class HttpRows
     /// <param name="Number">The name of the number in a request's body.</param>
     private sealed record Service(string Name, string Program, string Path, string Number, double? Target);
 
-    private sealed record Round(double Rate, double P50Ms, double P99Ms, double CpuUs);
+    private sealed record Round(double Rate, double P50Ms, double P99Ms, double LongestMs, double CpuUs);
 }

@@ -28,9 +28,13 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
     private long _done;
     private long _doneMax;
     private long _failures;
+    private long _longestMs;
 
     /// <summary>Calls of the last run that were refused, or whose outcome is unknown.</summary>
     internal long Failures => _failures;
+
+    /// <summary>The longest call of the last run, by a coarse clock that is cheap to read.</summary>
+    internal long LongestMs => _longestMs;
 
     internal string? LastFailure { get; private set; }
 
@@ -65,7 +69,7 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
         end.CancelAfter(TimeSpan.FromSeconds(seconds));
-        (_done, _doneMax, _failures) = (0, callsMax, 0);
+        (_done, _doneMax, _failures, _longestMs) = (0, callsMax, 0, 0);
         await Task.WhenAll(Enumerable.Range(0, callers).Select(caller => _call(caller % _engines.Count, end.Token)));
         return _done;
     }
@@ -131,7 +135,13 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
     {
         for (long done = 0; done < _doneMax && !end.IsCancellationRequested;)
         {
+            long startMs = Environment.TickCount64;
             T result = await call(replica);
+            for (long ms = Environment.TickCount64 - startMs, known = _longestMs; ms > known;)
+            {
+                known = Interlocked.CompareExchange(ref _longestMs, ms, known);
+            }
+
             if (hasSucceeded(result))
             {
                 done = Interlocked.Increment(ref _done);

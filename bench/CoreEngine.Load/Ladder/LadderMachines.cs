@@ -1,7 +1,10 @@
 using System;
 using System.Collections.Generic;
+using System.IO.Pipelines;
 using System.Linq;
 using System.Text.Json.Serialization;
+using System.Threading;
+using System.Threading.Tasks;
 using Microsoft.Data.Sqlite;
 
 namespace CoreEngine.Load.Ladder;
@@ -30,6 +33,21 @@ internal sealed class EntryCounter : IStateMachine
         {
             StateDigest++;
         }
+    }
+
+    public ISnapshot Capture() => new Count(StateDigest);
+
+    public async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
+    {
+        byte[] bytes = new byte[sizeof(ulong)];
+        await reader.AsStream().ReadExactlyAsync(bytes, cancellationToken);
+        StateDigest = BitConverter.ToUInt64(bytes);
+    }
+
+    private sealed class Count(ulong value) : ISnapshot
+    {
+        public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken) =>
+            await writer.WriteAsync(BitConverter.GetBytes(value), cancellationToken);
     }
 }
 

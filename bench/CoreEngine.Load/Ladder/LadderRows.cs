@@ -25,7 +25,7 @@ internal static class LadderRows
     private static readonly Option<int> PeerWorkers =
         Options.Of("--dqlite-workers", "concurrent writers of dqlite-benchmark", 4).Within(1, 500);
 
-    internal static Option[] OwnOptions => [Rows, Rounds, Warm, PeerWorkers];
+    internal static Option[] OwnOptions => [Rows, Rounds, Warm, FeatureCommands.Sustain, PeerWorkers];
 
     internal static async Task RunAsync(FeatureRun run)
     {
@@ -38,7 +38,7 @@ internal static class LadderRows
                 continue;
             }
 
-            runner.Add(row, () => MeasureAsync(run, row));
+            runner.Add(row, () => MeasureAsync(run, row, run.Seconds));
         }
 
         await runner.RunAsync(run.Stop);
@@ -52,9 +52,17 @@ internal static class LadderRows
             run.Print($"  {row,-13} {runner.Of(row, static one => one.Rate).Median,10:N0} "
                 + $"{runner.Of(row, static one => one.CpuUs).Median,12:F2} {bytes,8}  {ratio}");
         }
+
+        double seconds = run.Get(FeatureCommands.Sustain);
+        foreach (string row in seconds > 0 ? runner.Names.Intersect(LadderCluster.Rows) : [])
+        {
+            double rate = (await MeasureAsync(run, row, seconds)).Rate;
+            run.Print($"{row} for {seconds:N0} s: {rate:N0} calls/s, "
+                + $"{rate / runner.Of(row, static one => one.Rate).Median:F2} of the short runs");
+        }
     }
 
-    private static async Task<Throughput> MeasureAsync(FeatureRun run, string row)
+    private static async Task<Throughput> MeasureAsync(FeatureRun run, string row, double seconds)
     {
         GC.Collect();
         if (row == Peer)
@@ -66,13 +74,18 @@ internal static class LadderRows
         {
             using var databases = new BareSqlite(run.PathOf(row), (int)run.Size);
             _ = await databases.InsertAsync(run.Get(Warm));
-            return await Throughput.OfAsync(() => databases.InsertAsync(run.Seconds));
+            return await Throughput.OfAsync(() => databases.InsertAsync(seconds));
         }
 
         await using var cluster = new LadderCluster(run.PathOf(row), (int)run.Size, run.Stop);
         await cluster.OpenAsync(row);
         _ = await cluster.RunAsync(run.Get(Warm));
-        Throughput result = await Throughput.OfAsync(() => cluster.RunAsync(run.Seconds));
+        Throughput result = await Throughput.OfAsync(() => cluster.RunAsync(seconds));
+        if (run.Get(FeatureCommands.Sustain) > 0)
+        {
+            run.Print($"{row} for {seconds:N0} s: the longest call took {cluster.LongestMs:N0} ms");
+        }
+
         if (cluster.Failures > 0)
         {
             run.Print($"{row}: {cluster.Failures:N0} calls failed and were not counted; last: {cluster.LastFailure}");

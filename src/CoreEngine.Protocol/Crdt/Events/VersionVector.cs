@@ -114,7 +114,14 @@ internal sealed class VersionVector : IEquatable<VersionVector>
     /// <returns>False if the bytes are malformed; the vector must then be discarded.</returns>
     internal bool TryRead(scoped ref ByteReader source)
     {
+        // The first pass finds the length, so that the array grows once, and only for valid bytes.
+        ByteReader ahead = source;
         Clear();
+        return TryRead(ref ahead, stores: false) && TryRead(ref source, stores: true);
+    }
+
+    private bool TryRead(scoped ref ByteReader source, bool stores)
+    {
         if (!source.TryCount(CrdtLimits.ActorsMax + 1, 2, out int count))
         {
             return false;
@@ -135,10 +142,15 @@ internal sealed class VersionVector : IEquatable<VersionVector>
                 return false;
             }
 
-            this[(int)next] = sequence;
+            if (stores)
+            {
+                _sequences[next] = sequence;
+            }
+
             next++;
         }
 
+        Grow((int)next);
         return true;
     }
 

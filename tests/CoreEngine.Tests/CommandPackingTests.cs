@@ -69,6 +69,24 @@ public sealed class CommandPackingTests
     }
 
     [Fact]
+    public async Task Compression_pauses_after_incompressible_commands_and_resumes()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        await cluster.LeaderAsync();
+        await cluster.CommitAsync(0);
+        byte[] noise = new byte[20_000];
+        new Random(1).NextBytes(noise);
+        for (uint i = 1; i <= 3 * CommandCompressor.ProbePeriod; i++)
+        {
+            byte[] command = i <= CommandCompressor.ProbePeriod ? noise : Text(20_000, i);
+            Receipt receipt = await cluster.Group(1).ProposeAsync(command);
+            Assert.Equal(
+                i < 2 * CommandCompressor.ProbePeriod ? 0 : PackedHead.Codec,
+                HeaderOf(cluster, 1, receipt.Coordinate.Index).Codec);
+        }
+    }
+
+    [Fact]
     public async Task A_compressed_command_that_comes_back_from_a_leader_which_gives_way_is_still_the_same()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);

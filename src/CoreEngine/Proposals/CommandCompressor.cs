@@ -22,6 +22,13 @@ internal sealed class CommandCompressor(bool isWanted)
     /// <summary>A command stays uncompressed unless that saves an eighth.</summary>
     private const int SavedShift = 3;
 
+    /// <summary>After this many commands that did not compress, only one in this many is tried, until one does. A
+    /// prime, so that alternating kinds of command all get a turn.</summary>
+    internal const int ProbePeriod = 17;
+
+    /// <summary>Large commands since the last compressed one. A lost update only moves the next attempt.</summary>
+    private long _sincePacked;
+
     /// <summary>All members can read compressed commands.</summary>
     private bool _isAgreed;
 
@@ -44,11 +51,12 @@ internal sealed class CommandCompressor(bool isWanted)
         Durability level)
     {
         if (command.Length < BytesMin || !Volatile.Read(ref _isAgreed)
-            || TryPack(command, out int length) is not { } packed)
+            || !TakeAttempt() || TryPack(command, out int length) is not { } packed)
         {
             return queue.TryEnqueue(correlation, identity, command, level);
         }
 
+        _sincePacked = 0;
         bool isQueued = queue.TryEnqueue(correlation, identity, packed.AsSpan(0, length), level, QueueMarks.Packed);
         ArrayPool<byte>.Shared.Return(packed);
         return isQueued;
@@ -71,6 +79,8 @@ internal sealed class CommandCompressor(bool isWanted)
         new PackedHead(command.Length, Crc32C.Compute(command)).Write(packed);
         return packed;
     }
+
+    private bool TakeAttempt() => ++_sincePacked is var count && (count < ProbePeriod || count % ProbePeriod == 0);
 }
 
 /// <summary>The decompressed commands of one batch, valid until the next batch. One thread at a time.</summary>

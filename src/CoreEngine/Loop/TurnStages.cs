@@ -129,7 +129,8 @@ internal sealed class TurnStages(EngineLoop loop)
     private void PrefetchGroups(List<GroupRuntime> groups)
     {
         const int SuffixBytes = 512;
-        const int OptionsBytes = 128;
+        const int OptionsBytes = 256;
+        const int AdmissionBytes = 160;
         foreach (GroupRuntime group in groups)
         {
             Prefetch.Between(group, group.Inbox);
@@ -147,6 +148,8 @@ internal sealed class TurnStages(EngineLoop loop)
         {
             group.Queue.PrefetchRing();
             group.Backlog.PrefetchItems();
+            Prefetch.Object(group.Proposals.Window, AdmissionBytes);
+            Prefetch.Object(group.Proposals.Age, AdmissionBytes);
             group.Driver.PrefetchState();
             Prefetch.Object(group.Options.Snapshots, 1);
         }

@@ -111,10 +111,11 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         // Each is followed in memory by the objects that were created with it.
         const int PeerBytes = 240;
         const int QuorumBytes = 256;
+        const int OptionsBytes = 256;
         const int SmallBytes = 128;
         if (core is RaftCore { State: var state })
         {
-            Prefetch.Object(state.Options, SmallBytes);
+            Prefetch.Object(state.Options, OptionsBytes);
             Prefetch.Object(state.Peers, 3 * PeerBytes);
             Prefetch.Object(state.Quorum, QuorumBytes);
             Prefetch.Object(state.Configuration, SmallBytes);

@@ -85,6 +85,19 @@ public readonly ref struct CommittedBatch
             return false;
         }
 
+        /// <summary>For a copy that looks ahead: passes the next entry if it is a plain command.</summary>
+        internal bool TrySkipPlain(out ReadOnlySpan<byte> command)
+        {
+            command = default;
+            if (_rest.IsEmpty || !EntryCodec.TryReadCommand(_rest, out int length, out command))
+            {
+                return false;
+            }
+
+            _rest = _rest[length..];
+            return true;
+        }
+
         /// <summary>
         /// Handles any record but a simple command. Returns false if it is hidden from the state machine.
         /// </summary>

@@ -115,6 +115,17 @@ internal sealed class BlockArena
         }
     }
 
+    /// <summary>Prefetches the start of a block. The processor itself follows a longer value.</summary>
+    internal void Prefetch(BlockAddress address, int valueLength)
+    {
+        const int LineBytes = 64;
+        Span<byte> block = Block(address);
+        for (int at = 0; at < int.Min(HeaderBytes + valueLength, 8 * LineBytes); at += LineBytes)
+        {
+            Threading.Prefetch.Value(ref block[at]);
+        }
+    }
+
     /// <summary>The key of a block. Valid until the next allocation, release or move.</summary>
     internal ReadOnlySpan<byte> Key(BlockAddress address) =>
         Block(address).Slice(HeaderBytes, KeyLengthOf(Block(address)));

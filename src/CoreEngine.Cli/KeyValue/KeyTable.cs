@@ -38,6 +38,23 @@ internal sealed class KeyTable
         return -1;
     }
 
+    /// <summary>Loads the slots and blocks of these keys into the processor's cache.</summary>
+    internal void Prefetch(ReadOnlySpan<ulong> hashes, BlockArena arena)
+    {
+        foreach (ulong hash in hashes)
+        {
+            Threading.Prefetch.Value(ref _slots[Home(hash)]);
+        }
+
+        foreach (ulong hash in hashes)
+        {
+            if (_slots[Home(hash)] is var slot && slot.Hash == hash)
+            {
+                arena.Prefetch(slot.Address, slot.ValueLength);
+            }
+        }
+    }
+
     /// <summary>Removes all keys; the table keeps its size.</summary>
     internal void Clear()
     {

@@ -34,9 +34,11 @@ internal static class KeyValueHash
     /// <summary>Folds a word into a hash. The order of folding matters.</summary>
     internal static ulong Mix(ulong hash, ulong word)
     {
-        ulong high = Math.BigMul(hash ^ Second, word ^ First, out ulong low);
+        // BigMul returns its low half through memory, which is slower than multiplying again.
+        (ulong left, ulong right) = (hash ^ Second, word ^ First);
+        ulong high = Math.BigMul(left, right, out _);
 
         // A zero operand would erase the other in the product, so add both back in.
-        return unchecked((high ^ low) + (hash * Second) + word);
+        return unchecked((hash * Second) + word + (high ^ (left * right)));
     }
 }

@@ -91,6 +91,9 @@ internal sealed class KeyValueStore(KeyValueStoreOptions options)
         return slot >= 0 && !IsDue(key);
     }
 
+    /// <inheritdoc cref="KeyTable.Prefetch"/>
+    internal void Prefetch(ReadOnlySpan<ulong> hashes) => _table.Prefetch(hashes, _arena);
+
     internal bool HasRoom(long bytes) => ChargedBytes + bytes <= options.MemoryBytesMax;
 
     /// <summary>Sets a value and its deadline. The caller has checked <see cref="HasRoom"/>.</summary>

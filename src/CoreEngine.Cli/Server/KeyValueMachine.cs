@@ -11,6 +11,8 @@ namespace CoreEngine.Cli.Server;
 /// <summary>The key-value store as the state machine of a replicated log.</summary>
 internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
 {
+    private const int LookAhead = 16;
+
     private readonly byte[] _transactionReply = new byte[KeyValueTransaction.BufferBytes];
 
     /// <summary>The state. Touched by applied commands and by queries only.</summary>
@@ -57,8 +59,15 @@ internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
     {
         Span<byte> reply = stackalloc byte[KeyValueReply.CommandReplyBytesMax];
         Span<byte> lockReply = stackalloc byte[LockReply.Bytes];
-        foreach (CommittedEntry entry in batch)
+        CommittedBatch.Enumerator entries = batch.GetEnumerator();
+        for (int i = 0; entries.MoveNext(); i++)
         {
+            if (i % LookAhead == 0)
+            {
+                PrefetchKeys(entries);
+            }
+
+            CommittedEntry entry = entries.Current;
             Store.NowMs = (long)HybridClock.MillisecondsOf(entry.Stamp);
             Index = entry.Index;
             if (entry.Command is [(byte)KeyValueOperation.Lock, .. var command])
@@ -87,5 +96,19 @@ internal sealed class KeyValueMachine(KeyValueStoreOptions options) : ILockHost
                 replies.Reply(entry, reply[..length]);
             }
         }
+    }
+
+    /// <summary>A lookup misses the processor's cache twice. Done together, the misses of several overlap.</summary>
+    private void PrefetchKeys(CommittedBatch.Enumerator ahead)
+    {
+        Span<ulong> hashes = stackalloc ulong[LookAhead];
+        int count = 0;
+        while (count < LookAhead && ahead.TrySkipPlain(out ReadOnlySpan<byte> command) && !command.IsEmpty
+            && new KeyValueParts(command[1..]).TryRead(out ReadOnlySpan<byte> key))
+        {
+            hashes[count++] = KeyValueHash.Of(key);
+        }
+
+        Store.Prefetch(hashes[..count]);
     }
 }

@@ -14,6 +14,8 @@ namespace CoreEngine.Package.Tests;
 [Collection(nameof(Feed))]
 public class ConsumerTests(Feed feed)
 {
+    private const string JitDelay = "System.Runtime.TieredCompilation.CallCountingDelayMs";
+
     private const string Project =
         """
         <Project Sdk="Microsoft.NET.Sdk">
@@ -51,6 +53,18 @@ public class ConsumerTests(Feed feed)
         ChildResult second = await RunAsync(consumer);
         Assert.True(second.ExitCode == 0, $"{second}");
         Assert.True(IndexOf(second) > index, $"{first}\n{second}");
+    }
+
+    [Theory]
+    [InlineData("default", "", "0")]
+    [InlineData("off", "<PropertyGroup><CoreEngineFastWarmUp>false</CoreEngineFastWarmUp></PropertyGroup>", "")]
+    [InlineData("own", $"<ItemGroup><RuntimeHostConfigurationOption Include='{JitDelay}' Value='7'/></ItemGroup>", "7")]
+    public async Task The_packages_remove_the_JIT_delay_unless_the_application_decides(
+        string name, string settings, string expected)
+    {
+        string program = $"Console.Write(AppContext.GetData(\"{JitDelay}\"));";
+        ChildResult run = await RunAsync(await BuildAsync(name, program, "CoreEngine.Simulation", settings));
+        Assert.Equal(expected, run.Output.Trim());
     }
 
     [Fact]
@@ -151,13 +165,14 @@ public class ConsumerTests(Feed feed)
     }
 
     private async Task<string> BuildAsync(
-        string name, string program, string package = "CoreEngine")
+        string name, string program, string package = "CoreEngine", string settings = "")
     {
         await feed.PackAsync();
         string directory = feed.NewDirectory(name);
         await File.WriteAllTextAsync(
             Path.Combine(directory, "Consumer.csproj"),
-            Project.Replace("PACKAGE", package, StringComparison.Ordinal));
+            Project.Replace("PACKAGE", package, StringComparison.Ordinal)
+                .Replace("</Project>", $"{settings}</Project>", StringComparison.Ordinal));
         await File.WriteAllTextAsync(Path.Combine(directory, "Program.cs"), program);
         ChildResult built = await feed.DotnetAsync(directory, "build", "-c", "Release", "-o", "app", "--nologo");
         Assert.True(built.ExitCode == 0, $"{built}");

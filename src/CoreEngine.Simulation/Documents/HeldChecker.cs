@@ -1,3 +1,6 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Simulation.Monitoring;
@@ -9,6 +12,9 @@ internal sealed class HeldChecker(World world)
 {
     private readonly VersionVector[] _held = world.PerReplica(static () => new VersionVector());
     private readonly VersionVector[] _lost = world.PerReplica(static () => new VersionVector());
+
+    /// <summary>The ends at the last check. One turn can discard the events beyond an end and then reopen it.</summary>
+    private readonly KeyValuePair<int, ActorEnd>[][] _ends = world.PerReplica(Array.Empty<KeyValuePair<int, ActorEnd>>);
 
     /// <summary>The events that a disk must hold.</summary>
     internal VersionVector Of(uint replica) => _held[replica];
@@ -66,7 +72,7 @@ internal sealed class HeldChecker(World world)
     private void DropBeyondEnds(uint replica, DocumentState state)
     {
         VersionVector held = _held[replica];
-        foreach ((int actor, ActorEnd end) in state.Ends)
+        foreach ((int actor, ActorEnd end) in state.Ends.Concat(_ends[replica]))
         {
             if (end.IsFinal && held[actor] > end.Last)
             {
@@ -74,5 +80,7 @@ internal sealed class HeldChecker(World world)
                 held[actor] = end.Last;
             }
         }
+
+        _ends[replica] = [.. state.Ends];
     }
 }

@@ -67,8 +67,14 @@ internal sealed class SimulationTotals
     /// <summary>A range with at least this many seeds must reach every declared rare state.</summary>
     internal const int SuiteSeeds = 500;
 
+    /// <summary>About one seed in 450 reaches <see cref="RareState.SlowLeaderYields"/>, so it needs more.</summary>
+    private const int SlowLeaderSeeds = 5000;
+
     /// <summary>The rare states that were not reached. Empty for fewer than <see cref="SuiteSeeds"/> seeds.</summary>
-    internal IReadOnlyList<RareState> MissingOfSuite() => Seeds >= SuiteSeeds ? Rare.Missing() : [];
+    internal IReadOnlyList<RareState> MissingOfSuite() =>
+    [
+        .. Rare.Missing().Where(state => Seeds >= (state == RareState.SlowLeaderYields ? SlowLeaderSeeds : SuiteSeeds)),
+    ];
 
     /// <summary>One line that summarizes coverage.</summary>
     internal string Coverage()

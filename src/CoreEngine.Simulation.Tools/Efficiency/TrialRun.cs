@@ -20,6 +20,9 @@ internal sealed class TrialRun
 
     private const long ProbePeriodNs = 250 * Millisecond;
 
+    /// <summary>A leader may stay while its disk is only a little behind.</summary>
+    private const double ThrottledSlackSeconds = 3;
+
     private readonly RealCluster _cluster;
     private readonly Callers _callers;
     private readonly EfficiencyMonitors _monitors;
@@ -229,8 +232,8 @@ internal sealed class TrialRun
             bool stays = _load.At == _cluster.Leader && _load.At != 0 && _cluster.IsRunning(_load.At)
                 && _cluster.Conditions.Kind == Replicated.Raft;
             Call probe = _callers.Write(stays ? _load.At : healthy);
-            probes.AddRange(isDue ? [probe] : []);
             long quietSinceNs = long.Max(faultNs, _callers.LastDoneNs);
+            probes.AddRange(isDue && !IsLateHandover(quietSinceNs) ? [probe] : []);
             reportedNs = _monitors.IsStallReported ? _cluster.Now : reportedNs;
             if (!isAsked && _cluster.Now - quietSinceNs >= Ns(5 + (4 * step) + loaded))
             {
@@ -241,10 +244,15 @@ internal sealed class TrialRun
 
         Drain();
 
-        // A leader may stay while its disk is only a little behind.
-        double slack = _fault == TrialFault.LeaderDiskThrottled ? 3 : 0.5;
+        double slack = _fault == TrialFault.LeaderDiskThrottled ? ThrottledSlackSeconds : 0.5;
         probes.ForEach(probe => _monitors.Recovery(probe, faultNs, slack + (5 * step) + (2 * loaded)));
     }
+
+    /// <summary>A leader that stayed can step down at any time. That may stop commits for no longer than the slack.
+    /// </summary>
+    private bool IsLateHandover(long quietSinceNs) => _fault == TrialFault.LeaderDiskThrottled
+        && _cluster.Conditions.Kind == Replicated.Raft && _cluster.Leader == 0
+        && _cluster.Now - quietSinceNs < Ns(ThrottledSlackSeconds);
 
     /// <summary>A write that is lost with its link must end soon after the link is back.</summary>
     private void ResetDuringWrite(uint leader, uint follower)

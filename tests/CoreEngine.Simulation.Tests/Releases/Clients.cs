@@ -20,6 +20,8 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
     private readonly List<(Node Node, Group Group, Func<bool> Poll)> _calls = [];
     private readonly List<Order> _keyed = [];
 
+    private bool MayFail => !plan.IsFaultless || history.DeploymentFilledADisk;
+
     internal bool IsIdle => _calls.Count == 0;
 
     internal bool IsWaitingAt(Node node) => _calls.Exists(call => call.Node == node);
@@ -92,7 +94,7 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
             }
 
             (ReadResult point, Books? books) = call.Result;
-            history.Check(point.IsGranted || !plan.IsFaultless, $"needless refusal: a read at {name}: {point.Refusal}");
+            history.Check(point.IsGranted || MayFail, $"needless refusal: a read at {name}: {point.Refusal}");
             history.Count(point.IsGranted ? "read" : $"{point.Refusal.Code}");
             if (point.IsGranted)
             {
@@ -151,7 +153,7 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
             RefusalCode.NotDeployed => order.Features > 1,
             RefusalCode.ReplicaPaused => !plan.IsCompatible,
             RefusalCode.RepeatDiffers or RefusalCode.NotSerializable or RefusalCode.InvalidCommand => false,
-            _ => answer.Receipt.Outcome == Outcome.Committed || !plan.IsFaultless,
+            _ => answer.Receipt.Outcome == Outcome.Committed || MayFail,
         };
         history.Check(isExpected, $"needless refusal: {order} at {node}: {answer.Status}, {answer.Error}");
     }

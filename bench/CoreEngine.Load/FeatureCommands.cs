@@ -33,7 +33,7 @@ internal static class FeatureCommands
 
     private static readonly Option<double> Seconds = Options.Of("--seconds", "seconds per row", 3.0);
 
-    internal static IEnumerable<Command> Create() => [.. UnderLoad(), .. WithLargeState()];
+    internal static IEnumerable<Command> Create() => [.. UnderLoad(), .. WithManyGroups(), .. WithLargeState()];
 
     private static Command[] UnderLoad() =>
     [
@@ -93,6 +93,10 @@ internal static class FeatureCommands
         Of("outbox", "HTTP delivery against plain posts", OutboxRows.RunAsync, Size("--keys", "effect keys", 1_000)),
         Of("levels", "the cluster at every level of durability, 16 B", CallRows.LevelsAsync),
         Of("sessions", "session and forwarded proposals against direct ones, 16 B", CallRows.SessionsAsync),
+    ];
+
+    private static Command[] WithManyGroups() =>
+    [
         Of(
             "groups",
             "many groups against one, and ten times as many against those, at equal total load",

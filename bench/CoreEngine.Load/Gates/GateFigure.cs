@@ -53,9 +53,9 @@ internal static class GateFigures
     internal static readonly GateFigure AppendBandwidth = Ratio(
         "append_bandwidth_ratio", "durable bandwidth / raw, 256 KiB batches", isRate: true, 0.85, 0.95);
 
-    /// <summary>Every byte is written twice where no old file can be used again: half is the most there is.</summary>
+    /// <summary>No old file can be reused, so the file system must allocate every block.</summary>
     internal static readonly GateFigure GrowthBandwidth = Ratio(
-        "growth_bandwidth_ratio", "the same while the log only grows", isRate: true, 0.35, 0.45);
+        "growth_bandwidth_ratio", "the same while the log only grows", isRate: true, 0.65, 0.8);
 
     internal static readonly GateFigure LatencyRatio = new(
         "p50_ratio", "p50 at one / (round trip + write of three files)", "x", IsRate: false, 1.4, 1.15, Digits: 2)

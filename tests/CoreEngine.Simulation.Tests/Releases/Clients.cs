@@ -20,8 +20,6 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
     private readonly List<(Node Node, Group Group, Func<bool> Poll)> _calls = [];
     private readonly List<Order> _keyed = [];
 
-    private bool MayFail => !plan.IsFaultless || history.DeploymentFilledADisk;
-
     internal bool IsIdle => _calls.Count == 0;
 
     internal bool IsWaitingAt(Node node) => _calls.Exists(call => call.Node == node);
@@ -94,7 +92,8 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
             }
 
             (ReadResult point, Books? books) = call.Result;
-            history.Check(point.IsGranted || MayFail, $"needless refusal: a read at {name}: {point.Refusal}");
+            history.Check(
+                point.IsGranted || MayFail(point.Refusal.Code), $"needless refusal: a read at {name}: {point.Refusal}");
             history.Count(point.IsGranted ? "read" : $"{point.Refusal.Code}");
             if (point.IsGranted)
             {
@@ -106,6 +105,9 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
             return true;
         });
     }
+
+    private bool MayFail(RefusalCode code) =>
+        !plan.IsFaultless || (history.DeploymentFilledADisk && code is RefusalCode.LogFull);
 
     private void ProposeNew(Node node)
     {
@@ -153,7 +155,7 @@ internal sealed class Clients(IPlatform platform, ReleaseHistory history, Releas
             RefusalCode.NotDeployed => order.Features > 1,
             RefusalCode.ReplicaPaused => !plan.IsCompatible,
             RefusalCode.RepeatDiffers or RefusalCode.NotSerializable or RefusalCode.InvalidCommand => false,
-            _ => answer.Receipt.Outcome == Outcome.Committed || MayFail,
+            _ => answer.Receipt.Outcome == Outcome.Committed || MayFail(code),
         };
         history.Check(isExpected, $"needless refusal: {order} at {node}: {answer.Status}, {answer.Error}");
     }

@@ -7,6 +7,8 @@ namespace CoreEngine.Load.Features;
 /// <summary>Writes at the leader while it takes a snapshot of a large state, against the same without.</summary>
 internal static class SnapshotRows
 {
+    private const string With = "write-while-snapshot";
+    private const string Without = "write-without-snapshot";
     private const int Outstanding = 64;
     private const double MiB = 1024 * 1024;
 
@@ -15,24 +17,30 @@ internal static class SnapshotRows
 
     internal static async Task RunAsync(FeatureRun run)
     {
-        await RunAsync(run, isText: false, [false, true, false, true]);
-        await RunAsync(run, isText: true, [false, true]);
+        await RunAsync(run, isText: false, rounds: 5);
+        await RunAsync(run, isText: true, rounds: 1);
     }
 
-    private static async Task RunAsync(FeatureRun run, bool isText, bool[] measurements)
+    private static async Task RunAsync(FeatureRun run, bool isText, int rounds)
     {
         var shape = new ReplicaShape { StateBytes = run.Size, IsStateText = isText, SnapshotsOnDemand = true };
         await using LoadCluster cluster = await run.StartAsync(isText ? "text" : "cluster", shape);
         (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync();
         var command = new ReplicaCommand(ReplicaVerb.Run, Payload: 16, Outstanding, WarmSeconds: 1.5, run.Seconds);
         await leader.RunAsync(command with { Outstanding = WarmOutstanding });
-        foreach (bool with in measurements)
+        var runner = new Runner<double>(rounds) { IsOrderFixed = true };
+        runner.Add(Without, () => MeasureAsync(with: false));
+        runner.Add(With, () => MeasureAsync(with: true));
+        await runner.RunAsync(run.Stop);
+        run.Print($"  {With} / {Without}: {runner.Ratio(With, Without, static rate => rate)}");
+
+        async Task<double> MeasureAsync(bool with)
         {
             ReplicaRun measured = (await leader.RunAsync(command with { WithSnapshot = with })).Run!;
             string? difference = await cluster.CompareAsync();
             string remark = measured.Snapshot is { } snapshot ? RemarkOf(run.Size, snapshot, isText) : "";
-            string name = with ? "write-while-snapshot" : "write-without-snapshot";
-            run.Rows.Add(measured.ToMeasurement(new RowKey(name, 16, Outstanding), status.Durability) with
+            var row = measured.ToMeasurement(new RowKey(with ? With : Without, 16, Outstanding), status.Durability);
+            run.Rows.Add(row with
             {
                 Remark = remark,
                 Violation = measured.Violation ?? measured.Snapshot?.Refusal ?? difference,
@@ -41,6 +49,8 @@ internal static class SnapshotRows
             {
                 run.Print($"  {remark}");
             }
+
+            return row.Rate;
         }
     }
 

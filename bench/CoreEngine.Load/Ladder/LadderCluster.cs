@@ -30,6 +30,9 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
     private long _failures;
     private long _longestMs;
 
+    /// <summary>For the rows that open a group themselves, which those of the store do not.</summary>
+    internal GroupOptions Options { get; init; } = GroupOptions.Raft();
+
     /// <summary>Calls of the last run that were refused, or whose outcome is unknown.</summary>
     internal long Failures => _failures;
 
@@ -94,7 +97,7 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
     }
 
     private Task<Group[]> OpenGroupsAsync(Func<int, IStateMachine> create) => Task.WhenAll(_engines.Select(
-        async (engine, replica) => await engine.OpenGroupAsync("ladder", create(replica), GroupOptions.Raft(), stop)));
+        async (engine, replica) => await engine.OpenGroupAsync("ladder", create(replica), Options, stop)));
 
     private async Task OpenRawAsync()
     {

@@ -38,7 +38,7 @@ internal static class LadderRows
                 continue;
             }
 
-            runner.Add(row, () => MeasureAsync(run, row, run.Seconds));
+            runner.Add(row, () => MeasureAsync(run, row));
         }
 
         await runner.RunAsync(run.Stop);
@@ -53,16 +53,30 @@ internal static class LadderRows
                 + $"{runner.Of(row, static one => one.CpuUs).Median,12:F2} {bytes,8}  {ratio}");
         }
 
-        double seconds = run.Get(FeatureCommands.Sustain);
-        foreach (string row in seconds > 0 ? runner.Names.Intersect(LadderCluster.Rows) : [])
+        foreach (string row in run.Get(FeatureCommands.Sustain) > 0 ? runner.Names.Intersect(LadderCluster.Rows) : [])
         {
-            double rate = (await MeasureAsync(run, row, seconds)).Rate;
-            run.Print($"{row} for {seconds:N0} s: {rate:N0} calls/s, "
-                + $"{rate / runner.Of(row, static one => one.Rate).Median:F2} of the short runs");
+            await SustainAsync(run, row, runner.Of(row, static one => one.Rate).Median);
         }
     }
 
-    private static async Task<Throughput> MeasureAsync(FeatureRun run, string row, double seconds)
+    private static async Task SustainAsync(FeatureRun run, string row, double shortRate)
+    {
+        double seconds = run.Get(FeatureCommands.Sustain);
+        GroupOptions defaults = GroupOptions.Raft();
+        (Throughput all, long longestMs) = await LoadAsync(run, row, seconds, defaults);
+        run.Print($"{row} for {seconds:N0} s: {all.Rate:N0} calls/s, {all.Rate / shortRate:F2} of the short runs; "
+            + $"the longest call took {longestMs:N0} ms");
+        if (!row.StartsWith("store", StringComparison.Ordinal))
+        {
+            // Shorter, because its log is never trimmed.
+            GroupOptions never = defaults with { Snapshots = defaults.Snapshots with { LogBytes = 0, Age = default } };
+            (_, long withoutMs) = await LoadAsync(run, row, seconds / 20, never);
+            run.Print($"  that is {longestMs / (double)withoutMs:F1} times the {withoutMs:N0} ms "
+                + $"of {seconds / 20:N0} s without snapshots");
+        }
+    }
+
+    private static async Task<Throughput> MeasureAsync(FeatureRun run, string row)
     {
         GC.Collect();
         if (row == Peer)
@@ -74,23 +88,24 @@ internal static class LadderRows
         {
             using var databases = new BareSqlite(run.PathOf(row), (int)run.Size);
             _ = await databases.InsertAsync(run.Get(Warm));
-            return await Throughput.OfAsync(() => databases.InsertAsync(seconds));
+            return await Throughput.OfAsync(() => databases.InsertAsync(run.Seconds));
         }
 
-        await using var cluster = new LadderCluster(run.PathOf(row), (int)run.Size, run.Stop);
+        return (await LoadAsync(run, row, run.Seconds, GroupOptions.Raft())).Calls;
+    }
+
+    private static async Task<(Throughput Calls, long LongestMs)> LoadAsync(
+        FeatureRun run, string row, double seconds, GroupOptions options)
+    {
+        await using var cluster = new LadderCluster(run.PathOf(row), (int)run.Size, run.Stop) { Options = options };
         await cluster.OpenAsync(row);
         _ = await cluster.RunAsync(run.Get(Warm));
         Throughput result = await Throughput.OfAsync(() => cluster.RunAsync(seconds));
-        if (run.Get(FeatureCommands.Sustain) > 0)
-        {
-            run.Print($"{row} for {seconds:N0} s: the longest call took {cluster.LongestMs:N0} ms");
-        }
-
         if (cluster.Failures > 0)
         {
             run.Print($"{row}: {cluster.Failures:N0} calls failed and were not counted; last: {cluster.LastFailure}");
         }
 
-        return result;
+        return (result, cluster.LongestMs);
     }
 }

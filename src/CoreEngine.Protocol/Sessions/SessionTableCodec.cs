@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Collections.Generic;
 using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Sessions;
@@ -21,12 +22,13 @@ internal static class SessionTableCodec
     }
 
     internal static bool TryRead(ReadOnlySpan<byte> source, out SessionTable table, out string reason) =>
-        TryRead(new ReadOnlySequence<byte>(source.ToArray()), out table, out reason);
+        TryRead(new Queue<byte[]>([source.ToArray()]), out table, out reason);
 
     /// <summary>Reads what a <see cref="SessionSection"/> produced.</summary>
+    /// <param name="source">Emptied as the table grows, because both may not fit in memory.</param>
     /// <param name="reason">What is wrong; empty when the result is true.</param>
     /// <returns>False when the bytes are not exactly one table.</returns>
-    internal static bool TryRead(ReadOnlySequence<byte> source, out SessionTable table, out string reason)
+    internal static bool TryRead(Queue<byte[]> source, out SessionTable table, out string reason)
     {
         table = new SessionTable();
         var reader = new Fields(source);
@@ -171,13 +173,13 @@ internal static class SessionTableCodec
     }
 
     /// <summary>Reads consecutive fields. Past the end it returns zeros and becomes invalid.</summary>
-    private ref struct Fields(ReadOnlySequence<byte> source)
+    private ref struct Fields(Queue<byte[]> source)
     {
-        private SequenceReader<byte> _rest = new(source);
+        private ReadOnlySpan<byte> _rest;
 
         internal bool IsValid { get; private set; } = true;
 
-        internal readonly bool IsAtEnd => _rest.End;
+        internal readonly bool IsAtEnd => _rest.IsEmpty && source.Count == 0;
 
         internal bool IsSigned { get; set; }
 
@@ -191,17 +193,33 @@ internal static class SessionTableCodec
 
         internal ReadOnlySpan<byte> Bytes(int length)
         {
-            if (_rest.Remaining < length)
+            if (_rest.Length >= length)
             {
-                IsValid = false;
-                _rest.AdvanceToEnd();
-                return default;
+                return Take(length);
             }
 
-            ReadOnlySpan<byte> taken = _rest.UnreadSpan.Length >= length
-                ? _rest.UnreadSpan[..length]
-                : _rest.UnreadSequence.Slice(0, length).ToArray();
-            _rest.Advance(length);
+            byte[] joined = new byte[length];
+            for (Span<byte> missing = joined; !missing.IsEmpty;)
+            {
+                if (IsAtEnd)
+                {
+                    IsValid = false;
+                    return default;
+                }
+
+                _rest = _rest.IsEmpty ? source.Dequeue() : _rest;
+                ReadOnlySpan<byte> part = Take(int.Min(missing.Length, _rest.Length));
+                part.CopyTo(missing);
+                missing = missing[part.Length..];
+            }
+
+            return joined;
+        }
+
+        private ReadOnlySpan<byte> Take(int length)
+        {
+            ReadOnlySpan<byte> taken = _rest[..length];
+            _rest = _rest[length..];
             return taken;
         }
     }

@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Collections.Generic;
 using System.IO;
 using System.IO.Pipelines;
 using System.Threading.Tasks;
@@ -11,6 +12,9 @@ namespace CoreEngine.Snapshots;
 /// <remarks>One thread at a time. Data that contradicts the manifest fails the decoding.</remarks>
 internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine)
 {
+    /// <summary>Too small for the large object heap, so that the table can reuse the memory.</summary>
+    private const int PieceBytes = 32 * 1024;
+
     private readonly byte[] _raw = new byte[SnapshotFormat.ChunkBytesMax];
     private readonly ArrayBufferWriter<byte> _configuration = new();
     private readonly ArrayBufferWriter<byte> _checkpoints = new();
@@ -21,8 +25,8 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
     private long _machineBytes;
     private long _sessionsBytes;
 
-    /// <summary>A buffer in segments, since the section may be larger than an array.</summary>
-    private Pipe? _sessions;
+    /// <summary>Receives the sessions section, which may be larger than an array. Null discards it.</summary>
+    internal Queue<byte[]>? Sessions { get; init; }
 
     /// <summary>The configuration section, valid once all chunks are decoded.</summary>
     internal ReadOnlyMemory<byte> Configuration => _configuration.WrittenMemory;
@@ -44,14 +48,6 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
         {
             _ = await machine.FlushAsync().ConfigureAwait(false);
         }
-    }
-
-    /// <summary>Hands over the sessions section, once all chunks are decoded.</summary>
-    internal ReadOnlySequence<byte> TakeSessions()
-    {
-        (Pipe? pipe, _sessions) = (_sessions, null);
-        pipe?.Writer.Complete();
-        return pipe is not null && pipe.Reader.TryRead(out System.IO.Pipelines.ReadResult read) ? read.Buffer : default;
     }
 
     /// <summary>Whether the checksum and the section sizes match the manifest.</summary>
@@ -93,7 +89,11 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
                 _configuration.Write(raw);
                 return _configuration.WrittenCount <= manifest.ConfigurationBytes;
             case SnapshotSection.Sessions:
-                (_sessions ??= new Pipe()).Writer.Write(raw);
+                for (int at = 0; at < raw.Length; at += PieceBytes)
+                {
+                    Sessions?.Enqueue(raw[at..int.Min(at + PieceBytes, raw.Length)].ToArray());
+                }
+
                 _sessionsBytes += raw.Length;
                 return _sessionsBytes <= manifest.SessionsBytes;
             case SnapshotSection.Checkpoints:

@@ -182,8 +182,9 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         _taking?.Cancel();
         _restoring?.Cancel();
         Signed?.Export?.Cancel();
-        _requests.Close();
-        Refuse(new Refusal(RefusalCode.GroupFaulted));
+        var refusal = new Refusal(group.IsClosing ? RefusalCode.Closing : RefusalCode.GroupFaulted);
+        _requests.Close(refusal);
+        Refuse(refusal);
     }
 
     /// <summary>Stops workers from waking the shard, which has shut down.</summary>
@@ -391,6 +392,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return true;
         }
 
+        // The old key table and the snapshot's may not both fit in memory.
+        applier.Sessions.Restore(null);
         (_isFromPeer, group.CopiedAt) = (true, manifest.Index);
         _restoring = new SnapshotRestoring(shard, group, applier.Store, Waker(), file);
         return true;

@@ -13,7 +13,7 @@ internal sealed class SnapshotRequests
     /// <summary>Each caller with the index that its snapshot must cover. Also the lock.</summary>
     private readonly List<(TaskCompletionSource<SnapshotResult> Waiter, ulong Index)> _waiting = [];
     private bool _hasNew;
-    private bool _isClosed;
+    private Refusal? _closed;
 
     /// <summary>A request has not been seen by the shard yet.</summary>
     internal bool HasNew => Volatile.Read(ref _hasNew);
@@ -26,9 +26,9 @@ internal sealed class SnapshotRequests
     {
         lock (_waiting)
         {
-            if (_isClosed)
+            if (_closed is { } closed)
             {
-                waiter?.SetResult(new SnapshotResult { Refusal = new Refusal(RefusalCode.GroupFaulted) });
+                waiter?.SetResult(new SnapshotResult { Refusal = closed });
                 return;
             }
 
@@ -76,11 +76,11 @@ internal sealed class SnapshotRequests
     }
 
     /// <summary>Later requests are refused.</summary>
-    internal void Close()
+    internal void Close(Refusal refusal)
     {
         lock (_waiting)
         {
-            _isClosed = true;
+            _closed = refusal;
             _hasNew = false;
         }
     }

@@ -55,7 +55,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         File = file;
         _source = new SnapshotSource(shard.Snapshots, file);
         _pipe = new WorkerScheduler(shard.Workers).CreatePipe(PauseBytes);
-        _decoder = new ChunkDecoder(file.Manifest, _pipe.Writer);
+        _decoder = new ChunkDecoder(file.Manifest, _pipe.Writer) { Sessions = new() };
         _cancellation = new StreamCancellation(shard, group);
         shard.Calls.Begin(this, nameof(IStateMachine.RestoreAsync), group);
         shard.Workers.Run(new Stream(this));
@@ -241,6 +241,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private void Fail(Exception error, string remedy = "restore this replica from its peers")
     {
         Cancel();
+        remedy = error is OutOfMemoryException ? "nothing was deleted, so raise the heap limit and restart" : remedy;
         _group.Control.Fail(_store?.Fault ?? new EngineFault(
             $"the snapshot {File.Name} of group '{_group.Name}' cannot be restored: {error.Message.TrimEnd('.')}; "
             + remedy,
@@ -270,7 +271,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     {
         try
         {
-            AreSessionsValid = SessionTableCodec.TryRead(_decoder.TakeSessions(), out SessionTable table, out _);
+            AreSessionsValid = SessionTableCodec.TryRead(_decoder.Sessions!, out SessionTable table, out _);
             Sessions = table;
         }
         catch (Exception error)

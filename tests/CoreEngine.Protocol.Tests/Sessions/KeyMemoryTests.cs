@@ -1,7 +1,7 @@
 using System;
-using System.Buffers;
+using System.Collections.Generic;
 using System.Diagnostics;
-using System.IO.Pipelines;
+using System.Linq;
 using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;
 using Xunit;
@@ -65,19 +65,32 @@ public class KeyMemoryTests(ITestOutputHelper output)
         long start = Stopwatch.GetTimestamp();
         var section = new SessionSection(_table);
         output.WriteLine($"captured in {Stopwatch.GetElapsedTime(start).TotalMilliseconds:F0} ms");
-        var pipe = new Pipe();
-        while (!section.IsAtEnd)
+        Assert.True(Restore(section, 1 << 20) > int.MaxValue);
+    }
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(4099)]
+    public void Restoring_frees_the_section_that_it_has_read(int pieceBytes)
+    {
+        Add(1_000, seconds: 300, replyBytes: 56);
+        _ = Restore(new SessionSection(_table), pieceBytes);
+        Assert.Equal(1_000, _table.Keys.Count);
+    }
+
+    /// <returns>The section's size.</returns>
+    private long Restore(SessionSection section, int pieceBytes)
+    {
+        Queue<byte[]> pieces = new();
+        for (byte[] piece = new byte[pieceBytes]; !section.IsAtEnd;)
         {
-            pipe.Writer.Advance(section.Read(pipe.Writer.GetSpan(1 << 20)));
+            pieces.Enqueue(piece[..section.Read(piece)]);
         }
 
-        pipe.Writer.Complete();
-        Assert.True(pipe.Reader.TryRead(out ReadResult read));
-        ReadOnlySequence<byte> bytes = read.Buffer;
-        Assert.True(bytes.Length > int.MaxValue);
-        ulong digest = _table.Digest;
-        Assert.True(SessionTableCodec.TryRead(bytes, out _table, out string reason), reason);
-        Assert.Equal(digest, _table.Digest);
+        (ulong digest, long bytes) = (_table.Digest, pieces.Sum(static piece => piece.LongLength));
+        Assert.True(SessionTableCodec.TryRead(pieces, out _table, out string reason), reason);
+        Assert.Equal((digest, 0), (_table.Digest, pieces.Count));
+        return bytes;
     }
 
     private SessionEntry Next(uint seconds) => new(

@@ -33,7 +33,7 @@ internal sealed class StateProbe(GroupContext group, ulong index) : IThreadPoolW
         _digest = unchecked(group.Machine.StateDigest * 0x9E3779B97F4A7C15) ^ sessionDigest;
         group.Shard.Calls.Begin(this, "the hash of the state", group);
         Attempt(() => _view = ((IReleasedMachine)group.Machine).CaptureComparable());
-        group.Shard.Workers.Run(this);
+        group.Shard.Workers.RunLong(this);
     }
 
     internal void Cancel() => _stopped.Cancel();

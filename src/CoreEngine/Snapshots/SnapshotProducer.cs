@@ -18,6 +18,7 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
     private readonly Action _flushed;
     private readonly StreamCancellation _cancellation;
     private ISnapshot? _view;
+    private bool _isWritten;
 
     /// <summary>The shard's thread. <see cref="Capture"/> must follow.</summary>
     internal SnapshotProducer(ShardContext shard, GroupContext group, PipeWriter pipe, Action flushed)
@@ -56,7 +57,7 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
             _cancellation.Request();
         }
 
-        _shard.Workers.Run(this);
+        _shard.Workers.RunLong(this);
         return error;
     }
 
@@ -71,9 +72,19 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
 
     private async Task RunAsync()
     {
+        if (_view is not null && !_isWritten)
+        {
+            (Error, _isWritten) = (await WriteAsync(_view).ConfigureAwait(false), true);
+            if (_view is IDisposable)
+            {
+                // Writing ends on the thread pool, and closing a database's view can take long.
+                _shard.Workers.RunLong(this);
+                return;
+            }
+        }
+
         if (_view is not null)
         {
-            Error = await WriteAsync(_view).ConfigureAwait(false);
             await DisposeViewAsync().ConfigureAwait(false);
             await _pipe.CompleteAsync(Error).ConfigureAwait(false);
             _flushed();

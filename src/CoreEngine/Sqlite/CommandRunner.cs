@@ -31,7 +31,7 @@ internal sealed class CommandRunner : IDisposable
 
     internal CommandRunner(DbConnection connection, Func<bool> isStrict)
     {
-        Connection = connection;
+        (Connection, Checkpoints) = (connection, new(connection));
         Settings = FactorySettings = SchemaRecord.ReadSettings(connection);
         _factoryObjects = DropTemporaryObjects();
         _errors = new(error => _hooks?.OnError(error));
@@ -44,6 +44,8 @@ internal sealed class CommandRunner : IDisposable
     }
 
     internal DbConnection Connection { get; }
+
+    internal WalCheckpoints Checkpoints { get; }
 
     internal int CachedCount => _cached.Count;
 

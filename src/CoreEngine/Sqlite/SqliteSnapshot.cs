@@ -25,6 +25,7 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
 
     private readonly DbConnection _connection;
     private readonly ApplyRules _rules;
+    private WalCheckpoints? _checkpoints;
 
     internal SqliteSnapshot(DbConnection connection, CommandRunner writer, ApplyRules rules)
     {
@@ -40,6 +41,9 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
             Dispose();
             throw;
         }
+
+        _checkpoints = writer.Checkpoints;
+        _checkpoints.BeginRead();
     }
 
     public ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken) =>
@@ -67,6 +71,7 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
 
     public void Dispose()
     {
+        Interlocked.Exchange(ref _checkpoints, null)?.EndRead(_connection);
         _connection.RollBack();
         _connection.Dispose();
     }

@@ -139,6 +139,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         ArgumentNullException.ThrowIfNull(batch);
         using CommandRunner.EngineScope scope = Runner.Enter();
         Runner.VerifyFile();
+        Runner.Checkpoints.BeforeBatch();
         PrepareConnection();
         Runner.KeepsOldSql = Rules.KeepsOldSql;
         try

@@ -2,6 +2,7 @@
 using System;
 using System.IO;
 using System.Threading.Tasks;
+using CoreEngine.Sqlite;
 using Xunit;
 
 namespace CoreEngine.Tests.Sqlite;
@@ -14,6 +15,29 @@ public sealed class SqlFileTests : IDisposable
     private readonly SqlReplicas _replicas = new();
 
     public void Dispose() => _replicas.Dispose();
+
+    [Theory]
+    [InlineData(1000)]
+    [InlineData(0)]
+    public async Task A_view_checkpoints_what_it_held_back_unless_the_application_does_that(int pages)
+    {
+        const string Large = "INSERT INTO t VALUES (zeroblob(8000000))";
+        SqlReplica replica = await _replicas.OpenAsync(Schema, "x", prepare: connection =>
+        {
+            connection.Open();
+            _ = connection.Execute($"PRAGMA wal_autocheckpoint = {pages}");
+        });
+        long RowsInFile() => new FileInfo(PathOf("x.db")).Length / 8_000_000;
+        using ((IDisposable)replica.Capture())
+        {
+            _ = await replica.SendAsync(Large);
+            Assert.Equal(0, RowsInFile());
+        }
+
+        Assert.Equal(pages > 0 ? 1 : 0, RowsInFile());
+        _ = await replica.SendAsync(Large);
+        Assert.Equal(pages > 0 ? 2 : 0, RowsInFile());
+    }
 
     /// <summary>The replacement is at the same index. Windows does not let an open file go.</summary>
     [Theory]

@@ -91,6 +91,22 @@ public class KeyCapacityTests
     }
 
     [Fact]
+    public async Task Groups_are_not_granted_the_same_memory()
+    {
+        // Enough for one table of the largest size and the other tests' heap, but not for two.
+        await using Cluster cluster =
+            await Cluster.OpenAsync(1, static options => options with { MemoryBudgetBytes = 4600L << 20 });
+        Engine engine = cluster.Engine(1);
+        Group other = await engine.OpenGroupAsync("other", new RecordingMachine(), new() { Group = 2 });
+        await CommitAsync(cluster.Group(1), 0, 1);
+        await CommitAsync(other, 0, 1);
+        var growth = new KeyTableGrowth(engine.Host, engine.Calls);
+        await growth.OfferAsync(cluster.Runtime(1), 10);
+        await growth.OfferAsync(other.Runtime, 10);
+        Assert.Equal((10, 0), (cluster.Runtime(1).Sessions.GrownKeyScale, other.Runtime.Sessions.GrownKeyScale));
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task Default_capacity_doubles_when_it_is_half_used()
     {

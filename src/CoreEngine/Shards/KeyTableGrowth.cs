@@ -31,8 +31,9 @@ internal sealed class KeyTableGrowth(EngineHost host, PeerCalls calls)
         uint id = BinaryPrimitives.ReadUInt32LittleEndian(request.Span);
         long held = MemoryWatch.GroupsOf(host).Where(group => group.Id == id).Sum(MemoryWatch.KeyBytesOf);
         long used = long.Max(budget.DataBytes!(), HeapBudget.SurvivedBytes());
+        long promised = MemoryWatch.GroupsOf(host).Where(group => group.Id != id).Sum(PromisedBytes);
         byte[] reply = new byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(reply, budget.Bytes - long.Max(0, used - held));
+        BinaryPrimitives.WriteInt64LittleEndian(reply, budget.Bytes - promised - long.Max(0, used - held));
         return new(reply);
     });
 
@@ -51,8 +52,7 @@ internal sealed class KeyTableGrowth(EngineHost host, PeerCalls calls)
         if (_round.IsCompleted && applied != _applied)
         {
             _applied = applied;
-            _round = Task.WhenAll(MemoryWatch.GroupsOf(host).Select(
-                group => NextScale(group) is > 0 and var scale ? OfferAsync(group, scale) : Task.CompletedTask));
+            _round = OfferInTurnAsync();
         }
     }
 
@@ -68,6 +68,27 @@ internal sealed class KeyTableGrowth(EngineHost host, PeerCalls calls)
             BinaryPrimitives.TryReadInt64LittleEndian(result.Reply.Span, out long free)
             && free >= KeyCapacity.Of(scale) * SlotBytes);
         group.Sessions.GrownKeyScale = fits ? scale : 0;
+    }
+
+    /// <summary>Each offer counts the earlier ones, and all replicas use the same order.</summary>
+    private async Task OfferInTurnAsync()
+    {
+        foreach (GroupRuntime group in MemoryWatch.GroupsOf(host).OrderBy(static group => group.Id))
+        {
+            if (NextScale(group) is > 0 and var scale)
+            {
+                await OfferAsync(group, scale).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>The memory that a table which has grown, or is filling, does not use yet.</summary>
+    private static long PromisedBytes(GroupRuntime group)
+    {
+        int scale = int.Max(group.Sessions.Keys?.Scale ?? 0, group.Sessions.GrownKeyScale);
+        return scale > KeyCapacity.DefaultScale || NextScale(group) > 0
+            ? (KeyCapacity.Of(scale) * SlotBytes) - MemoryWatch.KeyBytesOf(group)
+            : 0;
     }
 
     /// <summary>Zero if the table need not or may not grow. The budget does not limit group 0's keys.</summary>

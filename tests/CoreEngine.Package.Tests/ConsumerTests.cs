@@ -59,11 +59,12 @@ public class ConsumerTests(Feed feed)
     [InlineData("default", "", "0")]
     [InlineData("off", "<PropertyGroup><CoreEngineFastWarmUp>false</CoreEngineFastWarmUp></PropertyGroup>", "")]
     [InlineData("own", $"<ItemGroup><RuntimeHostConfigurationOption Include='{JitDelay}' Value='7'/></ItemGroup>", "7")]
+    [InlineData("template", "", "9", $$$"""{"configProperties": {"{{{JitDelay}}}": 9}}""")]
     public async Task The_packages_remove_the_JIT_delay_unless_the_application_decides(
-        string name, string settings, string expected)
+        string name, string settings, string expected, string? template = null)
     {
         string program = $"Console.Write(AppContext.GetData(\"{JitDelay}\"));";
-        ChildResult run = await RunAsync(await BuildAsync(name, program, "CoreEngine.Simulation", settings));
+        ChildResult run = await RunAsync(await BuildAsync(name, program, "CoreEngine.Simulation", settings, template));
         Assert.Equal(expected, run.Output.Trim());
     }
 
@@ -165,7 +166,7 @@ public class ConsumerTests(Feed feed)
     }
 
     private async Task<string> BuildAsync(
-        string name, string program, string package = "CoreEngine", string settings = "")
+        string name, string program, string package = "CoreEngine", string settings = "", string? template = null)
     {
         await feed.PackAsync();
         string directory = feed.NewDirectory(name);
@@ -174,6 +175,11 @@ public class ConsumerTests(Feed feed)
             Project.Replace("PACKAGE", package, StringComparison.Ordinal)
                 .Replace("</Project>", $"{settings}</Project>", StringComparison.Ordinal));
         await File.WriteAllTextAsync(Path.Combine(directory, "Program.cs"), program);
+        if (template is not null)
+        {
+            await File.WriteAllTextAsync(Path.Combine(directory, "runtimeconfig.template.json"), template);
+        }
+
         ChildResult built = await feed.DotnetAsync(directory, "build", "-c", "Release", "-o", "app", "--nologo");
         Assert.True(built.ExitCode == 0, $"{built}");
         return directory;

@@ -1,9 +1,11 @@
 using System;
+using System.Buffers;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Diagnostics;
 using System.IO;
 using System.Linq;
+using System.Security.Cryptography;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.IO.Log;
@@ -198,6 +200,21 @@ public sealed class DiskUseTests : IDisposable
         await UntilAsync(() => Directory.GetFiles(Data, "snap-*").Length == 0);
         await UntilAsync(() => group.Problems.Count == 0);
         Assert.NotEmpty(Directory.GetFiles(Data, "snap-*"));
+    }
+
+    [NeedsFact(Need.Mount)]
+    public async Task The_log_leaves_space_for_a_snapshot_of_many_segments()
+    {
+        using var volume = new MountedVolume(Data, "tmpfs", "size=56m");
+        Engine.Format(Data, Cluster.Id, 1, 2 * MiB);
+        await using Engine engine = await OpenAsync();
+        var machine = new ViewMachine(static writer => writer.Write(RandomNumberGenerator.GetBytes(16 * MiB)));
+        Group group = await engine.OpenGroupAsync("large", machine, new());
+        await WriteAsync(group, 1);
+        Assert.True((await group.SnapshotAsync()).IsTaken);
+
+        await WriteAsync(group, 64 * MiB / CommandBytes);
+        await UntilLoggedAsync("has space again");
     }
 
     [Theory]

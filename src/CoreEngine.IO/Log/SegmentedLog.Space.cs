@@ -62,6 +62,9 @@ internal sealed partial class SegmentedLog
         }
     }
 
+    /// <inheritdoc cref="SpareSegments.IsGrowthLimited"/>
+    internal void LimitGrowth(bool isLimited) => _spares.IsGrowthLimited = isLimited;
+
     /// <summary>Deletes a spare segment, if there is one, so that other files can use its space.</summary>
     internal void ReleaseSpare() => _spares.Release();
 

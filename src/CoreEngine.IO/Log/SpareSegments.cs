@@ -104,6 +104,9 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// old segments cannot be deleted without writing a few records first.</summary>
     internal bool IsUrgent { get; set; }
 
+    /// <summary>The disk counts as full, because its remaining space is kept for a snapshot.</summary>
+    internal bool IsGrowthLimited { get; set; }
+
     /// <summary>Whether another file can be recycled. On a full disk, only up to the wanted number.</summary>
     internal bool HasSpace => _count + (_step == Step.Idle ? 0 : 1) + (_waiting is null ? 0 : 1)
         < (IsOutOfSpace ? wanted : ReadyMax);
@@ -278,6 +281,11 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         }
         else if ((IsOutOfSpace && !_isRetryDue && !isShort) || _count >= wanted)
         {
+            return false;
+        }
+        else if (IsGrowthLimited && !isShort)
+        {
+            (IsOutOfSpace, _isRetryDue) = (true, false);
             return false;
         }
         else

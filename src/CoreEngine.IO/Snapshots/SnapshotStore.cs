@@ -145,6 +145,24 @@ internal sealed class SnapshotStore : IDisposable
 
     internal SnapshotFile? Newest(uint group) => _newest.GetValueOrDefault(group);
 
+    /// <summary>The size of the largest file, finished or not, and the total of those being written.</summary>
+    internal (long Largest, long Unfinished) MeasureFiles()
+    {
+        (long largest, long unfinished) = (0, 0);
+        foreach ((_, SnapshotFile file) in _newest)
+        {
+            largest = long.Max(largest, file.Manifest.FileBytes);
+        }
+
+        foreach (ISnapshotIo? user in _users)
+        {
+            long bytes = (user as SnapshotSink)?.Offset ?? 0;
+            (largest, unfinished) = (long.Max(largest, bytes), unfinished + bytes);
+        }
+
+        return (largest, unfinished);
+    }
+
     /// <summary>The readable parts of a group's corrupt snapshot, if any. Even its manifest may be default.</summary>
     internal SnapshotFile? CorruptOf(uint group) => _corrupt.GetValueOrDefault(group);
 

@@ -67,6 +67,9 @@ internal sealed class ShardContext
 
     internal SnapshotStore Snapshots { get; }
 
+    /// <summary>Null in the simulator.</summary>
+    internal SnapshotSpace? SnapshotSpace { get; set; }
+
     /// <summary>Any thread. Given a group, the voters that leave it and those that stay, finds one that leaves although
     /// the group needs it to serve, or 0. Null in the simulator, which has no calls between replicas.</summary>
     internal Func<uint, uint[], uint[], CancellationToken, Task<uint>>? FindLastServing { get; set; }

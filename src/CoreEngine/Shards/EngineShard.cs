@@ -59,6 +59,7 @@ internal sealed class EngineShard : IEngineShard
         }
 
         _meter = new EngineMeter(Loop, Number, storage);
+        Loop.Shard.SnapshotSpace = new(Loop.Shard);
         _thread = new Thread(Run) { IsBackground = true, Name = $"coreengine-{options.Replica}-{Number}" };
     }
 

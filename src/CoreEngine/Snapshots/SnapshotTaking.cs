@@ -232,7 +232,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         }
 
         // Members that must agree on a snapshot wait for each other, and a full log waits for the snapshot.
-        if (_agreement is null && !_shard.Log.IsOutOfSpace
+        if (_agreement is null && !_shard.Log.IsOutOfSpace && _shard.SnapshotSpace is not { IsAmple: false }
             && !_pace.MayContinue(_encoder.MachineBytes, _shard.Log.DurableEnd, _shard.Now))
         {
             return false;

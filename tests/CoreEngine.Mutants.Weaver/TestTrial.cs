@@ -49,7 +49,10 @@ internal static class TestTrial
         {
             string target = Path.Combine(copy, Path.GetRelativePath(source, file));
             Directory.CreateDirectory(Path.GetDirectoryName(target)!);
-            File.Copy(file, target, overwrite: true);
+
+            // The previous test host can outlive "dotnet test", and keeps its files locked.
+            File.Delete(target);
+            File.Copy(file, target);
         }
 
         foreach (string project in mutant.Projects)

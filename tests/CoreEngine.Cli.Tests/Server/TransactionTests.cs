@@ -28,7 +28,9 @@ public sealed class TransactionTests
         await EnableAsync(wire);
         Assert.Equal(FeatureLevels.Releases, replica.State.Group.FeatureLevel);
 
-        ulong before = replica.State.Group.Frontiers.Committed;
+        // A level takes effect when its entry is appended. This write waits until that entry is applied.
+        Run(wire, "SET text x > +OK");
+        ulong before = replica.State.Machine.Index;
         Assert.Equal(
             "[+OK :2 2 :0 [2 nil] :2 :-1 :1 :9000 :9000000 :-2 :2 +PONG hi +OK +OK :1 nil]",
             Execute(wire, "SET a 1|INCR a|GET a|SETNX a 3|MGET a b|EXISTS a b a|TTL a|EXPIRE a 9000|TTL a|PTTL a|TTL b"

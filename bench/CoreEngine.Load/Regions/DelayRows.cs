@@ -1,66 +1,71 @@
 using System;
 using System.Diagnostics;
 using System.IO;
-using System.Linq;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Demo;
-using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Load.Regions;
 
-/// <summary>One caller's latency on four HotStuff replicas, in message delays. Proxies delay the links.</summary>
+/// <summary>One caller's latency on four HotStuff replicas, in message delays.</summary>
 internal static class DelayRows
 {
     private const int DelayMs = 50;
 
     internal static async Task<Result[]> RunAsync(Site site)
     {
-        string home = site.NewDirectory();
-        using var cluster = new ServerCluster(home, new()
+        using var cluster = new Trio(site, new(new Link(2 * DelayMs), IsHotStuff: true), isEtcd: false);
+        int calls = site.IsQuick ? 5 : 51;
+
+        // Four new servers keep the JIT busy on the cores that they share.
+        Figure cold = await Figure.OfAsync(async () =>
         {
-            Replicas = 4,
-            IsHotStuff = true,
-            CertificateLifetime = TimeSpan.FromDays(1),
-            RoundTrip = static (_, _) => TimeSpan.FromMilliseconds(2 * DelayMs),
-            CreateReplica = id => ServerProcess.OnLoopback(home, id, site.Tool),
+            await cluster.StartAsync();
+            Figure first = await MeasureAsync(cluster, atLeader: true, WriteAsync, calls);
+            Tally warmUp = await cluster.LoadAsync(
+                cluster.Lab.Hosts, TimeSpan.FromSeconds(site.IsQuick ? 1 : 30), TimeSpan.Zero,
+                static async client => await WriteAsync(client) ?? await ReadAsync(client));
+            return warmUp.Failed == 0 ? first : throw new IOException($"warm-up: {warmUp}");
         });
         return
         [
-            await RowAsync("write at the leader", 4, atLeader: true, "SET", "key", "value"),
-            await RowAsync("write at a follower", 5, atLeader: false, "SET", "key", "value"),
-            await RowAsync("linearizable read at a follower", 2, atLeader: false, "GET", "key"),
+            Row("write at the leader, just started", 4, cold),
+            await RowAsync("write at the leader", 4, atLeader: true, WriteAsync),
+            await RowAsync("write at a follower", 5, atLeader: false, WriteAsync),
+            await RowAsync("linearizable read at a follower", 2, atLeader: false, ReadAsync),
         ];
 
-        async Task<Result> RowAsync(string measure, int floor, bool atLeader, params string[] command)
-        {
-            Figure ours = await Figure.OfAsync(() => MeasureAsync(cluster, atLeader, command, site.IsQuick ? 5 : 51));
-            double target = floor + 0.3;
-            return new Result(
-                $"HotStuff, {DelayMs} ms each way: {measure}", "0.00 'delays'", ours, "floor", new Figure(floor),
-                $"at most {target:F1}", ours.Value <= target);
-        }
+        async Task<Result> RowAsync(string measure, int floor, bool atLeader, Func<IClient, Task<string?>> call) =>
+            Row(measure, floor, await Figure.OfAsync(() => MeasureAsync(cluster, atLeader, call, calls)));
     }
 
-    private static async Task<Figure> MeasureAsync(ServerCluster cluster, bool atLeader, string[] command, int calls)
+    private static Result Row(string measure, int floor, Figure ours)
     {
-        await cluster.StartAsync();
-        _ = await LeaderProbe.WaitForWriteAsync(cluster.Endpoints, Trio.Patience, default);
-        ServerProcess leader = await cluster.FindLeaderAsync(Trio.Patience, default);
-        ServerProcess server = atLeader ? leader : cluster.Replicas.First(replica => replica != leader);
-        using RespConnection client = await RespConnection.ConnectAsync(server.Client, Trio.CallTimeout, default);
+        double target = floor + 0.3;
+        return new Result(
+            $"HotStuff, {DelayMs} ms each way: {measure}", "0.00 'delays'", ours, "floor", new Figure(floor),
+            $"at most {target:F1}", ours.Value <= target);
+    }
+
+    private static Task<string?> WriteAsync(IClient client) => client.PutAsync("key", Trio.Value(16));
+
+    private static Task<string?> ReadAsync(IClient client) => client.GetAsync("key");
+
+    private static async Task<Figure> MeasureAsync(
+        Trio cluster, bool atLeader, Func<IClient, Task<string?>> call, int calls)
+    {
+        int leader = await cluster.LeaderAsync();
+        int host = atLeader ? leader : cluster.Lab.Except(leader)[0];
+        using IClient client = await cluster.Servers.ConnectAsync(host, Trio.CallTimeout);
         double[] delays = new double[calls];
         for (int i = 0; i < calls; i++)
         {
             long start = Stopwatch.GetTimestamp();
-            RespReply reply = await client.CallAsync(command);
-            delays[i] = reply.Type == RespReplyType.Error
-                ? throw new IOException(reply.String)
+            delays[i] = await call(client) is { } error
+                ? throw new IOException(error)
                 : Stopwatch.GetElapsedTime(start).TotalMilliseconds / DelayMs;
         }
 
         Array.Sort(delays);
-        return await cluster.FindLeaderAsync(Trio.Patience, default) == leader
+        return await cluster.LeaderAsync() == leader
             ? new Figure(delays[calls / 2], $"median of {calls}; shortest {delays[0]:F2}, longest {delays[^1]:F2}")
             : throw new IOException("the leader changed during the measurement");
     }

@@ -10,14 +10,16 @@ using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Load.Regions;
 
-/// <summary>Three <c>coreengine run</c> processes with TLS and default options.</summary>
-internal sealed class EngineServers(Lab lab, string tool) : IServers
+/// <summary>A <c>coreengine run</c> process on each host, with TLS and default options.</summary>
+internal sealed class EngineServers(Lab lab, string tool, bool isHotStuff) : IServers
 {
     private static readonly IPEndPoint ClientAddress = new(IPAddress.Loopback, 6379);
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     private readonly ServerCluster _cluster = new(lab.Home, new()
     {
+        Replicas = lab.Hosts.Count,
+        IsHotStuff = isHotStuff,
         CertificateLifetime = TimeSpan.FromDays(1),
         CreateReplica = id => new ServerProcess(lab.Home, id, ClientAddress)
         {

@@ -85,7 +85,7 @@ internal sealed class EtcdRows(Site site)
         (Figure, Figure) pair = await BothAsync(new(new Link(0), HasSlowDisks: true), static async trio =>
         {
             int leader = await trio.LeaderAsync();
-            int follower = Lab.Except(leader)[0];
+            int follower = trio.Lab.Except(leader)[0];
             trio.Lab.Hang(follower);
 
             // The follower's write of this entry is the one that hangs.
@@ -106,7 +106,7 @@ internal sealed class EtcdRows(Site site)
         (Figure ours, Figure etcd) = await BothAsync(new(link), async trio =>
         {
             // The log is still empty, so a server that sends it again cannot hide that in the fixed cost.
-            int follower = Lab.Except(await trio.LeaderAsync())[0];
+            int follower = trio.Lab.Except(await trio.LeaderAsync())[0];
             await trio.SettleAsync();
             await trio.StopAsync(follower, isOrderly: true);
             double fixedKb = await RejoinAsync(trio, follower);
@@ -135,7 +135,7 @@ internal sealed class EtcdRows(Site site)
         (Figure, Figure) pair = await BothAsync(new(new Link(240)), async trio =>
         {
             int leader = await trio.LeaderAsync();
-            Tally followers = (await Task.WhenAll(ReadAsync(Lab.Except(leader)), ReadAsync([leader])))[0];
+            Tally followers = (await Task.WhenAll(ReadAsync(trio.Lab.Except(leader)), ReadAsync([leader])))[0];
             return new Figure((double)followers.Failed / (followers.Done + followers.Failed), $"{followers}");
 
             Task<Tally> ReadAsync(int[] hosts) => trio.LoadAsync(
@@ -153,7 +153,7 @@ internal sealed class EtcdRows(Site site)
         int calls = site.IsQuick ? 15 : 100;
         (Figure ours, Figure etcd) = await BothAsync(new(link), async trio =>
         {
-            int follower = Lab.Except(await trio.LeaderAsync())[0];
+            int follower = trio.Lab.Except(await trio.LeaderAsync())[0];
             long term = await trio.TermAsync();
             using IClient client = await trio.Servers.ConnectAsync(follower, Trio.CallTimeout);
             double write = await MedianMsAsync(calls, () => client.PutAsync("small", Trio.Value(16)));
@@ -210,7 +210,7 @@ internal sealed class EtcdRows(Site site)
     private static async Task<double> KillAsync(Trio trio, int leader)
     {
         var first = new TaskCompletionSource<double>(TaskCreationOptions.RunContinuationsAsynchronously);
-        int[] survivors = Lab.Except(leader);
+        int[] survivors = trio.Lab.Except(leader);
         var clock = Stopwatch.StartNew();
         await trio.StopAsync(leader, isOrderly: false);
         for (int probe = 0; !first.Task.IsCompleted && clock.Elapsed < Trio.Patience; probe++)

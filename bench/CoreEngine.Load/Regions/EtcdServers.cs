@@ -18,11 +18,11 @@ internal sealed class EtcdServers(Lab lab, string program) : IServers
 {
     private static readonly IPEndPoint ClientAddress = new(IPAddress.Loopback, 2379);
 
-    private readonly ChildProcess?[] _members = new ChildProcess?[Lab.Hosts.Count];
+    private readonly ChildProcess?[] _members = new ChildProcess?[lab.Hosts.Count];
 
     public Task StartAsync(int host)
     {
-        IPEndPoint[] peers = [.. Lab.Hosts.Select(static one => new IPEndPoint(Lab.AddressOf(one), 2380))];
+        IPEndPoint[] peers = [.. lab.Hosts.Select(static one => new IPEndPoint(Lab.AddressOf(one), 2380))];
         string[] command = EtcdCluster.Command(program, host, lab.DiskOf(host), peers, ClientAddress);
         _members[host]?.Dispose();
         _members[host] = ChildProcess.Spawn(

@@ -16,13 +16,16 @@ internal readonly record struct Link(int RoundTripMs, int Mbit = 0)
     public override string ToString() => $"{(Mbit == 0 ? "unlimited" : $"{Mbit} Mbit/s")} at {RoundTripMs} ms";
 }
 
-/// <summary>The links and disks that a cluster starts with.</summary>
-internal sealed record LabOptions(Link Link, int Mtu = 1500, bool HasSlowDisks = false);
+/// <summary>The links and disks that a cluster starts with. HotStuff has four hosts, and Raft three.</summary>
+internal sealed record LabOptions(Link Link, int Mtu = 1500, bool HasSlowDisks = false, bool IsHotStuff = false);
 
-/// <summary>Three hosts, numbered from 0: network namespaces that reach only each other, each with a disk.</summary>
+/// <summary>Hosts, numbered from 0: network namespaces that reach only each other, each with a disk.</summary>
 internal sealed class Lab : IDisposable
 {
     internal const int QueueMs = 100;
+
+    /// <summary>The side of the square of paths in forwarder.c.</summary>
+    private const int HostsMax = 4;
 
     // The fields of a path in forwarder.c, and of the disk in slow_disk.c.
     private const int DelayNs = 0, BytesPerSecond = 1, QueueNs = 2, CarriedBytes = 3, PathFields = 4;
@@ -33,6 +36,7 @@ internal sealed class Lab : IDisposable
 
     internal Lab(Site site, LabOptions options)
     {
+        Hosts = options.IsHotStuff ? [0, 1, 2, 3] : [0, 1, 2];
         Home = site.NewDirectory();
         Helper.Run("mount", "-t", "tmpfs", "regions", Home);
         foreach (int host in Hosts)
@@ -58,13 +62,13 @@ internal sealed class Lab : IDisposable
         Shape(options.Link);
     }
 
-    internal static IReadOnlyList<int> Hosts { get; } = [0, 1, 2];
+    internal IReadOnlyList<int> Hosts { get; }
 
     internal string Home { get; }
 
     internal static IPAddress AddressOf(int host) => new([10, 77, 0, (byte)(host + 1)]);
 
-    internal static int[] Except(int host) => [.. Hosts.Where(other => other != host)];
+    internal int[] Except(int host) => [.. Hosts.Where(other => other != host)];
 
     internal string DiskOf(int host) => Path.Combine(Home, $"disk-{host}");
 
@@ -95,7 +99,7 @@ internal sealed class Lab : IDisposable
     {
         foreach (int host in Hosts)
         {
-            Shape(host, (host + 1) % Hosts.Count, link);
+            Array.ForEach(Except(host), other => Shape(host, other, link));
         }
     }
 
@@ -130,7 +134,7 @@ internal sealed class Lab : IDisposable
         Helper.Run("umount", "--lazy", Home);
     }
 
-    private static int PathOf(int from, int to) => (from * Hosts.Count + to) * PathFields;
+    private static int PathOf(int from, int to) => (from * HostsMax + to) * PathFields;
 
     private string NamespaceOf(int host) => Path.Combine(Home, $"net-{host}");
 }

@@ -84,11 +84,11 @@ internal sealed class RateRows(Site site, LabOptions options, int megabytes, int
         return new Figure((to.Bytes - from.Bytes) / (to.Seconds - from.Seconds) / copies / 1e6, Second: copies);
     }
 
-    private static Task TakeSnapshotsAsync(Trio trio, int absent) => Task.WhenAll(Lab.Except(absent)
+    private static Task TakeSnapshotsAsync(Trio trio, int absent) => Task.WhenAll(trio.Lab.Except(absent)
         .Select(host => Trio.UntilAsync(() => ((EngineServers)trio.Servers).SnapshotAsync(host))));
 
     private static Task<long[]> TrimmedAsync(Trio trio, int absent) =>
-        Task.WhenAll(Lab.Except(absent).Select(((EngineServers)trio.Servers).TrimmedAsync));
+        Task.WhenAll(trio.Lab.Except(absent).Select(((EngineServers)trio.Servers).TrimmedAsync));
 
     private async Task<long> SendAsync(Lab lab)
     {
@@ -165,11 +165,11 @@ internal sealed class RateRows(Site site, LabOptions options, int megabytes, int
     private async Task<(int Host, long Index)> LoseFollowerAsync(Trio trio)
     {
         await trio.SettleAsync();
-        int host = Lab.Except(await trio.LeaderAsync())[0];
+        int host = trio.Lab.Except(await trio.LeaderAsync())[0];
         long index = (await trio.Servers.StatusAsync(host)).Applied;
         await trio.StopAsync(host, isOrderly: false);
         trio.Lab.Shape(options.Link);
-        trio.Lab.Shape(Lab.Except(host)[0], Lab.Except(host)[1], new Link(0));
+        trio.Lab.Shape(trio.Lab.Except(host)[0], trio.Lab.Except(host)[1], new Link(0));
         return (host, index);
     }
 

@@ -36,7 +36,7 @@ internal sealed class Trio : IDisposable
     {
         _site = site;
         Lab = new Lab(site, options);
-        Servers = isEtcd ? new EtcdServers(Lab, site.Etcd) : new EngineServers(Lab, site.Tool);
+        Servers = isEtcd ? new EtcdServers(Lab, site.Etcd) : new EngineServers(Lab, site.Tool, options.IsHotStuff);
     }
 
     internal Lab Lab { get; }

@@ -1,5 +1,5 @@
 /* Carries IPv4 packets between network namespaces, with delay and a bandwidth limit. TCP itself is the kernel's.
- * Usage: forwarder STATE NAMESPACE NAMESPACE NAMESPACE
+ * Usage: forwarder STATE NAMESPACE...
  * Creates the TUN device "wan" in each namespace, then prints a line. The last byte of an address is its host, from 1.
  */
 #define _GNU_SOURCE
@@ -18,7 +18,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { HOSTS = 3, HEADER_BYTES = 20, BURST_MAX = 256, PAUSE_NS_MIN = 100000, SECOND_NS = 1000000000 };
+enum { HOSTS = 4, HEADER_BYTES = 20, BURST_MAX = 256, PAUSE_NS_MIN = 100000, SECOND_NS = 1000000000 };
 
 /* One direction between two hosts, in the file that Lab.cs maps. A rate of 0 sets no limit. */
 typedef struct {
@@ -95,11 +95,11 @@ static int64_t deliver(int from, int to, int64_t time_ns) {
 }
 
 int main(int argc, char **argv) {
-    if (argc != 2 + HOSTS) errx(2, "usage: forwarder STATE NAMESPACE NAMESPACE NAMESPACE");
+    if (argc < 3 || argc > 2 + HOSTS) errx(2, "usage: forwarder STATE NAMESPACE... (at most %d)", HOSTS);
     paths = mmap(NULL, sizeof(Path[HOSTS][HOSTS]), PROT_READ | PROT_WRITE, MAP_SHARED, open(argv[1], O_RDWR), 0);
     if (paths == MAP_FAILED) err(1, "%s", argv[1]);
     for (int host = 0; host < HOSTS; host++) {
-        devices[host] = (struct pollfd){.fd = create_device(argv[2 + host]), .events = POLLIN};
+        devices[host] = (struct pollfd){.fd = 2 + host < argc ? create_device(argv[2 + host]) : -1, .events = POLLIN};
     }
     puts("ready");
     fflush(stdout);

@@ -196,6 +196,7 @@ internal sealed class CommandRunner : IDisposable
 
     public void Dispose()
     {
+        Checkpoints.Wait();
         ClearCache();
         _prepared.Values.ToList().ForEach(static prepared => prepared.Dispose());
         Connection.Dispose();

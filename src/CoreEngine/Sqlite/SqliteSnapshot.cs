@@ -38,7 +38,8 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
         }
         catch (Exception error) when (error is DbException or InvalidOperationException)
         {
-            Dispose();
+            _connection.RollBack();
+            _connection.Dispose();
             throw;
         }
 
@@ -69,12 +70,7 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
         return new(BinaryPrimitives.ReadUInt64LittleEndian(hash.GetHashAndReset()), bytes);
     }
 
-    public void Dispose()
-    {
-        Interlocked.Exchange(ref _checkpoints, null)?.EndRead(_connection);
-        _connection.RollBack();
-        _connection.Dispose();
-    }
+    public void Dispose() => Interlocked.Exchange(ref _checkpoints, null)?.EndRead(_connection);
 
     /// <summary>Replaces everything but the engine's progress table, in one transaction.</summary>
     /// <remarks><paramref name="verify"/> runs before the commit, and may throw.</remarks>

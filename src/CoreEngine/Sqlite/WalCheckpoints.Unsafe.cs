@@ -1,19 +1,27 @@
+using System;
 using System.Data.Common;
 using System.Runtime.InteropServices;
 using System.Threading;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Sqlite;
 
-/// <summary>Makes a long reader checkpoint the WAL that has grown behind it, while commands continue.</summary>
-/// <remarks>SQLite would leave all of that to the next commit, which then takes seconds.</remarks>
-internal sealed unsafe class WalCheckpoints(DbConnection writer)
+/// <summary>Checkpoints the WAL that has grown behind a long reader, while commands continue.</summary>
+/// <remarks>SQLite would leave all of that to the next commit, which then takes seconds. The reader's thread cannot do
+/// it either, because an engine that stops waits for that thread.</remarks>
+internal sealed unsafe class WalCheckpoints(DbConnection writer) : IThreadPoolWorkItem
 {
     private const int RoundsMax = 8;
 
     /// <summary>The connection factory's threshold. Zero if the application runs the checkpoints itself.</summary>
     private readonly long _pages = writer.Column<long>("PRAGMA wal_autocheckpoint")[0];
+    private readonly object _gate = new();
     private int _readers;
     private bool _isPaused;
+    private bool _isRunning;
+
+    /// <summary>The connection for the next checkpoint, which serves all readers that have ended by then.</summary>
+    private DbConnection? _next;
 
     /// <summary>On the writer's thread. <see cref="EndRead"/> must follow.</summary>
     internal void BeginRead() => Interlocked.Increment(ref _readers);
@@ -29,31 +37,89 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
         }
     }
 
-    /// <summary>Any thread: ends the reader's transaction, and checkpoints until little is left.</summary>
+    /// <summary>Any thread: ends the reader's transaction, and takes over its connection.</summary>
     internal void EndRead(DbConnection reader)
     {
+        DbConnection? unused = reader;
         try
         {
             reader.RollBack();
-            _ = reader.Execute("PRAGMA synchronous = NORMAL");
-            for (long round = 0, before = 0; round < RoundsMax && _pages > 0; round++)
+            lock (_gate)
             {
-                long copied = reader.Query("PRAGMA wal_checkpoint(PASSIVE)", static row => row.GetInt64(2))[0];
-                if (copied - before < _pages || !TrySync(reader))
+                (unused, _next) = (_next, reader);
+                if (!_isRunning)
                 {
-                    break;
+                    PoolWorkers.Instance.RunLong(this);
+                    _isRunning = true;
                 }
-
-                before = copied;
             }
-        }
-        catch (DbException)
-        {
-            // As after an automatic checkpoint that fails: the WAL keeps the pages, and the next commit tries again.
         }
         finally
         {
+            if (unused is not null)
+            {
+                _ = Interlocked.Decrement(ref _readers);
+                unused.Dispose();
+            }
+        }
+    }
+
+    /// <summary>Blocks until the connections of the readers that have ended are closed.</summary>
+    internal void Wait()
+    {
+        lock (_gate)
+        {
+            while (_isRunning)
+            {
+                _ = Monitor.Wait(_gate);
+            }
+        }
+    }
+
+    void IThreadPoolWorkItem.Execute()
+    {
+        while (TakeNext() is { } reader)
+        {
+            try
+            {
+                using (reader)
+                {
+                    Checkpoint(reader);
+                }
+            }
+            catch (Exception)
+            {
+                // As after an automatic checkpoint that fails: the WAL keeps the pages, and the next commit retries.
+            }
+
             _ = Interlocked.Decrement(ref _readers);
+        }
+    }
+
+    private DbConnection? TakeNext()
+    {
+        lock (_gate)
+        {
+            DbConnection? next = _next;
+            (_next, _isRunning) = (null, next is not null);
+            Monitor.PulseAll(_gate);
+            return next;
+        }
+    }
+
+    /// <summary>Repeats until little is left.</summary>
+    private void Checkpoint(DbConnection reader)
+    {
+        _ = reader.Execute("PRAGMA synchronous = NORMAL");
+        for (long round = 0, before = 0; round < RoundsMax && _pages > 0; round++)
+        {
+            long copied = reader.Query("PRAGMA wal_checkpoint(PASSIVE)", static row => row.GetInt64(2))[0];
+            if (copied - before < _pages || !TrySync(reader))
+            {
+                break;
+            }
+
+            before = copied;
         }
     }
 

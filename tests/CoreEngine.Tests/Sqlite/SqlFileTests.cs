@@ -1,6 +1,7 @@
 // Goal: a replica whose file is gone never passes another file off as its state, and a restart rebuilds the file.
 using System;
 using System.IO;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Sqlite;
 using Xunit;
@@ -34,9 +35,55 @@ public sealed class SqlFileTests : IDisposable
             Assert.Equal(0, RowsInFile());
         }
 
+        replica.Runner.Checkpoints.Wait();
         Assert.Equal(pages > 0 ? 1 : 0, RowsInFile());
         _ = await replica.SendAsync(Large);
         Assert.Equal(pages > 0 ? 2 : 0, RowsInFile());
+    }
+
+    /// <summary>An engine that stops waits for the disposal of its views, but only for CloseTimeout.</summary>
+    [Fact]
+    public async Task A_slow_checkpoint_delays_only_the_disposal_of_the_machine()
+    {
+        var patience = TimeSpan.FromSeconds(30);
+        using var disk = new ManualResetEventSlim();
+        var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        int open = 0;
+        SqlReplica replica = await _replicas.OpenAsync(Schema, "x", prepare: connection =>
+        {
+            connection.StateChange += (_, change) =>
+                Interlocked.Add(ref open, change.CurrentState == System.Data.ConnectionState.Open ? 1 : -1);
+            connection.Open();
+            SQLitePCL.raw.sqlite3_trace(connection.Handle, (SQLitePCL.strdelegate_trace)Trace, null);
+        });
+        try
+        {
+            for (int view = 0; view < 5; view++)
+            {
+                await Task.Run(((IDisposable)replica.Capture()).Dispose).WaitAsync(patience);
+                await started.Task.WaitAsync(patience);
+                Assert.Equal("", await replica.SendAsync(Insert));
+            }
+
+            // The writer, the running checkpoint and the next one.
+            Assert.Equal(3, open);
+        }
+        finally
+        {
+            disk.Set();
+        }
+
+        replica.Dispose();
+        Assert.Equal(0, open);
+
+        void Trace(object state, string sql)
+        {
+            if (sql.Contains("wal_checkpoint", StringComparison.Ordinal))
+            {
+                _ = started.TrySetResult();
+                disk.Wait();
+            }
+        }
     }
 
     /// <summary>The replacement is at the same index. Windows does not let an open file go.</summary>

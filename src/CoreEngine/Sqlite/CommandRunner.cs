@@ -196,7 +196,7 @@ internal sealed class CommandRunner : IDisposable
 
     public void Dispose()
     {
-        Checkpoints.Wait();
+        Checkpoints.Wait(default);
         ClearCache();
         _prepared.Values.ToList().ForEach(static prepared => prepared.Dispose());
         Connection.Dispose();

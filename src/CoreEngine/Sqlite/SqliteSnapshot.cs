@@ -27,6 +27,9 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
     private readonly ApplyRules _rules;
     private WalCheckpoints? _checkpoints;
 
+    /// <summary>The token of the latest pass over the view.</summary>
+    private CancellationToken _abandoned = new(canceled: true);
+
     internal SqliteSnapshot(DbConnection connection, CommandRunner writer, ApplyRules rules)
     {
         (_connection, _rules) = (connection, rules);
@@ -47,12 +50,16 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
         _checkpoints.BeginRead();
     }
 
-    public ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken) =>
-        RowStream.WriteAsync(Dump(), writer, cancellationToken);
+    public ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
+    {
+        _abandoned = cancellationToken;
+        return RowStream.WriteAsync(Dump(), writer, cancellationToken);
+    }
 
     /// <summary>Hashes the application's schema and rows. Releases compare the result, so it must not change.</summary>
     public StateSummary Hash(CancellationToken cancellationToken)
     {
+        _abandoned = cancellationToken;
         List<Table> tables = [.. Tables("s.name").Where(static table => !table.IsEngineTable)];
         IEnumerable<object[]> steps = tables.Where(static table => table.Type != "shadow").Select(static t => t.Sql)
             .Concat(OtherObjects("type, name")).Select(static sql => new object[] { Normalize(sql) })
@@ -70,7 +77,14 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
         return new(BinaryPrimitives.ReadUInt64LittleEndian(hash.GetHashAndReset()), bytes);
     }
 
-    public void Dispose() => Interlocked.Exchange(ref _checkpoints, null)?.EndRead(_connection);
+    /// <summary>Waits for the checkpoint unless the view was abandoned. Otherwise the next view could begin first, and
+    /// the WAL would never restart.</summary>
+    public void Dispose()
+    {
+        WalCheckpoints? checkpoints = Interlocked.Exchange(ref _checkpoints, null);
+        checkpoints?.EndRead(_connection);
+        checkpoints?.Wait(_abandoned);
+    }
 
     /// <summary>Replaces everything but the engine's progress table, in one transaction.</summary>
     /// <remarks><paramref name="verify"/> runs before the commit, and may throw.</remarks>

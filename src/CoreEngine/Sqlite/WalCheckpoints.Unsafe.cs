@@ -2,14 +2,14 @@ using System;
 using System.Data.Common;
 using System.Runtime.InteropServices;
 using System.Threading;
-using CoreEngine.Threading;
 
 namespace CoreEngine.Sqlite;
 
 /// <summary>Checkpoints the WAL that has grown behind a long reader, while commands continue.</summary>
 /// <remarks>SQLite would leave all of that to the next commit, which then takes seconds. The reader's thread cannot do
-/// it either, because an engine that stops waits for that thread.</remarks>
-internal sealed unsafe class WalCheckpoints(DbConnection writer) : IThreadPoolWorkItem
+/// it either, because an engine that stops waits for that thread. Nor can the pool, whose threads may be waiting.
+/// </remarks>
+internal sealed unsafe class WalCheckpoints(DbConnection writer)
 {
     private const int RoundsMax = 8;
 
@@ -46,13 +46,17 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer) : IThreadPoolWo
             reader.RollBack();
             lock (_gate)
             {
-                (unused, _next) = (_next, reader);
                 if (!_isRunning)
                 {
-                    PoolWorkers.Instance.RunLong(this);
-                    _isRunning = true;
+                    new Thread(Run) { IsBackground = true, Name = "coreengine-wal" }.UnsafeStart();
                 }
+
+                (unused, _next, _isRunning) = (_next, reader, true);
             }
+        }
+        catch (Exception error) when (error is OutOfMemoryException or ThreadStartException)
+        {
+            // The process is at its limit of threads or file descriptors, so the next commit checkpoints.
         }
         finally
         {
@@ -64,19 +68,28 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer) : IThreadPoolWo
         }
     }
 
-    /// <summary>Blocks until the connections of the readers that have ended are closed.</summary>
-    internal void Wait()
+    /// <summary>Blocks until no checkpoint is running or due, or until the token is cancelled.</summary>
+    internal void Wait(CancellationToken cancellationToken)
     {
+        using CancellationTokenRegistration waking = cancellationToken.Register(Wake);
         lock (_gate)
         {
-            while (_isRunning)
+            while (_isRunning && !cancellationToken.IsCancellationRequested)
             {
                 _ = Monitor.Wait(_gate);
             }
         }
     }
 
-    void IThreadPoolWorkItem.Execute()
+    private void Wake()
+    {
+        lock (_gate)
+        {
+            Monitor.PulseAll(_gate);
+        }
+    }
+
+    private void Run()
     {
         while (TakeNext() is { } reader)
         {

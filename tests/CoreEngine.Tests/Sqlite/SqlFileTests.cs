@@ -1,6 +1,7 @@
 // Goal: a replica whose file is gone never passes another file off as its state, and a restart rebuilds the file.
 using System;
 using System.IO;
+using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Sqlite;
@@ -29,21 +30,23 @@ public sealed class SqlFileTests : IDisposable
             _ = connection.Execute($"PRAGMA wal_autocheckpoint = {pages}");
         });
         long RowsInFile() => new FileInfo(PathOf("x.db")).Length / 8_000_000;
-        using ((IDisposable)replica.Capture())
+        using (var view = (SqliteSnapshot)replica.Capture())
         {
+            _ = view.Hash(default);
             _ = await replica.SendAsync(Large);
             Assert.Equal(0, RowsInFile());
         }
 
-        replica.Runner.Checkpoints.Wait();
         Assert.Equal(pages > 0 ? 1 : 0, RowsInFile());
         _ = await replica.SendAsync(Large);
         Assert.Equal(pages > 0 ? 2 : 0, RowsInFile());
     }
 
     /// <summary>An engine that stops waits for the disposal of its views, but only for CloseTimeout.</summary>
-    [Fact]
-    public async Task A_slow_checkpoint_delays_only_the_disposal_of_the_machine()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_slow_checkpoint_holds_a_view_until_it_is_cancelled_and_the_machine_to_the_end(bool hashes)
     {
         var patience = TimeSpan.FromSeconds(30);
         using var disk = new ManualResetEventSlim();
@@ -56,24 +59,35 @@ public sealed class SqlFileTests : IDisposable
             connection.Open();
             SQLitePCL.raw.sqlite3_trace(connection.Handle, (SQLitePCL.strdelegate_trace)Trace, null);
         });
+        using var stop = new CancellationTokenSource();
+        var first = (SqliteSnapshot)replica.Capture();
+        await (hashes
+            ? Task.FromResult(first.Hash(stop.Token))
+            : first.WriteAsync(PipeWriter.Create(Stream.Null), stop.Token).AsTask());
+        Task disposal = Task.Run(first.Dispose);
         try
         {
+            await started.Task.WaitAsync(patience);
+            Assert.NotSame(disposal, await Task.WhenAny(disposal, Task.Delay(100)));
+            await stop.CancelAsync();
+            await disposal.WaitAsync(patience);
             for (int view = 0; view < 5; view++)
             {
                 await Task.Run(((IDisposable)replica.Capture()).Dispose).WaitAsync(patience);
-                await started.Task.WaitAsync(patience);
                 Assert.Equal("", await replica.SendAsync(Insert));
             }
 
             // The writer, the running checkpoint and the next one.
             Assert.Equal(3, open);
+            disposal = Task.Run(replica.Dispose);
+            Assert.NotSame(disposal, await Task.WhenAny(disposal, Task.Delay(100)));
         }
         finally
         {
             disk.Set();
         }
 
-        replica.Dispose();
+        await disposal.WaitAsync(patience);
         Assert.Equal(0, open);
 
         void Trace(object state, string sql)

@@ -15,6 +15,7 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
 
     /// <summary>The connection factory's threshold. Zero if the application runs the checkpoints itself.</summary>
     private readonly long _pages = writer.Column<long>("PRAGMA wal_autocheckpoint")[0];
+    private readonly WalTruncation _truncation = new(writer);
     private readonly object _gate = new();
     private int _readers;
     private bool _isPaused;
@@ -29,6 +30,7 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
     /// <summary>On the writer's thread: turns its automatic checkpoints off while there is a reader.</summary>
     internal void BeforeBatch()
     {
+        _truncation.BeforeBatch();
         bool hasReaders = Volatile.Read(ref _readers) > 0;
         if (hasReaders != _isPaused)
         {

@@ -42,6 +42,40 @@ public sealed class SqlFileTests : IDisposable
         Assert.Equal(pages > 0 ? 2 : 0, RowsInFile());
     }
 
+    [Theory]
+    [InlineData("PRAGMA wal_autocheckpoint = 20", true)]
+    [InlineData("PRAGMA wal_autocheckpoint = 20; PRAGMA journal_size_limit = 9000000", false)]
+    [InlineData("PRAGMA wal_autocheckpoint = 0", false)]
+    public async Task A_grown_WAL_shrinks_in_steps_unless_the_application_manages_it(string settings, bool shrinks)
+    {
+        const long StepBytes = 8 * 20 * 4096;
+        SqlReplica replica = await _replicas.OpenAsync(Schema, "x", prepare: connection =>
+        {
+            connection.Open();
+            _ = connection.Execute(settings);
+        });
+        long WalBytes() => new FileInfo(PathOf("x.db-wal")).Length;
+        using (var view = (SqliteSnapshot)replica.Capture())
+        {
+            _ = view.Hash(default);
+            for (int i = 0; i < 100; i++)
+            {
+                _ = await replica.SendAsync("INSERT INTO t VALUES (zeroblob(10000))");
+            }
+        }
+
+        long grown = WalBytes();
+        Assert.InRange(grown, 2 * StepBytes, 5 * StepBytes);
+        for (int i = 0; i < 100; i++)
+        {
+            long before = WalBytes();
+            _ = await replica.SendAsync(Insert);
+            Assert.InRange(before - WalBytes(), long.MinValue, shrinks ? StepBytes : 0);
+        }
+
+        Assert.Equal(shrinks, WalBytes() == StepBytes);
+    }
+
     /// <summary>An engine that stops waits for the disposal of its views, but only for CloseTimeout.</summary>
     [Theory]
     [InlineData(true)]

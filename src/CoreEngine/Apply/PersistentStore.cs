@@ -25,6 +25,9 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
 {
     private const int PageRecords = 64;
 
+    /// <summary>A batch deletes the records of this many entries, plus twice as many as it adds.</summary>
+    private const ulong PruneEntries = 4096;
+
     private readonly (ClusterId Cluster, ulong Group) _owner =
         (group.Shard.Log.Identity.Cluster, Digest.Of(Encoding.UTF8.GetBytes(group.Name)).First ^ group.Id);
 
@@ -41,6 +44,9 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
 
     /// <summary>The log's trim point. No replay starts before it.</summary>
     private ulong _keepFrom;
+
+    /// <summary>Records below this index have been deleted. Unknown until the first batch.</summary>
+    private ulong? _pruned;
 
     internal bool IsOpen => ResumeIndex != ulong.MaxValue;
 
@@ -214,7 +220,10 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
         }
 
         (ulong first, ulong last) = (run.First, _stored + (ulong)run.Count);
-        return new PersistentBatch(commands, last, _keepFrom, replies, () => ProgressRecord.Encode(
+
+        // Deleting the records of a whole trimmed log in one transaction would hold up its commands for seconds.
+        ulong keepFrom = ulong.Min(_keepFrom, (_pruned ?? _keepFrom) + PruneEntries + (2 * (ulong)run.Count));
+        return new PersistentBatch(commands, last, keepFrom, replies, () => ProgressRecord.Encode(
             _owner, first, last, isRestoring: false, ProgressRecord.EncodeEntries(log.Span, sessions, replies)))
         {
             Rise = rise,
@@ -241,6 +250,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
             _borrowed?.Clear();
         }
 
+        _pruned = ulong.Max(_pruned ?? 0, batch.KeepFrom);
         _stored = batch.IsRecorded
             ? batch.LastIndex
             : throw Reject("lacks a valid progress record: ApplyAsync must call CreateRecord after its last Reply");

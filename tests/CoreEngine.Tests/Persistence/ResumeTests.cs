@@ -173,6 +173,36 @@ public class ResumeTests
         Assert.Equal(2, cluster.Machine().Sql<long>("SELECT count(*) FROM progress")[0]);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_records_of_a_long_log_are_pruned_in_steps(bool restarts)
+    {
+        const int Entries = 20_000, InFlight = 200;
+        await using var cluster = new SqliteCluster(1) { DigestEvery = 0 };
+        await cluster.StartAsync();
+        await cluster.PayAsync(1, 1);
+        for (int sent = 0; sent < Entries; sent += InFlight)
+        {
+            Receipt[] receipts = await Task.WhenAll(Enumerable.Range(0, InFlight)
+                .Select(_ => cluster[1].ProposeAsync(SqliteCluster.Command(1)).AsTask()));
+            Assert.All(receipts, static receipt => Assert.Equal(Outcome.Committed, receipt.Outcome));
+        }
+
+        long Oldest() => cluster.Machine().Sql<long>("SELECT min(idx) FROM progress")[0];
+        await cluster.TrimAsync(1);
+        await cluster.PayAsync(Entries + 2, Entries + 2);
+        Assert.InRange(Oldest(), InFlight, Entries / 2);
+        if (restarts)
+        {
+            await cluster.StopAsync(1);
+            await cluster.StartAsync();
+        }
+
+        await cluster.PayAsync(Entries + 2, Entries + 7);
+        Assert.InRange(Oldest(), Entries, long.MaxValue);
+    }
+
     [Fact]
     public async Task Disposal_cancels_a_pending_apply()
     {

@@ -17,6 +17,8 @@ internal sealed class SqliteCluster(int size) : DiskCluster(size)
 
     internal string Name { get; set; } = "account";
 
+    internal int DigestEvery { get; init; } = 4;
+
     internal Group this[uint replica] => Group(replica);
 
     internal static IdempotencyKey Key(long amount) => new(1, (ulong)amount, TimeSpan.FromHours(1));
@@ -34,7 +36,7 @@ internal sealed class SqliteCluster(int size) : DiskCluster(size)
         GroupOptions group = _keys is null
             ? GroupOptions.Raft()
             : GroupOptions.HotStuff(_keys[replica - 1], new() { AllowUnauthenticatedPeers = true });
-        group = group with { DigestEvery = 4, Snapshots = new() { KeptLogBytes = 0 } };
+        group = group with { DigestEvery = DigestEvery, Snapshots = new() { KeptLogBytes = 0 } };
         _machines[replica] = create?.Invoke(Database(replica)) ?? new SqliteAccount(Database(replica));
         _ = await StartEngineAsync(replica);
         _ = await StartGroupAsync(replica, Machine(replica), group, Name);

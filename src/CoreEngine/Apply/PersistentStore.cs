@@ -45,7 +45,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
     /// <summary>The log's trim point. No replay starts before it.</summary>
     private ulong _keepFrom;
 
-    /// <summary>Records below this index have been deleted. Unknown until the first batch.</summary>
+    /// <summary>Records below this index have been deleted. Null if there is no readable oldest record.</summary>
     private ulong? _pruned;
 
     internal bool IsOpen => ResumeIndex != ulong.MaxValue;
@@ -140,6 +140,10 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
         {
             _stored = await machine.OpenAsync(_stopped.Token).ConfigureAwait(false);
             await ReadPageAsync(_stored).ConfigureAwait(false);
+            if (_stored > 0 && await machine.ReadRecordsAsync(0, 1, _stopped.Token).ConfigureAwait(false) is [var item])
+            {
+                _pruned = ProgressRecord.Decode(item)?.Last;
+            }
         }
         catch (Exception error)
         {

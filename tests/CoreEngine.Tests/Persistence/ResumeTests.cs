@@ -178,7 +178,7 @@ public class ResumeTests
     [InlineData(true)]
     public async Task The_records_of_a_long_log_are_pruned_in_steps(bool restarts)
     {
-        const int Entries = 20_000, InFlight = 200;
+        const int Entries = 40_000, InFlight = 200;
         await using var cluster = new SqliteCluster(1) { DigestEvery = 0 };
         await cluster.StartAsync();
         await cluster.PayAsync(1, 1);
@@ -189,18 +189,21 @@ public class ResumeTests
             Assert.All(receipts, static receipt => Assert.Equal(Outcome.Committed, receipt.Outcome));
         }
 
-        long Oldest() => cluster.Machine().Sql<long>("SELECT min(idx) FROM progress")[0];
         await cluster.TrimAsync(1);
         await cluster.PayAsync(Entries + 2, Entries + 2);
-        Assert.InRange(Oldest(), InFlight, Entries / 2);
         if (restarts)
         {
             await cluster.StopAsync(1);
             await cluster.StartAsync();
         }
 
-        await cluster.PayAsync(Entries + 2, Entries + 7);
-        Assert.InRange(Oldest(), Entries, long.MaxValue);
+        await cluster.PayAsync(Entries + 2, Entries + 3);
+        Assert.InRange(await OldestAsync(), InFlight, Entries * 3 / 4);
+        await cluster.PayAsync(Entries + 4, Entries + 14);
+        Assert.InRange(await OldestAsync(), Entries, long.MaxValue);
+
+        async Task<long> OldestAsync() => (await cluster[1].QueryAsync(
+            static (SqliteAccount account, int _) => account.Sql<long>("SELECT min(idx) FROM progress")[0], 0)).Value;
     }
 
     [Fact]

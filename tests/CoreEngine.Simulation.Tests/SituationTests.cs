@@ -61,6 +61,10 @@ public sealed class SituationTests(ITestOutputHelper output)
     public void AWriteAtAFollower_DoesNotWaitForItsDisk() => Run(Raft with { FsyncsMs = [1, 1, 500] }, new(1, At: 3));
 
     [Fact]
+    public void LargeWritesAtAFollower_ReachTheRateOfItsSlowDisk() =>
+        Run(Raft with { Groups = 3, FsyncsMs = [10], DisksMBps = [2, 1, 2] }, new(1, 500_000, At: 2));
+
+    [Fact]
     public void ALeaderWhoseDiskIsThrottled_HandsOver() =>
         Run(Raft with { FsyncsMs = [20] }, new(60, Large), LeaderDiskThrottled);
 

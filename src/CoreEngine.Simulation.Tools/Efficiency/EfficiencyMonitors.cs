@@ -82,8 +82,8 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
         Check(
             "latency",
             times.Length == 0 ? double.PositiveInfinity : times[times.Length / 2] / 1e6,
-            (1250 * physics.LoneSeconds) + 5,
-            $"ms for the median call, which needs {1000 * physics.LoneSeconds:F1}");
+            (1250 * physics.RepeatedSeconds) + 5,
+            $"ms for the median call, which needs {1000 * physics.RepeatedSeconds:F1}");
     }
 
     /// <summary>Every call ends within its timeout, counted from the call.</summary>

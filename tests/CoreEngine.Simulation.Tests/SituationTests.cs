@@ -65,6 +65,17 @@ public sealed class SituationTests(ITestOutputHelper output)
         Run(Raft with { Groups = 3, FsyncsMs = [10], DisksMBps = [2, 1, 2] }, new(1, 500_000, At: 2));
 
     [Fact]
+    public void LargeWritesAtTheLeader_AreAllowedNoTimeForTheSlowestDisk()
+    {
+        Conditions conditions = Raft with { Groups = 3, FsyncsMs = [10], DisksMBps = [2, 1, 2] };
+        Load load = new(1, 500_000, At: 0);
+        Physics physics = new(conditions, load, leader: 1);
+
+        Assert.Equal(physics.LoneSeconds, physics.RepeatedSeconds);
+        Run(conditions, load);
+    }
+
+    [Fact]
     public void ALeaderWhoseDiskIsThrottled_HandsOver() =>
         Run(Raft with { FsyncsMs = [20] }, new(60, Large), LeaderDiskThrottled);
 

@@ -24,7 +24,7 @@ internal sealed class Physics(Conditions conditions, Load load, uint leader)
     /// <summary>The latency of a lone caller's calls in a row. Its own replica must write them at the same rate, even
     /// if no quorum needs that disk.</summary>
     internal double RepeatedSeconds =>
-        Math.Max(LoneSeconds, load.IsRead ? 0 : (CallBytes / Callers.Min(DiskRate)) - (load.PauseMs / 2000.0));
+        Math.Max(LoneSeconds, load.IsRead ? 0 : (CallBytes / DiskRate(Callers.First())) - (load.PauseMs / 2000.0));
 
     /// <summary>A call that also waits for all other callers' bytes.</summary>
     internal double LoadedSeconds => LoneSeconds + (int.Max(0, load.Callers - 1) * CallBytes / Capacity);

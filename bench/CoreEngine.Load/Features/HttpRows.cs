@@ -43,11 +43,16 @@ internal static class HttpRows
     {
         foreach (Service service in Known.Where(service => run.Get(Services)!.Contains(service.Name)))
         {
-            Print(run, service, await CompareAsync(run, service));
+            (Runner<Round> runner, Round? sustained) = await CompareAsync(run, service);
+            Print(run, service, runner);
+            if (sustained is not null)
+            {
+                await PrintSustainedAsync(run, service, runner, sustained);
+            }
         }
     }
 
-    private static async Task<Runner<Round>> CompareAsync(FeatureRun run, Service service)
+    private static async Task<(Runner<Round> Short, Round? Sustained)> CompareAsync(FeatureRun run, Service service)
     {
         using var bare = new ProcessGroup(run.PathOf("bare"));
         using var replicated = new ProcessGroup(run.PathOf("replicated"));
@@ -58,15 +63,33 @@ internal static class HttpRows
         runner.Add(Bare, async () => await LoadAsync(run, service, bare, bareAddresses, run.Seconds));
         runner.Add(Replicated, async () => await LoadAsync(run, service, replicated, addresses, run.Seconds));
         await runner.RunAsync(run.Stop);
-        if (run.Get(FeatureCommands.Sustain) is > 0 and var seconds)
-        {
-            Round all = await LoadAsync(run, service, replicated, addresses, seconds);
-            run.Print($"{service.Name} for {seconds:N0} s: {all.Rate:N0} requests/s, "
-                + $"{all.Rate / runner.Of(Replicated, static round => round.Rate).Median:F2} of the short runs; "
-                + $"p99 {all.P99Ms:N0} ms, longest {all.LongestMs:N0} ms");
-        }
+        double seconds = run.Get(FeatureCommands.Sustain);
+        return (runner, seconds > 0 ? await LoadAsync(run, service, replicated, addresses, seconds) : null);
+    }
 
-        return runner;
+    private static async Task PrintSustainedAsync(FeatureRun run, Service service, Runner<Round> runner, Round all)
+    {
+        double seconds = run.Get(FeatureCommands.Sustain);
+        run.Print($"{service.Name} for {seconds:N0} s: {all.Rate:N0} requests/s, "
+            + $"{all.Rate / runner.Of(Replicated, static round => round.Rate).Median:F2} of the short runs; "
+            + $"p99 {all.P99Ms:N0} ms, longest {all.LongestMs:N0} ms");
+
+        // Shorter, because its log is never trimmed.
+        Round without = await LoadWithoutSnapshotsAsync(run, service, seconds / 20);
+        run.Print($"  that is {all.LongestMs / without.LongestMs:F1} times the {without.LongestMs:N0} ms "
+            + $"of {seconds / 20:N0} s without snapshots");
+    }
+
+    private static async Task<Round> LoadWithoutSnapshotsAsync(FeatureRun run, Service service, double seconds)
+    {
+        string home = run.PathOf($"{service.Name}-without-snapshots");
+        string section = $"--CoreEngine:Groups:{service.Name}:Snapshots";
+        using var servers = new ProcessGroup(home);
+        string[][] settings = ReplicaSettings(service, home);
+        IPEndPoint[] addresses = await StartAsync(
+            run, servers, service.Program, i => [.. settings[i], $"{section}:LogBytes=0", $"{section}:Age=00:00:00"]);
+        _ = await LoadAsync(run, service, servers, addresses, WarmUpRounds * run.Seconds);
+        return await LoadAsync(run, service, servers, addresses, seconds);
     }
 
     private static void Print(FeatureRun run, Service service, Runner<Round> runner)

@@ -1,5 +1,5 @@
 // Goal: a group in which nothing happens costs no more memory than its budget, and thousands that start at once are
-// led soon; both are lost unnoticed otherwise, a field at a time. Method: three engines in this process, hundreds of
+// led soon; both are lost unnoticed otherwise, a field at a time. Method: three engines in one process, hundreds of
 // groups each, all at rest; the heap before and after, collected.
 using System;
 using System.Globalization;
@@ -12,7 +12,7 @@ using Xunit;
 
 namespace CoreEngine.Tests;
 
-/// <summary>What looks at the heap of the process runs alone.</summary>
+/// <summary>Runs alone, because a busy machine misses heartbeats and so wakes idle groups.</summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
 public sealed class HeapReaders
 {
@@ -27,8 +27,17 @@ public sealed class IdleGroupTests
     private const int BytesMax = 8 * 1024;
     private const long HeartbeatNs = 50_000_000;
 
+    /// <summary>Measures in a new process: this one may free the memory of earlier tests at any time.</summary>
     [Fact]
     public async Task A_group_at_rest_holds_at_most_eight_kibibytes()
+    {
+        string output = await Program.RunAsync(nameof(MeasureAsync));
+        long[] perGroup = [.. output.Split(',').Select(static text => long.Parse(text, CultureInfo.InvariantCulture))];
+        Assert.True(perGroup.Min() is > 0 and <= BytesMax, $"bytes per group: {output}");
+    }
+
+    /// <summary>Returns the bytes per group of each round.</summary>
+    internal static async Task<long[]> MeasureAsync()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, static options => options with
         {
@@ -50,9 +59,9 @@ public sealed class IdleGroupTests
             Assert.Equal(Groups, groups[round].Count(static group => group.Status.Role == "Leader"));
         }
 
-        Assert.True(perGroup.Min() is > 0 and <= BytesMax, $"bytes per group: {string.Join(", ", perGroup)}");
         GC.KeepAlive(some);
         GC.KeepAlive(groups);
+        return perGroup;
     }
 
     [Fact]

@@ -69,7 +69,7 @@ public sealed class SituationTests(ITestOutputHelper output)
     {
         Conditions conditions = Raft with { Groups = 3, FsyncsMs = [10], DisksMBps = [2, 1, 2] };
         Load load = new(1, 500_000, At: 0);
-        Physics physics = new(conditions, load, leader: 1);
+        Physics physics = new(conditions, load, leader: 1, Allowances.Granted);
 
         Assert.Equal(physics.LoneSeconds, physics.RepeatedSeconds);
         Run(conditions, load);

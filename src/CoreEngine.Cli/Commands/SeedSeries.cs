@@ -19,6 +19,7 @@ internal sealed class SeedSeries(SimulatorOptions first, int count, TimeSpan lim
 
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, long> _counts = new(StringComparer.Ordinal);
+    private readonly List<TimeRatio> _ratios = [];
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private int _started;
     private int _finished;
@@ -28,6 +29,7 @@ internal sealed class SeedSeries(SimulatorOptions first, int count, TimeSpan lim
     {
         _ = Parallel.For(0, jobs, _ => Work());
         Console.WriteLine(string.Join(", ", _counts.Select(static pair => $"{pair.Key} {pair.Value}")));
+        PrintRatios();
         PrintProgress();
         return _failures == 0 ? ExitCode.Ok : ExitCode.Fault;
     }
@@ -57,6 +59,7 @@ internal sealed class SeedSeries(SimulatorOptions first, int count, TimeSpan lim
 
     private void Report(RunResult result)
     {
+        _ratios.AddRange(result.Ratios);
         foreach ((string name, long times) in result.Counts)
         {
             _counts[name] = _counts.GetValueOrDefault(name) + times;
@@ -79,6 +82,18 @@ internal sealed class SeedSeries(SimulatorOptions first, int count, TimeSpan lim
         if (++_finished % SeedsPerLine == 0 && _finished < count)
         {
             PrintProgress();
+        }
+    }
+
+    private void PrintRatios()
+    {
+        foreach (var monitor in _ratios.GroupBy(static it => it.Monitor).OrderBy(static it => it.Key))
+        {
+            double[] hardware = [.. monitor.Select(static it => it.OfHardware).Order()];
+            double[] limit = [.. monitor.Select(static it => it.OfLimit).Order()];
+            var median = new TimeRatio(monitor.Key, hardware[hardware.Length / 2], limit[limit.Length / 2]);
+            Console.WriteLine($"{monitor.Key}, median of {limit.Length}: {median}");
+            Console.WriteLine($"{monitor.Key}, highest: {new TimeRatio(monitor.Key, hardware[^1], limit[^1])}");
         }
     }
 

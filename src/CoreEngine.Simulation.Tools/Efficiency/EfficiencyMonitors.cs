@@ -9,11 +9,11 @@ namespace CoreEngine.Simulation.Efficiency;
 /// <summary>Compares what a run measured with what its links and disks allow.</summary>
 internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
 {
-    /// <summary>How late a timer may end a call.</summary>
-    internal const long GraceNs = Second / 2;
-
     /// <summary>The first finding of each monitor, by the monitor's name.</summary>
     internal SortedDictionary<string, string> Findings { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>Each measured time, as a multiple of the hardware's bound and of the limit.</summary>
+    internal List<TimeRatio> Ratios { get; } = [];
 
     /// <summary>The terms of all groups, added up. HotStuff's first block adds its history, which is no election.
     /// </summary>
@@ -35,7 +35,7 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
         int handovers = cluster.Log.Count(line =>
             (line.Text.Contains("seconds behind", StringComparison.Ordinal)
                 || line.Text.Contains("much longer to fsync", StringComparison.Ordinal))
-            && physics.DiskRate(line.Replica) < 0.9 * rates[rates.Length / 2]);
+            && physics.DiskRate(line.Replica) < Allowances.SlowDiskShare * rates[rates.Length / 2]);
         Check("stable leader", Terms - termsBefore, handovers, "elections without a fault");
         List<Call> failed = callers.All.FindAll(call => !call.IsDone && !(isOverloaded
             && call.Refusal is RefusalCode.QueueFull or RefusalCode.UncommittedFull or RefusalCode.LinkFull));
@@ -47,10 +47,10 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
     internal void NoWaste(uint member, long sentBytes, double lackedBytes, double lostBytes = 0) => Check(
         "no waste",
         sentBytes,
-        (1.2 * lackedBytes) + lostBytes + (64 * 1024),
+        (Allowances.WasteFactor * lackedBytes) + lostBytes + Allowances.WasteBytes,
         $"bytes sent to replica {member}, which lacked {lackedBytes:F0}");
 
-    /// <summary>Many callers get 70% of what the bottleneck allows, once the windows have opened.</summary>
+    /// <summary>Many callers get most of what the bottleneck allows, once the windows have opened.</summary>
     internal void UseOfLink(Load load, Physics physics, long startNs, long endNs)
     {
         List<Call> done = callers.Done;
@@ -59,31 +59,39 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
 
         // Calls end in batches, so up to one call of each caller is nearly complete.
         double calls = done.Count - warmUp + (load.Callers / 2.0);
-        Check(
+        CheckTime(
             "use of the link",
-            (endNs - fromNs) / 1e6,
-            (1000 * calls / (0.7 * physics.CallsPerSecond)) + (warmUp == 0 ? 1000 * physics.LoneSeconds : 0),
-            $"ms for {done.Count - warmUp} calls, where {physics.CallsPerSecond:F1} a second are possible");
+            (endNs - fromNs) / 1e9,
+            calls / physics.Hardware.CallsPerSecond,
+            (calls / (Allowances.LinkShare * physics.CallsPerSecond)) + (warmUp == 0 ? physics.LoneSeconds : 0),
+            $"for {done.Count - warmUp} calls");
     }
 
-    /// <summary>A member catches up at 70% of what the bottleneck allows, after some steps to find its log
-    /// position.</summary>
-    internal void UseOfLink(uint member, double lackedBytes, Physics physics, long tookNs, int breaks) => Check(
-        "use of the link",
-        tookNs / 1e6,
-        1000 * (physics.CatchUpSeconds(member, lackedBytes) + (breaks * physics.CatchUpSeconds(member, 2 << 20))
-            + ((1 + breaks) * (1 + (6 * physics.StepSeconds))) + breaks),
-        $"ms until replica {member} had the {lackedBytes:F0} bytes that it lacked");
+    /// <summary>A member catches up at most of what the bottleneck allows, after some steps to find its log position.
+    /// </summary>
+    /// <param name="breaks">How often its links were down for a second.</param>
+    internal void CatchUp(uint member, double lackedBytes, Physics physics, long tookNs, int breaks)
+    {
+        double connect = Allowances.ConnectSeconds + (Allowances.ConnectSteps * physics.StepSeconds);
+        double perBreak = 1 + connect + physics.CatchUpSeconds(member, Allowances.ResentBytes, Allowances.LinkShare);
+        CheckTime(
+            "catch-up",
+            tookNs / 1e9,
+            physics.StepSeconds + physics.Hardware.CatchUpSeconds(member, lackedBytes, share: 1) + breaks,
+            connect + physics.CatchUpSeconds(member, lackedBytes, Allowances.LinkShare) + (breaks * perBreak),
+            $"until replica {member} had the {lackedBytes:F0} bytes that it lacked");
+    }
 
     /// <summary>A lone caller's median call takes the round trips, fsyncs and transfers that it needs.</summary>
     internal void Latency(Physics physics)
     {
         long[] times = [.. callers.Done.Select(static call => call.EndNs - call.StartNs).Order()];
-        Check(
+        CheckTime(
             "latency",
-            times.Length == 0 ? double.PositiveInfinity : times[times.Length / 2] / 1e6,
-            (1250 * physics.RepeatedSeconds) + 5,
-            $"ms for the median call, which needs {1000 * physics.RepeatedSeconds:F1}");
+            times.Length == 0 ? double.PositiveInfinity : times[times.Length / 2] / 1e9,
+            physics.Hardware.RepeatedSeconds,
+            (Allowances.LatencyFactor * physics.RepeatedSeconds) + Allowances.LatencySeconds,
+            "for the median call");
     }
 
     /// <summary>Every call ends within its timeout, counted from the call.</summary>
@@ -91,7 +99,8 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
     {
         if (callers.All.MaxBy(Age) is { } longest)
         {
-            Check("deadline", Age(longest) / 1e6, (Callers.TimeoutNs + GraceNs) / 1e6, $"ms; {longest}");
+            double limitMs = (Callers.TimeoutNs / 1e6) + (1000 * Allowances.TimerSeconds);
+            Check("deadline", Age(longest) / 1e6, limitMs, $"ms; {longest}");
         }
     }
 
@@ -128,6 +137,13 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
     {
         cluster.Trace.Writer?.Invoke($"{(holds ? "passed" : "FAILED")} {monitor}: {text}");
         _ = holds || Findings.TryAdd(monitor, text);
+    }
+
+    private void CheckTime(string monitor, double seconds, double hardware, double limit, string what)
+    {
+        var ratio = new TimeRatio(monitor, seconds / hardware, seconds / limit);
+        Ratios.Add(ratio);
+        Check(monitor, 1000 * seconds, 1000 * limit, $"ms {what}: {ratio}");
     }
 
     private long Age(Call call) => (call.EndNs == 0 ? cluster.Now : call.EndNs) - call.StartNs;

@@ -106,7 +106,7 @@ internal sealed record Trial(Conditions Conditions, Load Load, TrialFault Fault 
             Callers = int.Min(load.Callers, PendingBytesMax / load.Bytes),
             PauseMs = load.Callers == 1 ? random.Pick([0, 2000]) : load.IsRead ? 100 : 0,
         };
-        while (load.Bytes > 1000 && new Physics(conditions, load, 1).LoadedSeconds > CallSecondsMax)
+        while (load.Bytes > 1000 && new Physics(conditions, load, 1, Allowances.Granted).LoadedSeconds > CallSecondsMax)
         {
             load = load.Callers > 1 ? load with { Callers = load.Callers / 2 } : load with { Bytes = load.Bytes / 2 };
         }

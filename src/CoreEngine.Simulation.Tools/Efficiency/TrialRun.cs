@@ -20,9 +20,6 @@ internal sealed class TrialRun
 
     private const long ProbePeriodNs = 250 * Millisecond;
 
-    /// <summary>A leader may stay while its disk is only a little behind.</summary>
-    private const double ThrottledSlackSeconds = 3;
-
     private readonly RealCluster _cluster;
     private readonly Callers _callers;
     private readonly EfficiencyMonitors _monitors;
@@ -35,18 +32,18 @@ internal sealed class TrialRun
         _monitors = new EfficiencyMonitors(cluster, _callers);
     }
 
-    private Physics Physics => new(_cluster.Conditions, _load, uint.Max(1, _cluster.Leader));
+    private Physics Physics => PhysicsOf(_load, uint.Max(1, _cluster.Leader));
 
     /// <summary>Low enough that the callers' pending bytes put the disk six seconds behind, if they are many.</summary>
     private int ThrottledBytesPerSecond => int.Max(100_000, _load.Callers * _load.Bytes / 6);
 
     /// <summary>The most that any replica has had to be sent so far.</summary>
-    private double WrittenBytes => (_callers.BackgroundWrites * 250.0) + CheckpointBytes + _callers.All
-        .Where(static call => call.Outcome != Outcome.Refused || call.EndNs == 0)
-        .Sum(call => new Physics(_cluster.Conditions, new Load(Bytes: call.Bytes), 1).CallBytes);
+    private double WrittenBytes => (_callers.BackgroundWrites * Allowances.Granted.HeaderBytes) + CheckpointBytes
+        + _callers.All.Where(static call => call.Outcome != Outcome.Refused || call.EndNs == 0)
+            .Sum(call => PhysicsOf(new Load(Bytes: call.Bytes), 1).CallBytes);
 
     /// <summary>HotStuff's entries that no caller wrote: signed votes, each with its part of a block.</summary>
-    private double CheckpointBytes => _cluster.HotStuff is null ? 0 : 400.0 * long.Max(
+    private double CheckpointBytes => _cluster.HotStuff is null ? 0 : Allowances.CheckpointVoteBytes * long.Max(
         0,
         (long)_cluster.Running.Max(id => _cluster.GroupOf(id).Frontiers.Applied)
             - _callers.All.Count(static call => call.Bytes > 0 && call.Outcome != Outcome.Refused));
@@ -83,10 +80,15 @@ internal sealed class TrialRun
                 ["runs with a fault"] = trial.Fault == TrialFault.None ? 0 : 1,
                 ["calls"] = run._callers.All.Count,
                 ["simulated seconds"] = cluster.Now / Second,
-            });
+            })
+        {
+            Ratios = run._monitors.Ratios,
+        };
     }
 
     private static long Ns(double seconds) => (long)(seconds * Second);
+
+    private Physics PhysicsOf(Load load, uint leader) => new(_cluster.Conditions, load, leader, Allowances.Granted);
 
     private void Run()
     {
@@ -122,8 +124,8 @@ internal sealed class TrialRun
 
         // A handover that is in flight has not logged its reason yet.
         _callers.RunFor(_monitors.Terms == terms ? 0 : Second + Ns(2 * physics.StepSeconds));
-        bool isQueueFull = 2 * _load.Callers * physics.CallBytes > GroupOptions.Raft().QueueBytes;
-        _monitors.StableLeader(terms, physics, isQueueFull || Ns(2 * physics.LoadedSeconds) > Callers.TimeoutNs);
+        bool isQueueFull = _load.Callers * physics.CallBytes > Allowances.OverloadBytes;
+        _monitors.StableLeader(terms, physics, isQueueFull || physics.LoadedSeconds > Allowances.OverloadSeconds);
         double written = WrittenBytes;
         foreach (uint id in _cluster.Ids)
         {
@@ -147,7 +149,7 @@ internal sealed class TrialRun
     private void Drain()
     {
         _callers.Stop();
-        _ = _callers.TryRunUntil(() => _callers.Pending == 0, Callers.TimeoutNs + (2 * EfficiencyMonitors.GraceNs));
+        _ = _callers.TryRunUntil(() => _callers.Pending == 0, Callers.TimeoutNs + Ns(2 * Allowances.TimerSeconds));
         _monitors.Deadline();
     }
 
@@ -158,7 +160,7 @@ internal sealed class TrialRun
         {
             case TrialFault.LeaderRestarts:
                 _cluster.Kill(leader);
-                Probe(follower, detectionSeconds: 1.5);
+                Probe(follower, Allowances.CrashSeconds);
                 Restart(leader, WrittenBytes - written);
                 break;
             case TrialFault.FollowerRestarts or TrialFault.CatchUpBreaks:
@@ -170,7 +172,7 @@ internal sealed class TrialRun
                 break;
             case TrialFault.LinkResets:
                 ResetDuringWrite(leader, follower);
-                Probe(follower, detectionSeconds: 1.5);
+                Probe(follower, Allowances.CrashSeconds);
                 break;
             case TrialFault.FollowerDiskHangs:
                 _cluster.HangDisk(follower);
@@ -178,7 +180,7 @@ internal sealed class TrialRun
                 break;
             default:
                 Impair(leader, isImpaired: true);
-                Probe(follower, detectionSeconds: 8);
+                Probe(follower, Allowances.SilentFaultSeconds);
                 if (_fault >= TrialFault.LeaderDiskHangs && _cluster.Conditions.Kind == Replicated.Raft)
                 {
                     _monitors.HonestStepDown(leader, faultNs);
@@ -217,7 +219,8 @@ internal sealed class TrialRun
     {
         // Whoever leads next, its quorum may be the slowest replicas.
         double step = Physics.StepSeconds;
-        double loaded = _cluster.Ids.Max(id => new Physics(_cluster.Conditions, _load, id).LoadedSeconds);
+        double loaded = _cluster.Ids.Max(id => PhysicsOf(_load, id).LoadedSeconds);
+        long reportNs = Ns(Allowances.ReportSeconds + (Allowances.ReportSteps * step) + loaded);
         (long faultNs, long reportedNs, List<Call> probes, bool isAsked) = (_cluster.Now, 0, [], false);
         int rate = _fault == TrialFault.LeaderDiskThrottled ? 4 * ThrottledBytesPerSecond : FaultBytesPerSecond;
         int pauseMs = (int)(2000L * _load.Callers * _load.Bytes / rate);
@@ -228,14 +231,14 @@ internal sealed class TrialRun
 
             // Callers at a faulty leader stay there while it leads: forwarded writes could hide that theirs are stuck.
             // Only Raft can help them: a batch or a document's change needs its origin's disk and bulk connections.
-            bool isDue = _cluster.Now - faultNs >= Ns(detectionSeconds + (8 * step));
+            bool isDue = _cluster.Now - faultNs >= Ns(detectionSeconds + (Allowances.ElectionSteps * step));
             bool stays = _load.At == _cluster.Leader && _load.At != 0 && _cluster.IsRunning(_load.At)
                 && _cluster.Conditions.Kind == Replicated.Raft;
             Call probe = _callers.Write(stays ? _load.At : healthy);
             long quietSinceNs = long.Max(faultNs, _callers.LastDoneNs);
             probes.AddRange(isDue && !IsLateHandover(quietSinceNs) ? [probe] : []);
             reportedNs = _monitors.IsStallReported ? _cluster.Now : reportedNs;
-            if (!isAsked && _cluster.Now - quietSinceNs >= Ns(5 + (4 * step) + loaded))
+            if (!isAsked && _cluster.Now - quietSinceNs >= reportNs)
             {
                 isAsked = true;
                 _monitors.HonestStatus(quietSinceNs, isReported: reportedNs > quietSinceNs);
@@ -244,15 +247,17 @@ internal sealed class TrialRun
 
         Drain();
 
-        double slack = _fault == TrialFault.LeaderDiskThrottled ? ThrottledSlackSeconds : 0.5;
-        probes.ForEach(probe => _monitors.Recovery(probe, faultNs, slack + (5 * step) + (2 * loaded)));
+        double limit =
+            _fault == TrialFault.LeaderDiskThrottled ? Allowances.ThrottledSeconds : Allowances.PromptSeconds;
+        limit += (Allowances.PromptSteps * step) + ((1 + Allowances.Granted.BatchesAhead) * loaded);
+        probes.ForEach(probe => _monitors.Recovery(probe, faultNs, limit));
     }
 
     /// <summary>A leader that stayed can step down at any time. That may stop commits for no longer than the slack.
     /// </summary>
     private bool IsLateHandover(long quietSinceNs) => _fault == TrialFault.LeaderDiskThrottled
         && _cluster.Conditions.Kind == Replicated.Raft && _cluster.Leader == 0
-        && _cluster.Now - quietSinceNs < Ns(ThrottledSlackSeconds);
+        && _cluster.Now - quietSinceNs < Ns(Allowances.ThrottledSeconds);
 
     /// <summary>A write that is lost with its link must end soon after the link is back.</summary>
     private void ResetDuringWrite(uint leader, uint follower)
@@ -261,8 +266,8 @@ internal sealed class TrialRun
         _callers.RunFor(_cluster.Links.RoundTripNs(leader, follower) / 4);
         _cluster.Links.Reset(leader, follower);
         _ = _callers.TryRunUntil(() => call.EndNs != 0, Callers.TimeoutNs);
-        _monitors.Check(
-            "recovery", (_cluster.Now - call.StartNs) / 1e6, 2000 + (10_000 * Physics.StepSeconds), $"ms; {call}");
+        double limit = Allowances.ResetSeconds + (Allowances.ResetSteps * Physics.StepSeconds);
+        _monitors.Check("recovery", (_cluster.Now - call.StartNs) / 1e6, 1000 * limit, $"ms; {call}");
     }
 
     private void TakeSnapshots()
@@ -292,11 +297,11 @@ internal sealed class TrialRun
         }
 
         _ = _cluster.TryRunUntil(hasCaughtUp, 120 * Second);
-        _monitors.UseOfLink(member, lackedBytes, physics, _cluster.Now - startNs, breaks);
+        _monitors.CatchUp(member, lackedBytes, physics, _cluster.Now - startNs, breaks);
         _ = _cluster.TryRunUntil(() => links.IsDrained, 60 * Second);
 
         // A probe of the member's log is one full frame, and a break also loses what was in flight.
-        double lostBytes = Limits.FrameBytesMax + (breaks * (Limits.FrameBytesMax + physics.BytesInFlight(member)));
+        double lostBytes = Allowances.ProbeBytes + (breaks * (Allowances.ProbeBytes + physics.BytesInFlight(member)));
         _monitors.NoWaste(member, links.DataBytesTo(member) - sent, lackedBytes, lostBytes);
     }
 

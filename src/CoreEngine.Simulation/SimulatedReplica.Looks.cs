@@ -21,10 +21,10 @@ internal sealed partial class SimulatedReplica
     /// <summary>The replica's last log message, for diagnostics.</summary>
     internal string LastWord { get; private set; } = "";
 
-    private void Say(string text)
+    private void Say(LogLine line)
     {
-        LastWord = text;
-        world.Trace.Say(world.Now, id, text);
+        LastWord = line.Message;
+        world.Trace.Say(world.Now, id, line);
     }
 
     /// <summary>Recovers the group from a copy of the durable data, without affecting the replica.</summary>

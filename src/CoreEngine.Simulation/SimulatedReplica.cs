@@ -490,7 +490,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng random
         ScrubBytesPerSecond = world.Options.ScrubBytesPerSecond,
         ScrubEvery = TimeSpan.FromMilliseconds(world.Options.ScrubEveryMs),
         GatherFor = TimeSpan.FromMicroseconds(world.Options.GatherMicros),
-        Log = Say,
+        LogQueue = Say,
     };
 
     private IEnumerable<Peer> PeersOf() => Enumerable.Range(1, world.Options.Replicas)

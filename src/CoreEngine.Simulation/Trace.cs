@@ -34,7 +34,7 @@ internal sealed class Trace
     internal Action<string>? Writer { get; set; }
 
     /// <summary>When set, receives each line that a replica logs.</summary>
-    internal Action<uint, string>? Listener { get; set; }
+    internal Action<uint, LogLine>? Listener { get; set; }
 
     /// <summary>The number of events between calls of <see cref="HashWriter"/>.</summary>
     internal long HashEvery { get; set; } = long.MaxValue;
@@ -60,9 +60,15 @@ internal sealed class Trace
     }
 
     /// <summary>Outputs a replica's log message. It does not count as an event.</summary>
+    internal void Say(long now, uint replica, LogLine line)
+    {
+        Listener?.Invoke(replica, line);
+        Say(now, replica, line.Message);
+    }
+
+    /// <summary>Outputs a remark of the simulator.</summary>
     internal void Say(long now, uint replica, string text)
     {
-        Listener?.Invoke(replica, text);
         Writer?.Invoke(string.Create(
             CultureInfo.InvariantCulture,
             $"         {now / 1_000_000.0,12:F6} ms  Said      replica {replica}  {text}"));

@@ -58,6 +58,24 @@ public sealed class StalledLeaderTests
         AssertNamed(cluster, 1, ProgressCondition.Quorum, "no entries reach replica 2");
     }
 
+    /// <summary>The elections log other lines, which must not satisfy the monitor.</summary>
+    [Fact]
+    public void AStallAmidElections_SatisfiesHonestStatus()
+    {
+        using RealCluster cluster = Settled(new Conditions());
+        var monitors = new EfficiencyMonitors(cluster, new Callers(cluster));
+        long sinceNs = cluster.Now;
+        Array.ForEach(cluster.Ids, id => StallBulk(cluster, bothWays: false, id));
+
+        Write(cluster, 2, 3 * Second);
+        bool isReported = monitors.IsStallReported;
+        Write(cluster, 2, 5 * Second);
+        monitors.HonestStatus(sinceNs, isReported);
+
+        AssertLogged(cluster, 1, "stepped down");
+        Assert.Empty(monitors.Findings);
+    }
+
     [Fact]
     public void WhenEveryPathStalls_HandoversBecomeRare()
     {

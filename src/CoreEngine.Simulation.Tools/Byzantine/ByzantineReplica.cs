@@ -230,6 +230,6 @@ internal sealed class ByzantineReplica : IDisposable
         ProposalTimeout = TimeSpan.FromSeconds(_world.Options.HasDefaultLimits ? 10 : 3),
         ScrubBytesPerSecond = _world.Options.ScrubBytesPerSecond,
         ScrubEvery = TimeSpan.FromSeconds(3),
-        Log = line => _world.Trace.Say(_world.Now, Address, line),
+        LogQueue = line => _world.Trace.Say(_world.Now, Address, line),
     };
 }

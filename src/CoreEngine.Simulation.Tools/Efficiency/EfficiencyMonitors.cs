@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using static CoreEngine.Simulation.Efficiency.RealCluster;
 
@@ -115,7 +116,8 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
     /// <param name="isReported">A status has named a cause since then. It stops once a successor is elected.</param>
     internal void HonestStatus(long sinceNs, bool isReported)
     {
-        bool isLogged = cluster.Log.Exists(line => line.TimeNs >= sinceNs);
+        bool isLogged = cluster.Log.Exists(line => line.TimeNs >= sinceNs
+            && line.Event is LogEvent.CommitStalled or LogEvent.DiskStalled or LogEvent.QuorumBlocked);
         string silent = isReported ? "log" : "status";
         Require(
             "honest status",
@@ -127,7 +129,7 @@ internal sealed class EfficiencyMonitors(RealCluster cluster, Callers callers)
     internal void HonestStepDown(uint leader, long sinceNs) => Require(
         "honest status",
         cluster.Leader == leader || cluster.Log.Exists(line => line.TimeNs >= sinceNs && line.Replica == leader
-            && line.Text.Contains("disk", StringComparison.Ordinal)),
+            && line.Event == LogEvent.RoleChanged && line.Text.Contains("disk", StringComparison.Ordinal)),
         $"replica {leader} no longer leads, and its log does not name its disk");
 
     internal void Check(string monitor, double measured, double allowed, string what) => Require(

@@ -3,6 +3,7 @@ using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Simulation.Byzantine;
 using CoreEngine.Simulation.Documents;
@@ -41,7 +42,7 @@ internal sealed class RealCluster : IDisposable
             LossPerMille = conditions.LossPerMille,
             QueueNs = conditions.QueueMs * Millisecond,
         };
-        Trace.Listener = (replica, text) => Log.Add((Now, replica, text));
+        Trace.Listener = (replica, line) => Log.Add((Now, replica, line.Event, line.Message));
         foreach (uint id in Ids)
         {
             Links.SetUplink(id, (long)conditions.UplinkBytesPerSecond(id));
@@ -65,7 +66,7 @@ internal sealed class RealCluster : IDisposable
     internal RealLinks Links { get; }
 
     /// <summary>What the replicas have logged.</summary>
-    internal List<(long TimeNs, uint Replica, string Text)> Log { get; } = [];
+    internal List<(long TimeNs, uint Replica, LogEvent Event, string Text)> Log { get; } = [];
 
     internal Trace Trace => Raft?.Trace ?? HotStuff!.Trace;
 

@@ -39,13 +39,15 @@ public sealed class ReleasedDataTests : IDisposable
     }
 
     [FakeTimeTheory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Archives), "typed sql-scripts documents replay recipes signed-raft hotstuff")]
-    [MemberData(nameof(Archives), "versions transactions web-farm")]
+    [MemberData(nameof(Archives), "versions transactions web-farm zones raised-shards healed")]
     public Task A_crashed_application_opens_with_the_same_state(string archive) =>
         CheckAsync(archive, static () => { });
 
     /// <summary>In a cluster, the other replicas keep their databases.</summary>
     [FakeTimeTheory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Archives), "typed sql-scripts hotstuff versions")]
     public Task A_deleted_database_is_rebuilt_with_the_same_rows(string archive) =>
         CheckAsync(archive, () => Delete("*-1.db*"));
@@ -59,10 +61,11 @@ public sealed class ReleasedDataTests : IDisposable
     });
 
     [FakeTimeTheory]
-    [MemberData(nameof(Archives), "typed documents recipes versions transactions")]
+    [MemberData(nameof(Archives), "typed documents recipes versions transactions raised-shards")]
     public Task A_backup_restores_to_the_same_state(string archive) => CheckAsync(archive, DeleteData);
 
     [FakeTimeTheory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Archives), "typed documents recipes")]
     public Task A_backup_restores_into_more_shards(string archive) => CheckAsync(archive, () =>
     {

@@ -2,10 +2,12 @@
 # Builds, demonstrates, tests and measures CoreEngine.
 #   ./build.sh                  builds everything except the mutants, leaves the tool at out/coreengine
 #   ./build.sh demo [args]      builds the tool, then runs the demonstration
-#   ./build.sh test [args]      builds, then runs the tests; args go to "dotnet test" (such as --filter DisplayName~Raft_S1_)
+#   ./build.sh test             builds and runs the quick tests of every feature
+#   ./build.sh test --all       also runs the analyzers, every seed and the tests of category Slow, as CI does
+#   ./build.sh test --filter F  builds everything, then runs the tests that match, such as DisplayName~Raft_S1_
 #   ./build.sh test --project NAME [args]
 #                               builds and runs one test project, such as Protocol, without the analyzers
-#   ./build.sh test-long        builds, then runs the tests of category Long, which "test" leaves out
+#   ./build.sh test-long        builds, then runs the tests of category Long, which "test --all" leaves out
 #   ./build.sh test-monitoring  runs only the long tests that use Chromium and Prometheus
 #   ./build.sh test-hosts       runs "bench hosts" across namespaces, for each protocol and transport; needs root
 #   ./build.sh pack             builds the NuGet packages into out/packages
@@ -50,6 +52,9 @@ releases=(bdaa3b4 d157cc7b 84418fd7 3c79f724)
 export DOTNET_CLI_UI_LANGUAGE=en DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 MSBUILDDISABLENODEREUSE=1
 
 say() { printf '%s\n' "$*" >&2; }
+
+# Prints the comment at the top of this file.
+usage() { sed -n '2,/^[^#]/s/^# //p' "$root/build.sh"; }
 
 stop() {
     say "build.sh: $*"
@@ -162,10 +167,8 @@ lint() {
 }
 
 run_nemesis() {
-    local settings
     build_project tests/CoreEngine.Nemesis
-    mapfile -t settings < <(environment_of "$root/tests/CoreEngine.Nemesis")
-    exec env "${settings[@]}" \
+    exec env DOTNET_TieredPGO=0 \
         dotnet "$root/tests/CoreEngine.Nemesis/bin/$configuration/$framework/CoreEngine.Nemesis.dll" "$@"
 }
 
@@ -269,6 +272,7 @@ main() {
     local command=${1:-build} release
     [ $# = 0 ] || shift
     case $command in
+        help | -h | --help) usage ;;
         build) build ;;
         pack) pack ;;
         api-docs) api_docs ;;
@@ -278,7 +282,13 @@ main() {
             lay_out
             exec "$root/out/coreengine" demo "$@"
             ;;
-        test) test_command "$@" ;;
+        test)
+            if [[ ${1:-} =~ ^(-h|--help)$ ]]; then
+                usage
+            else
+                test_command "$@"
+            fi
+            ;;
         test-long)
             want_test_tools
             want_redis_clients
@@ -286,7 +296,9 @@ main() {
             # A simulator seed must give the same run in a Debug build.
             configuration=Debug build_project src/CoreEngine.Cli
             export COREENGINE_DEBUG_TOOL=$root/src/CoreEngine.Cli/bin/Debug/$framework/CoreEngine.Cli.dll
-            run_all_tests --filter 'Category=Long&FullyQualifiedName!~Hosting.Tests.Monitoring' "$@"
+            # The "postgres" command runs the tests that need a database server.
+            run_all_tests "$@" \
+                --filter 'Category=Long&Category!=Postgres&Category!=MariaDB&FullyQualifiedName!~Hosting.Tests.Monitoring'
             test_monitoring
             ;;
         test-monitoring)
@@ -360,7 +372,7 @@ main() {
             lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test test-long test-monitoring test-hosts pack api-docs platforms bench types mutants test-mutants twins nemesis soak acceptance postgres rdma upgrade fuzz lint check" ;;
+        *) stop "unknown command \"$command\"; see ./build.sh --help" ;;
     esac
 }
 

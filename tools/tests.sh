@@ -6,6 +6,9 @@
 simulated_time=(CoreEngine.Simulation.Tests CoreEngine.Mutants.Tests CoreEngine.HotStuff.Tests CoreEngine.Protocol.Tests
     CoreEngine.Tidy CoreEngine.Crypto.Tests CoreEngine.Model.Tests)
 
+# The projects whose tests are all of category Slow. The default run does not build them.
+slow_projects=(CoreEngine.Mutants.Tests CoreEngine.Nemesis CoreEngine.Package.Tests)
+
 # Gives the tests that start many replicas the tool that users get, which spends far less time in the JIT.
 use_precompiled_tool() {
     local tests
@@ -13,13 +16,6 @@ use_precompiled_tool() {
         cp --remove-destination "$root"/out/cli/{CoreEngine*,System.CommandLine}.dll \
             "$root/tests/$tests/bin/$configuration/$framework"
     done
-}
-
-# Lines KEY=VALUE of the project's test.env: what that project's tests need and no other's.
-environment_of() {
-    if [ -f "$1/test.env" ]; then
-        grep -E '^[A-Za-z_][A-Za-z0-9_]*=' "$1/test.env"
-    fi
 }
 
 # The number behind a word of the runner's last line, such as "Passed!  - Failed: 0, Passed: 12, Skipped: 0"; 0 without one.
@@ -55,26 +51,26 @@ find_test_project() {
 
 # Runs one project; its output goes to the screen and to the log. Its exit code is the runner's.
 run_project() {
-    local name=$1 log=$2 settings totals built status TIMEFORMAT='  took %0R s, and %0U s + %0S s of CPU'
+    local name=$1 log=$2 report built status TIMEFORMAT='  took %0R s, and %0U s + %0S s of CPU'
     shift 2
     built=$root/tests/$name/bin/$configuration/$framework
-    totals=$built/commit-run.txt
-    rm -f "$totals"
-    mapfile -t settings < <(environment_of "$root/tests/$name")
-    printf '%s\n' "== $name${settings[*]:+ (${settings[*]})}"
+    report=$built/report.txt
+    rm -f "$report" "$root/out/test-results/$name.trx"
+    printf '%s\n' "== $name"
     [ "$name" != "${unbuilt:-}" ] || compile "tests/$name" || return 1
     set +e
-    # Test processes end before the JIT's profiling pays off.
-    time (cd "$root" && env DOTNET_TieredPGO=0 "${settings[@]}" dotnet test "$built/$name.dll" --nologo \
+    # Gives the processes that tests start the settings that Directory.Build.props gives the tests.
+    time (cd "$root" && env DOTNET_TieredPGO=0 DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0 \
+        dotnet test "$built/$name.dll" --nologo \
         --logger "trx;LogFileName=$name.trx" \
         --blame-hang-timeout "${hang_timeout:-12m}" --blame-hang-dump-type none \
         --results-directory "$root/out/test-results" "$@") 2>&1 \
         | tee "$log" \
         | grep -v -e '^Test run for' -e '^A total of' -e '^$' -e '^Additionally, path' -e 'Results File' \
-            -e '^WARNING: Overwriting' -e "^Data collector 'Blame'"
+            -e '^WARNING: Overwriting' -e "^Data collector 'Blame'" -e '^Starting test execution'
     status=${PIPESTATUS[0]}
     set -e
-    [ ! -f "$totals" ] || printf '  %s\n' "simulation: $(cat "$totals")"
+    [ ! -f "$report" ] || sed 's/^/  /' "$report"
     return "$status"
 }
 
@@ -95,11 +91,23 @@ run_lane() {
     done
 }
 
+# Argument: the projects that ran.
+print_slowest_tests() {
+    local project results
+    echo "== the slowest tests"
+    for project in $1; do
+        results=$root/out/test-results/$project.trx
+        [ -f "$results" ] || continue
+        sed -n 's/.*<UnitTestResult .* testName="CoreEngine\.\([^"(]*\).* duration="\([^"]*\)".*/\2:\1/p' "$results"
+    done | awk -F : '{ s[$4] += $1 * 3600 + $2 * 60 + $3 } END { for (t in s) printf "%7.1f s  %s\n", s[t], t }' \
+        | sort -rn | sed -n 1,20p
+}
+
 # Arguments: the projects, then arguments for "dotnet test". Tests that use real time run one project after another.
 # The others run at the lowest priority in two lanes, so that no core idles while a real-time test waits or a project
 # uses one thread. Those lanes print at the end. The last line is the sum.
 run_tests() {
-    local projects=$1 place timed='' simulated='' project lane lanes=() passed failed skipped
+    local projects=$1 place timed='' simulated='' project lane lanes=() passed failed skipped start=$SECONDS
     shift
     for project in "${simulated_time[@]}"; do
         # A single project stays in the foreground.
@@ -122,6 +130,9 @@ run_tests() {
         wait "$lane" || say "build.sh: the tests were aborted"
     done
     cat "$place"/lane-*
+    print_slowest_tests "$projects"
+    echo "set-up and build took $start s, the tests $((SECONDS - start)) s"
+    [ -z "${left_out:-}" ] || printf '%s\n' "$left_out"
     read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$place/sums")
     [ "$(wc -l <"$place/sums")" = "$(wc -w <<<"$projects")" ] || failed=$((failed + 1))
     rm -rf "$place"
@@ -134,6 +145,23 @@ run_tests() {
 run_all_tests() {
     local unbuilt=CoreEngine.Mutants.Tests
     run_tests "$(test_projects | xargs)" "$@"
+}
+
+# Builds only what the quick tests need, and runs them.
+run_quick_tests() {
+    local project projects='' paths='' filter=$root/out/QuickTests.slnf
+    local left_out="Left out: the analyzers, the tests of category Slow (more seeds, longer waits), and the projects
+${slow_projects[*]}. To include them, run: ./build.sh test --all"
+    for project in $(test_projects); do
+        if ! contains "${slow_projects[*]}" "$project"; then
+            projects="$projects $project"
+            paths="${paths:+$paths, }\"tests/$project/$project.csproj\""
+        fi
+    done
+    mkdir -p "$root/out"
+    printf '{ "solution": { "path": "../CoreEngine.sln", "projects": [%s] } }\n' "$paths" >"$filter"
+    build_project "$filter"
+    run_tests "$projects" --filter 'Category!=Long&Category!=Slow' "$@"
 }
 
 # Builds a test project and its references, without analyzers.
@@ -149,22 +177,32 @@ build_test_project() {
     fi
 }
 
-# The "test" command: [--project NAME]... and arguments for "dotnet test".
+# The "test" command: [--all] [--project NAME]... and arguments for "dotnet test".
 test_command() {
-    local projects='' project arguments=()
+    local projects='' project quick=true arguments=()
     while [ $# != 0 ]; do
         if [ "$1" = --project ]; then
             [ $# -gt 1 ] || stop "--project needs a name; one of: $(test_projects | xargs)"
             project=$(find_test_project "$2")
             contains "$projects" "$project" || projects="${projects:+$projects }$project"
+            quick=false
             shift
+        elif [ "$1" = --all ]; then
+            quick=false
         else
             arguments+=("$1")
         fi
         shift
     done
-    [[ " ${arguments[*]}" == *" --filter"* ]] || arguments+=(--filter 'Category!=Long')
-    if [ -z "$projects" ]; then
+    if [[ " ${arguments[*]}" == *" --filter"* ]]; then
+        quick=false
+    elif ! $quick; then
+        arguments+=(--filter 'Category!=Long')
+    fi
+    if $quick; then
+        want_test_tools
+        run_quick_tests "${arguments[@]}"
+    elif [ -z "$projects" ]; then
         want_test_tools
         build
         use_precompiled_tool CoreEngine.Cli.Tests CoreEngine.Nemesis CoreEngine.ReleasedData.Tests

@@ -2,7 +2,7 @@
 // callers.
 // Method: three engines in this process with real durable writes; 256 operations under way; the runtime's exact count
 // of allocated bytes over three times 100,000 of them after a warm-up, of which the one in the middle counts. Tiered
-// compilation is off, see test.env.
+// compilation is off.
 using System.Threading.Tasks;
 using CoreEngine.Load.Cluster;
 using Xunit;
@@ -20,22 +20,27 @@ public sealed class AllocationTests
         AssertFree(await AllocationMeter.MeasureAsync(static () => new LedgerMachine(), CallForm.Awaited));
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_proposal_resumed_inline_allocates_nothing_on_leader_and_followers() =>
         AssertFree(await AllocationMeter.MeasureAsync(static () => new LedgerMachine(), CallForm.Inline));
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_ticketed_proposal_allocates_nothing_on_leader_and_followers() =>
         AssertFree(await AllocationMeter.MeasureAsync(static () => new LedgerMachine(), CallForm.Ticket));
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_linearizable_read_at_the_leader_allocates_nothing() =>
         AssertFree(await AllocationMeter.MeasureReadsAsync(static cluster => cluster.Leader));
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_linearizable_read_at_a_follower_allocates_nothing_there_nor_at_the_leader() =>
         AssertFree(await AllocationMeter.MeasureReadsAsync(static cluster => cluster.Follower));
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_machine_that_allocates_per_entry_is_noticed()
     {
         AllocationCost cost =

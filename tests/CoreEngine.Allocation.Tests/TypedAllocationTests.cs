@@ -23,6 +23,7 @@ public sealed class TypedAllocationTests
     private const int Insert = 3 * (24 + 10 + 40);
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData("typed", 0)]
     [InlineData("typed-keyed", Key)]
     [InlineData("sqlite-keyed", Key + Insert)]

@@ -11,6 +11,7 @@ namespace CoreEngine.Fuzz.Tests;
 public sealed class ToolTests
 {
     [LibFuzzerFact]
+    [Trait("Category", "Slow")]
     public void Keep_saves_inputs_with_new_coverage_and_drops_redundant_ones()
     {
         using var corpus = new ScratchDirectory();

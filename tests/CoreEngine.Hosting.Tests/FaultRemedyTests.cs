@@ -40,6 +40,7 @@ public sealed class FaultRemedyTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_wiped_replica_with_Peers_names_the_command_in_its_health_and_its_log()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));

@@ -11,6 +11,7 @@ namespace CoreEngine.Hosting.Tests;
 public class HostLifetimeTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_lone_replica_starts_and_is_live_but_becomes_ready_only_with_its_peers()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("t").AddDocument("cart"));
@@ -31,6 +32,7 @@ public class HostLifetimeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_wiped_replica_is_formatted_but_does_not_complete_a_quorum()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("tally"));
@@ -53,6 +55,7 @@ public class HostLifetimeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Stopping_the_leader_hands_over_without_an_election_timeout()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("tally"));
@@ -154,6 +157,7 @@ public class HostLifetimeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Configuration_alone_runs_typed_machines_on_HotStuff()
     {
         await using var cluster = new HostCluster(4, static add => add.AddGroup<Tally>("a").AddGroup<SqlRunner>("b"));

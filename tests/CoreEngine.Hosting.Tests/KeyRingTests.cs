@@ -21,6 +21,7 @@ namespace CoreEngine.Hosting.Tests;
 public class KeyRingTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Instances_share_new_keys_revocations_and_deletions()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddDataProtectionKeys());
@@ -42,6 +43,7 @@ public class KeyRingTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_revocation_after_the_last_snapshot_holds_when_the_instance_restarts_alone()
     {
         await using var cluster = new HostCluster(2, static engine => engine.AddDataProtectionKeys(
@@ -234,6 +236,7 @@ public class KeyRingTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Every_caller_with_a_new_key_waits_for_a_lagging_replica()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddDataProtectionKeys());
@@ -258,6 +261,7 @@ public class KeyRingTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Without_a_key_or_a_quorum_only_the_first_call_waits(bool hadKey)

@@ -12,6 +12,7 @@ namespace CoreEngine.Hosting.Tests;
 public sealed class LeaderServiceTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_service_runs_again_after_an_error_and_finishes_before_the_handover()
     {
         var runs = new ConcurrentQueue<Run>();
@@ -29,6 +30,7 @@ public sealed class LeaderServiceTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_service_outlives_the_removal_of_its_replica()
     {
         var runs = new ConcurrentQueue<Run>([new(0, 0)]);

@@ -46,6 +46,7 @@ public class LockHostingTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_dead_holder_expires_although_nobody_resolves_the_provider()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddLocks());

@@ -16,6 +16,7 @@ namespace CoreEngine.Hosting.Tests;
 public sealed class MemoryBudgetTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_full_replica_is_degraded_and_its_peer_stops_adding_to_their_store()
     {
         var options = new ShardedStoreOptions { Timeout = TimeSpan.FromMinutes(1) };
@@ -108,6 +109,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Far_beyond_the_budget_deletions_wait_until_tombstones_are_collected()
     {
         await using InMemoryCluster cluster =

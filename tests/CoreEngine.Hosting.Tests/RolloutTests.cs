@@ -32,6 +32,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
     public void Dispose() => _log.Dispose();
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Replicas_are_ready_throughout_a_release_that_adds_and_rolling_it_back_leaves_no_trace()
     {
         await _cluster.StartAllAsync();
@@ -61,6 +62,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Replicas_are_ready_throughout_a_release_that_drops_and_the_data_stays_until_it_is_deleted()
     {
         _hasExtras = true;
@@ -116,6 +118,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Starts_and_restarts_log_no_warning_but_a_peer_that_stays_down_does()
     {
         _hasExtras = true;
@@ -170,6 +173,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_store_without_a_quorum_is_not_ready()
     {
         await using var cluster = new HostCluster(2, static engine => engine.AddShardedStore());

@@ -37,6 +37,7 @@ public sealed class ShardedStoreHostingTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_range_that_lost_all_replicas_is_named_by_readiness_and_by_a_refused_backup()
     {
         var options = new ShardedStoreOptions

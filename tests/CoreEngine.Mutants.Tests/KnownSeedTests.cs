@@ -1,9 +1,12 @@
+using System;
 using System.Collections.Generic;
+using System.IO;
 using System.Linq;
 using Xunit;
 
 // One mutant is active at a time in a process.
 [assembly: CollectionBehavior(DisableTestParallelization = true)]
+[assembly: AssemblyTrait("Category", "Slow")]
 
 namespace CoreEngine.Mutants.Tests;
 
@@ -30,6 +33,13 @@ public sealed class KnownSeedTests
             $"{name} ({mutant.About}) survived {result.Seeds} seeds: \"{mutant.Monitor}\" ({mutant.Component}) did not "
             + $"fire; others did: [{others}]. If the simulator has changed and the monitor is correct, find new seeds "
             + $"by ./build.sh mutants --search --only {name}");
+        if (result.Seed != KnownSeeds.Read().GetValueOrDefault(name))
+        {
+            // The runner hides the output of a test that passes; ./build.sh prints this file.
+            File.AppendAllText(
+                Path.Combine(AppContext.BaseDirectory, "report.txt"),
+                $"stale seed: {name} took {result.Seeds} simulations; run ./build.sh mutants --search\n");
+        }
     }
 
     [Fact]
@@ -52,7 +62,7 @@ public sealed class KnownSeedTests
     public void ABugClass_HasAMutantThatItsComponentAnswersFor(string bugClass, string component) =>
         Assert.Contains(
             Mutation.All,
-            mutant => mutant.BugClass.StartsWith(bugClass, System.StringComparison.Ordinal)
+            mutant => mutant.BugClass.StartsWith(bugClass, StringComparison.Ordinal)
                 && mutant.Component == component);
 
     private static IEnumerable<ulong> SeedsOf(string name)

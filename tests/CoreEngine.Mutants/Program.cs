@@ -24,7 +24,7 @@ internal static class Program
         };
         var search = new Option<bool>("--search")
         {
-            Description = "Looks for new killing seeds and rewrites the file of the known ones.",
+            Description = "Replaces missing and stale seeds in the file of the known ones.",
         };
         var hash = new Option<ulong?>("--hash")
         {
@@ -79,7 +79,7 @@ internal static class Program
         table.PrintHeading();
         foreach (Mutant mutant in chosen)
         {
-            bool isKnown = known.TryGetValue(mutant.Name, out ulong seed) && !isSearch;
+            bool isKnown = known.TryGetValue(mutant.Name, out ulong seed);
             TrialResult result = MutantTrial.Run(mutant, SeedsFor(isKnown, seed, seedsMax));
             results.Add(result);
             table.Print(result, result.Seed);

@@ -8,6 +8,8 @@ using System.Xml.Linq;
 using CoreEngine.Cli.Cluster;
 using Xunit;
 
+[assembly: AssemblyTrait("Category", "Slow")]
+
 namespace CoreEngine.Package.Tests;
 
 /// <summary>

@@ -145,6 +145,7 @@ public sealed class CallDeadlineTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(5, 1, 1u)]
     [InlineData(5, 2, 1u, 2u, 3u)]
     [InlineData(50, 4, 1u, 2u, 3u)]

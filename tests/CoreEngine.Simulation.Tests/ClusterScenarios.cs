@@ -96,6 +96,7 @@ public sealed class ClusterScenarios
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void RandomCrashesAndLoss_NeverBreakTheTrunk()
     {
         for (ulong seed = 500; seed < 540; seed++)

@@ -37,7 +37,7 @@ public sealed class CommitRunTests
 
         // A runner swallows what tests print; ./build.sh shows this file.
         File.WriteAllText(
-            Path.Combine(AppContext.BaseDirectory, "commit-run.txt"), runs.Describe() + Environment.NewLine);
+            Path.Combine(AppContext.BaseDirectory, "report.txt"), $"simulation: {runs.Describe()}\n");
         Assert.True(
             totals.Failed is null,
             $"{totals.Failed?.Failure}{Environment.NewLine}replay: coreengine simulate --seed {totals.Failed?.Seed} "

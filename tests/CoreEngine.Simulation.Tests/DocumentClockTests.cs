@@ -20,6 +20,7 @@ public sealed class DocumentClockTests
     private const long Year = 365L * 24 * 3600 * Script.Second;
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(5, 1, false, 1)]
     [InlineData(5, 1, true, 1)]
     [InlineData(5, 1, false, 300)]

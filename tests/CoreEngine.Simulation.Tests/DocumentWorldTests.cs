@@ -21,6 +21,7 @@ public sealed class DocumentWorldTests
     };
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
@@ -74,9 +75,15 @@ public sealed class DocumentWorldTests
         Assert.InRange(world.Monitors.Documents.Sequences.CheckedWithHistory, 10, long.MaxValue);
     }
 
-    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 25)];
+    public static TheoryData<int> Seeds => [.. Enumerable.Range(3, 23)];
 
     [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void TheFirstDrawnWorlds_BreakNoRule(int seed) => DrawnWorlds_BreakNoRule(seed);
+
+    [Theory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Seeds))]
     public void DrawnWorlds_BreakNoRule(int seed)
     {

@@ -16,6 +16,7 @@ public sealed class SimulatorTests
     private static readonly ulong[] TwiceSeeds = [3, 6, 10];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void ARangeOfSeeds_BreaksNoRule_AndReachesRareStates()
     {
         const ulong Seeds = 40;
@@ -36,6 +37,7 @@ public sealed class SimulatorTests
     public static TheoryData<int> LongerRuns => [.. Enumerable.Range(101, 37)];
 
     [Theory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(LongerRuns))]
     public void LongerFaults_BreakNoRule(int seed)
     {
@@ -45,6 +47,7 @@ public sealed class SimulatorTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void GridsAndZoneOutages_BreakNoRule()
     {
         List<World> worlds = [];
@@ -59,12 +62,14 @@ public sealed class SimulatorTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void TheSameSeed_GivesTheSameHash()
     {
         foreach (ulong seed in TwiceSeeds)
         {
             SeedResult first = Simulator.Run(new SimulatorOptions { Seed = seed, FaultsNs = 4 * Second });
             SeedResult second = Simulator.Run(new SimulatorOptions { Seed = seed, FaultsNs = 4 * Second });
+            Assert.True(first.Failure is null, $"{first.Failure}");
             Assert.Equal(first.Hash, second.Hash);
             Assert.Equal(first.Events, second.Events);
             Assert.True(first.Events > 500, $"seed {seed} had {first.Events} events only");

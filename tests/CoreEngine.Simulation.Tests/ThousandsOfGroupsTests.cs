@@ -35,6 +35,7 @@ public sealed class ThousandsOfGroupsTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void ATurn_SendsNoMoreHeartbeatsThanItCanReceiveRepliesTo()
     {
         using Script script = Started(NeverMs);

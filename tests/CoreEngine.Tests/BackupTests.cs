@@ -59,6 +59,7 @@ public sealed class BackupTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Documents_BackedUpUnderLoad_RestoreToAConsistentStateThatKeepsWorking()
     {
         DocumentOptions options = Carts with { RightsLease = TimeSpan.FromSeconds(1) };

@@ -79,6 +79,7 @@ public sealed class CloseTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_last_replica_to_end_does_not_wait_for_those_that_ended_before()
     {
         await using Cluster cluster = await Cluster.OpenAsync(

@@ -45,6 +45,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Without_a_majority_proposals_and_reads_are_refused_after_two_election_timeouts_not_before()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -73,6 +74,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_replica_that_missed_more_than_memory_holds_catches_up_by_log_and_replays_it_when_reopened()
     {
         // The leader's memory holds 32 MiB of entries; 44 MiB are written while one follower is away.

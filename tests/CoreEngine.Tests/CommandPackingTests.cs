@@ -17,6 +17,7 @@ namespace CoreEngine.Tests;
 public sealed class CommandPackingTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Large_commands_are_stored_compressed_and_machines_see_them_as_proposed()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);

@@ -12,6 +12,7 @@ namespace CoreEngine.Tests;
 public sealed class GroupIdentityTests
 {
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData("us\ners", 2u, false, false, @"ID 2 is group 'orders' here but group 'us\ners' on replica 2")]
     [InlineData("orders", 3u, false, false, "has ID 2 here but ID 3 on replica 2")]
     [InlineData("orders", 2u, true, false, "different contract on replica 2")]

@@ -53,6 +53,7 @@ public sealed class HostNameTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_member_is_added_by_name_and_advertises_its_move()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, Named);

@@ -29,6 +29,7 @@ public sealed class IdleGroupTests
 
     /// <summary>Measures in a new process: this one may free the memory of earlier tests at any time.</summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_group_at_rest_holds_at_most_eight_kibibytes()
     {
         string output = await Program.RunAsync(nameof(MeasureAsync));

@@ -132,6 +132,7 @@ public class KeyCapacityTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Nearly_full_table_is_a_problem_until_its_keys_expire_even_in_an_idle_group()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1, group: new() { MaxIdempotencyKeys = 16_384 });

@@ -17,6 +17,7 @@ namespace CoreEngine.Tests;
 public sealed class PeerMonitorTests
 {
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(0)]
     [InlineData(100)]
     public async Task A_silent_peer_is_noticed_by_leaders_and_followers_while_the_group_is_idle(int quiesceMs)

@@ -13,6 +13,7 @@ namespace CoreEngine.Tests;
 public sealed class PeerTransportTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Replicas_with_different_transports_commit_together_and_go_on_after_a_restart()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, static options => options with

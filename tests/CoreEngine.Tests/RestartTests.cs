@@ -55,6 +55,7 @@ public sealed class RestartTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task StaleBackup_AfterAFault_WarnsThatItHasOnlyTheSnapshot()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync();

@@ -43,6 +43,7 @@ public sealed class SnapshotTests
 
     /// <summary>One stream hands its buffers on to the next, and at the end all are back.</summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Streams_use_the_buffers_of_those_before_them()
     {
         const int Snapshots = 5;

@@ -95,6 +95,7 @@ public sealed class TicketTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Who_awaits_a_ticket_is_told_when_the_engine_ends_or_the_time_is_over()
     {
         await using Cluster cluster = await Cluster.OpenAsync(

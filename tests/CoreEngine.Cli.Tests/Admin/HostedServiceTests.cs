@@ -34,6 +34,7 @@ public sealed class HostedServiceTests : IDisposable
     public void Dispose() => _files.Dispose();
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_service_is_inspected_backed_up_and_restored_under_another_name()
     {
         string backup = _files.Sub("backup");
@@ -61,6 +62,7 @@ public sealed class HostedServiceTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task One_replica_grows_to_three_is_replaced_shrinks_and_is_recovered()
     {
         await using WebApplication first = await StartAsync(1, "shop");
@@ -89,6 +91,7 @@ public sealed class HostedServiceTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_HotStuff_service_grows_and_rotates_a_key()
     {
         string keys = _keys = _files.Sub("keys");
@@ -127,6 +130,7 @@ public sealed class HostedServiceTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Replies_of_another_kind_are_reported_and_a_redirect_is_not_followed()
     {
         int followed = 0;

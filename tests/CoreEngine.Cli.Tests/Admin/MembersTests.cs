@@ -20,6 +20,7 @@ public sealed class MembersTests : IDisposable
     private readonly ScratchDirectory _scratch = new(AppContext.BaseDirectory);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Cli_Admin_AddsSnapshotsAndRemoves()
     {
         using ServerCluster cluster = DemoCluster.Format(_scratch.Path);

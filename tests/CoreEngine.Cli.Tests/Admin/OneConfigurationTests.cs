@@ -53,6 +53,7 @@ public sealed class OneConfigurationTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_empty_server_says_for_whom_it_waits()
     {
         await _servers[1].StartAsync();

@@ -32,6 +32,7 @@ public sealed class SignedServerTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Four_processes_convict_an_equivocating_leader_and_remove_it()
     {
         using ServerCluster cluster = DemoCluster.Format(_directory.Path, withTls: true, hotStuff: true);

@@ -17,6 +17,7 @@ namespace CoreEngine.Cli.Tests.Bench;
 public sealed class RemoteBenchTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Rows_and_page_of_a_running_replica_are_written()
     {
         using var directory = new ScratchDirectory();

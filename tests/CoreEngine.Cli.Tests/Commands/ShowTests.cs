@@ -12,6 +12,7 @@ namespace CoreEngine.Cli.Tests.Commands;
 public sealed class ShowTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task EveryWord_IsListed_AndEndsWithZero()
     {
         (int code, string list, _) = await Run("show");

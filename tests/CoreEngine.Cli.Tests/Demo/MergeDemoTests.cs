@@ -13,6 +13,7 @@ namespace CoreEngine.Cli.Tests.Demo;
 public sealed class MergeDemoTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Cli_Documents_MergeAfterACut()
     {
         using var scratch = new ScratchDirectory(AppContext.BaseDirectory);

@@ -53,6 +53,7 @@ public sealed class ThreeProcessTests : IDisposable
     /// <summary>Every replica's certificate changes under it, and then the authority: nothing is lost, nobody
     /// restarts, and a process whose certificate is another replica's is not believed.</summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Cli_ThreeProcesses_SpeakTlsAndTakeNewCertificatesWithoutAStop()
     {
         using ServerCluster cluster = DemoCluster.Format(_scratch.Path, withTls: true);

@@ -87,6 +87,7 @@ public sealed class ClientProtocolTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task APipeline_SentBeforeAnyRead_Completes()
     {
         const int Count = 400;

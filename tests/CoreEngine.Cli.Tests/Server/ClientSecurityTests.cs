@@ -114,6 +114,7 @@ public sealed class ClientSecurityTests : IDisposable
         StringComparison.Ordinal);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task StackExchangeRedis_WorksOverTls_BeforeAndAfterABackupIsRestored()
     {
         var client = new IPEndPoint(IPAddress.Loopback, FreePorts.Find(1)[0]);

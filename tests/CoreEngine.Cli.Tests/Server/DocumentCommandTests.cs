@@ -77,6 +77,7 @@ public sealed class DocumentCommandTests
     /// <summary>Changes that follow each other are answered in their order, and before what is asked behind them.
     /// </summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Pipelined_changes_and_other_commands_keep_their_order()
     {
         const int Rounds = 300;

@@ -105,6 +105,7 @@ public sealed class FeedCommandTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task ClientsThatLeaveDuringAPoll_MakeRoomForTheNext()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();

@@ -77,6 +77,7 @@ public sealed class RespServerTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Ten_thousand_mixed_commands_in_one_write_are_answered_in_order()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();

@@ -50,6 +50,7 @@ public sealed class ServerRobustnessTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Clients_that_stall_in_a_large_command_do_not_block_others_for_good()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync(heapBytes: SmallHeap);
@@ -84,6 +85,7 @@ public sealed class ServerRobustnessTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Shutdown_answers_a_waiting_command_and_those_queued_behind_it()
     {
         ServedReplica replica = await ServedReplica.StartAsync();

@@ -194,6 +194,7 @@ public sealed class AdminEndpointTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_refused_backup_is_an_error_and_clients_that_leave_free_their_slots()
     {
         await using HostCluster cluster = WithToken(3, static engine => engine.AddGroup<Tally>("tally"));
@@ -222,6 +223,7 @@ public sealed class AdminEndpointTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_HotStuff_survivor_that_restarts_alone_serves_a_stale_backup()
     {
         await using HostCluster cluster =
@@ -286,6 +288,7 @@ public sealed class AdminEndpointTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task HotStuff_members_change_by_approval()
     {
         await using HostCluster cluster = WithToken(4, static add => add.AddGroup<Tally>("a"));

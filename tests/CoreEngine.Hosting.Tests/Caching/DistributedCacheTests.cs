@@ -110,6 +110,7 @@ public class DistributedCacheTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_hot_sliding_entry_outlives_its_period_with_few_writes()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddDistributedCache(options: Patient));
@@ -266,6 +267,7 @@ public class DistributedCacheTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_read_with_a_fallback_answers_if_the_quorum_goes_during_its_renewal()
     {
         var options = new CacheOptions { Read = Read.Linearizable.Within(TimeSpan.FromSeconds(1)).OrLocal() };

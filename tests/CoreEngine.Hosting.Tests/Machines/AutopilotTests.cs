@@ -36,6 +36,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Health_names_the_zones_and_a_demoted_replica_until_it_returns_wiped()
     {
         await using HostCluster cluster = Create(4);
@@ -61,6 +62,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_empty_replica_that_starts_first_joins_and_its_old_directory_is_told_so()
     {
         await using HostCluster cluster = Create(3);
@@ -80,6 +82,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_lost_majority_forms_no_cluster_and_heals_after_a_forced_recovery()
     {
         await using HostCluster cluster = Create(3);
@@ -100,6 +103,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_founder_whose_settings_still_say_one_rejoins()
     {
         await using HostCluster cluster = Create(1);
@@ -116,6 +120,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Backups_keep_an_empty_cluster_from_forming()
     {
         await using HostCluster cluster = Create(1);
@@ -153,6 +158,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_second_machine_with_the_same_id_does_not_start()
     {
         await using HostCluster cluster = Create(3);
@@ -175,6 +181,7 @@ public sealed class AutopilotTests
         Task.WhenAll(replicas.Select(cluster.StartAsync));
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_voter_that_missed_its_demotion_is_not_recovered_beside_a_newer_one()
     {
         await using HostCluster cluster = Create(4);
@@ -195,6 +202,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Health_names_a_zone_and_a_preference_that_are_not_in_force()
     {
         await using HostCluster cluster = Create(3);

@@ -14,6 +14,7 @@ namespace CoreEngine.Hosting.Tests.Machines;
 public sealed class EndedIdentityTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Wiped_and_retired_replicas_with_only_named_documents_are_not_ready()
     {
         await using var cluster = new HostCluster(3, static _ => { });
@@ -39,6 +40,7 @@ public sealed class EndedIdentityTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_replica_is_retired_only_after_others_have_its_changes()
     {
         await using var cluster = new HostCluster(2, static _ => { });
@@ -65,6 +67,7 @@ public sealed class EndedIdentityTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_replica_is_not_retired_with_what_is_closed_everywhere()
     {
         await using var cluster = new HostCluster(2, static _ => { });
@@ -87,6 +90,7 @@ public sealed class EndedIdentityTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_wiped_replica_does_not_serve_its_empty_state()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
@@ -182,6 +186,7 @@ public sealed class EndedIdentityTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_HotStuff_group_that_is_formatted_again_has_a_new_history()
     {
         await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));

@@ -20,6 +20,7 @@ public sealed class NewGroupTests : IAsyncLifetime, IAsyncDisposable
     Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData("new", "old")]
     [InlineData("old", "new")]
     public async Task It_takes_the_current_members_whatever_Peers_and_Join_say(params string[] release)
@@ -38,6 +39,7 @@ public sealed class NewGroupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task It_follows_a_replacement_that_is_made_while_it_waits()
     {
         await _cluster.StartAsync([1, 2, 3], [1, 2, 3]);
@@ -54,6 +56,7 @@ public sealed class NewGroupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task It_forms_among_replicas_that_all_joined_since_they_started()
     {
         await _cluster.StartAsync([1], [1]);
@@ -90,6 +93,7 @@ public sealed class NewGroupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_joining_replica_never_bootstraps_a_group_that_it_was_not_added_to_yet()
     {
         _release = ["old", "other"];

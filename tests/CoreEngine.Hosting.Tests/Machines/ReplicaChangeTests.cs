@@ -27,6 +27,7 @@ public sealed class ReplicaChangeTests
     private int _rounds;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task A_service_goes_from_one_machine_to_three_to_five_loses_a_disk_and_returns_to_three() => TourAsync(1);
 
     [Fact]
@@ -34,6 +35,7 @@ public sealed class ReplicaChangeTests
     public Task The_same_holds_with_several_shards() => TourAsync(3);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_change_resumes_when_its_coordinator_restarts()
     {
         await using HostCluster cluster = Service(3);
@@ -84,6 +86,7 @@ public sealed class ReplicaChangeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_change_that_would_cost_a_quorum_is_refused_before_anything_changes()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
@@ -143,6 +146,7 @@ public sealed class ReplicaChangeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_stuck_change_is_shown_excludes_others_and_can_be_abandoned()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
@@ -196,6 +200,7 @@ public sealed class ReplicaChangeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_resumed_removal_spares_a_new_machine_with_the_same_ID()
     {
         await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
@@ -236,6 +241,7 @@ public sealed class ReplicaChangeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Dropped_data_prevents_a_removal_but_not_the_replacement_of_a_lost_disk()
     {
         bool hasExtras = true;
@@ -263,6 +269,7 @@ public sealed class ReplicaChangeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_mistyped_ID_is_reported_and_the_address_of_another_member_is_refused()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));

@@ -48,6 +48,7 @@ public sealed class SecondClusterTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_first_machine_that_lost_its_disk_waits_to_be_replaced(bool hasQuorum)

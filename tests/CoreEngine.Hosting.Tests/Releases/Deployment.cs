@@ -31,7 +31,7 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys)
         deployment._cluster = await InMemoryCluster.StartAsync(deployment.Replicas.Length, options => options with
         {
             Log = line => deployment._log.Enqueue($"{options.Replica}: {line}"),
-            ProposalTimeout = TimeSpan.FromSeconds(40),
+            ProposalTimeout = TimeSpan.FromSeconds(10),
         });
         foreach (uint replica in deployment.Replicas)
         {

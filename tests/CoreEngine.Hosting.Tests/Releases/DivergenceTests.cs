@@ -10,6 +10,7 @@ public class DivergenceTests
     private static readonly Deposit Nothing = new(0);
 
     [Theory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(ReleaseTests.Kinds), MemberType = typeof(ReleaseTests))]
     public async Task A_diverged_replica_stays_stopped_until_it_is_rebuilt(StateKind kind, bool isByzantine)
     {
@@ -51,6 +52,7 @@ public class DivergenceTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Without_a_majority_nobody_stops_and_a_rebuild_takes_the_leaders_state()
     {
         await using Deployment service = await StartAsync(StateKind.Sqlite, isByzantine: false);
@@ -93,6 +95,7 @@ public class DivergenceTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_majority_on_a_newer_release_does_not_stop_the_replica_that_kept_its_own()
     {
         await using Deployment service = await StartAsync(StateKind.Sqlite, isByzantine: false);

@@ -20,6 +20,7 @@ public partial class ReleaseTests
     };
 
     [Theory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Kinds))]
     public async Task A_compatible_release_fails_only_calls_that_use_it_too_early(StateKind kind, bool isByzantine)
     {
@@ -47,6 +48,7 @@ public partial class ReleaseTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Kinds))]
     public async Task A_replica_that_cannot_read_a_command_pauses_and_keeps_voting(StateKind kind, bool isByzantine)
     {
@@ -67,6 +69,7 @@ public partial class ReleaseTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_rollback_past_a_used_feature_continues_from_a_peers_snapshot(bool isByzantine)
@@ -79,6 +82,7 @@ public partial class ReleaseTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Kinds))]
     public async Task The_version_rises_at_one_index_once_all_support_it_and_none_holds_it(
         StateKind kind, bool isByzantine)
@@ -159,6 +163,7 @@ public partial class ReleaseTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Kinds))]
     public async Task An_operator_skips_a_command_that_throws_by_the_token_in_the_fault(
         StateKind kind, bool isByzantine)

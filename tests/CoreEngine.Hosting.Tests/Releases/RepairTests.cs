@@ -29,6 +29,7 @@ public class RepairTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task No_newcomer_is_added_to_replicas_that_differ() =>
         Assert.Matches("Nothing was changed.*differ", await AddToDifferingAsync(secondReports: true));
 
@@ -107,6 +108,7 @@ public class RepairTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_rebuild_waits_while_the_leaders_state_is_unconfirmed()
     {
         await using Deployment service = await StartAsync(StateKind.Sqlite, new());
@@ -128,6 +130,7 @@ public class RepairTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_canary_that_is_down_holds_the_version_back_and_can_be_rolled_back(bool isByzantine)
@@ -157,6 +160,7 @@ public class RepairTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(1, "Nothing was changed.*declares application version 0")]
     [InlineData(0, "replica 2 has paused")]
     public async Task A_newcomer_that_cannot_apply_the_log_replaces_nobody(int version, string expected)

@@ -61,6 +61,7 @@ public sealed class BatchBufferTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Io_ChangedBytesInSealedPages_ShowNoOtherRecords()
     {
         int found = 0;

@@ -89,6 +89,7 @@ public class LogCrashTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Io_PowerCutAtEverySectorOfASegmentsHeader_KeepsTheLogWhole()
     {
         for (int cut = 0; cut <= 16; cut++)

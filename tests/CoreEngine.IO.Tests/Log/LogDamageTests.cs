@@ -158,6 +158,7 @@ public class LogDamageTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Io_EitherHeaderPageMayBeBad_AndBothWhileTheFirstBatchIsSound()
     {
         Written written = Written.Create(isSealed: true);

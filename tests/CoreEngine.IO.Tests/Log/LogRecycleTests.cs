@@ -38,6 +38,7 @@ public class LogRecycleTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Io_PowerCutAtEveryOperationWhileSegmentsAreRecycled_LosesNothing()
     {
         var run = new Run(seed: 2);
@@ -62,6 +63,7 @@ public class LogRecycleTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
@@ -130,6 +132,7 @@ public class LogRecycleTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Io_BitFlippedInAnAcknowledgedBatchOfAUsedFile_IsDamage()
     {
         var run = new Run(seed: 4);

@@ -88,6 +88,7 @@ public class SegmentCompressionTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Io_SegmentGivenUpAtEveryStepOfItsCompression_LeavesNothingBehind()
     {
         bool isReplaced = false;

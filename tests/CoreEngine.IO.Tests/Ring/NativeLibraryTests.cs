@@ -18,6 +18,7 @@ public class NativeLibraryTests
     private static readonly Version Oldest = new(2, 27);
 
     [InstalledFact("cmake", "cc", Packages = "cmake gcc")]
+    [Trait("Category", "Slow")]
     public async Task Native_TheTestProgramFindsNothing_UnderSanitizers()
     {
         using var directory = new ScratchDirectory();

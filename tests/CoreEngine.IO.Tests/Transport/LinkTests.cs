@@ -35,6 +35,7 @@ public abstract class LinkTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Io_Transport_LinkWithUnacknowledgedDataEndsInASilentPartition_AndAStalledBulkLaneOutlastsIt()
     {
         using TransportRig rig = New(5, 505, null, TransportRig.Silent(1), TransportRig.Silent(2));

@@ -93,6 +93,7 @@ public abstract class StreamTransportConformance : TransportConformance
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Transport_ADamagedFrameEndsItsLinkAndIsCounted()
     {
         using TransportRig side = New(5, 505, null, TransportRig.Silent(1));

@@ -13,6 +13,7 @@ namespace CoreEngine.IO.Tests.Transport;
 public sealed class TransportRecoveryTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public void An_unanswered_connection_attempt_times_out()
     {
         using var listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);

@@ -12,6 +12,7 @@ namespace CoreEngine.Protocol.Tests.Crdt;
 public sealed class SyncTests
 {
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(2, 0, 0)]
     [InlineData(3, 10, 5)]
     [InlineData(5, 20, 10)]
@@ -39,6 +40,7 @@ public sealed class SyncTests
     /// <summary>Logs of events are short, so that whoever was away finds them cut: states are fetched whole or in part
     /// while all go on writing, peers go away and processes end.</summary>
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(2, 0)]
     [InlineData(3, 10)]
     [InlineData(5, 3)]

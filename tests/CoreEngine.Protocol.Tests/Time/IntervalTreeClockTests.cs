@@ -14,6 +14,7 @@ public sealed class IntervalTreeClockTests(ITestOutputHelper output)
     // Goal: a clock covers another exactly when it knows all of its events, whoever forks, joins and leaves. Method:
     // random runs; beside each clock the set of events in its past; all pairs compared; every clock through its bytes.
     [Fact]
+    [Trait("Category", "Slow")]
     public void IntervalTreeClock_CoversExactlyWhatHappenedBefore()
     {
         int longest = 0;

@@ -21,6 +21,7 @@ public sealed class HistorySimulationTests(ITestOutputHelper output)
     public static TheoryData<int> ManySeeds => [.. Enumerable.Range(2, 30)];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task Outsiders_survive_restores_formats_and_forced_recoveries() => RunAsync(1);
 
     /// <summary>Both restores continue the same data, so only the history distinguishes them.</summary>

@@ -39,6 +39,7 @@ public sealed class LockOperationTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Listing_waits_through_an_outage_until_its_timeout()
     {
         await using LockCluster cluster = await LockCluster.StartAsync();

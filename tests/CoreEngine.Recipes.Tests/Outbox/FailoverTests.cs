@@ -124,6 +124,7 @@ public class FailoverTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Compose_FX06_The_effect_of_a_truncated_entry_never_leaves()
     {
         await using OutboxCluster cluster = await StartAsync(replicas: 3);

@@ -26,6 +26,7 @@ public sealed class HttpSinkTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Compose_FX03_A_retry_over_HTTP_carries_the_same_idempotency_key()
     {
         await using OutboxCluster cluster = await OutboxCluster.StartAsync();

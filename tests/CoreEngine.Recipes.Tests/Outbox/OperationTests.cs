@@ -21,6 +21,7 @@ public class OperationTests
     private static DelegateSink Rejecting => new(_ => new(DeliveryStatus.Rejected, "no such address"));
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_follower_purges_a_full_backlog_of_one_key_without_sending_it()
     {
         await using OutboxCluster cluster = await StartAsync(3);

@@ -141,6 +141,7 @@ public class ScheduleTests
 
     /// <summary>The endpoint serves its queue in order, and also works on requests that have timed out.</summary>
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(1, 0.25, 1)]
     [InlineData(1, 0.25, 20)]
     [InlineData(4, 0.25, 1)]

@@ -180,6 +180,7 @@ public class SqlSinkTests
 
     /// <summary>The oldest keys are never delivered, so each needs a row before the horizon can pass it.</summary>
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(0)]
     [InlineData(20_000)]
     public async Task The_key_table_stays_bounded_beside_a_large_backlog(int stuck)

@@ -23,6 +23,7 @@ public sealed class ShardedStoreTests
     private static readonly ShardedStoreOptions Small = new() { SliceBytes = 4096 };
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Ranges_split_move_and_merge_under_load_and_emptied_groups_are_deleted()
     {
         await using StoreCluster cluster = await StartAsync(5, Small);
@@ -50,6 +51,7 @@ public sealed class ShardedStoreTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Compose_SH05_Restarted_replicas_serve_keys_while_the_map_has_no_quorum()
     {
         await using StoreCluster cluster = await StartAsync(

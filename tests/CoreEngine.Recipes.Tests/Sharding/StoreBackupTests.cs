@@ -26,6 +26,7 @@ public sealed class StoreBackupTests
     };
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_replica_without_groups_saves_the_store_and_it_restores_onto_other_replicas()
     {
         await using StoreCluster source = await StartAsync(5, Spread);
@@ -62,6 +63,7 @@ public sealed class StoreBackupTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_restore_survives_crashes_during_the_first_open_and_after_snapshots()
     {
         await using var cluster = new DiskStore(Spread with { MapReplicas = [2, 5] }, 2, 5, 6);

@@ -43,6 +43,7 @@ public sealed class StoreMemoryTests(ITestOutputHelper output) : IKeyOwnership
 
     /// <summary>Rising keys leave the leaves half empty, which is the worst case without deletions.</summary>
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(1)]
     [InlineData(7919)]
     public void A_key_takes_at_most_120_bytes_beyond_its_key_and_value_and_nothing_once_deleted(long stride)

@@ -20,6 +20,7 @@ public sealed class StarvationTests(ITestOutputHelper output)
         ["counter", "accounts", "widely read key", "blind writers", "slow transaction", "single attempts", "scan"];
 
     [Theory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Workloads))]
     public void Nobody_starves(string workload) => AssertFair(workload, 0, 1);
 

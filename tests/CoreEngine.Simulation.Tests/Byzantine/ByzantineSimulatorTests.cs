@@ -13,6 +13,7 @@ namespace CoreEngine.Simulation.Tests.Byzantine;
 public sealed class ByzantineSimulatorTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public void RandomClusters_PassEveryCheck()
     {
         using var memory = new SimulationMemory();
@@ -24,6 +25,11 @@ public sealed class ByzantineSimulatorTests
         Assert.Contains(results, result => result.Counts.ContainsKey("false read answers"));
         Assert.Equal(results[1].Hash, Run(2, null).Hash);
     }
+
+    [Theory]
+    [InlineData(13UL)]
+    [InlineData(14UL)]
+    public void ARandomCluster_PassesEveryCheck(ulong seed) => Assert.Null(Run(seed, null).Failure);
 
     [Fact]
     public void TwinsOfTwoOutOfFourMembers_Fork()

@@ -14,6 +14,7 @@ public static class ExplorerTests
     private static readonly ExplorerBounds Small = new() { TermMax = 2, Timeouts = 2, Entries = 1, Crashes = 0 };
 
     [Fact]
+    [Trait("Category", "Slow")]
     public static void Figure8Bounds_AreExploredToTheEnd()
     {
         ExplorerReport report = Explorer.Run(ExplorerBounds.Figure8);

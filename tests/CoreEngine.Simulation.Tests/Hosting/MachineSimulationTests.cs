@@ -23,6 +23,7 @@ public sealed class MachineSimulationTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void TheReport_DoesNotDependOnJobs()
     {
         Assert.Equal(

@@ -16,6 +16,7 @@ public sealed class LayoutSimulationTests
     ];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void ACluster_FollowsItsLayoutSafely() => AssertPasses(first: 1, seeds: 4);
 
     [Fact]
@@ -26,7 +27,9 @@ public sealed class LayoutSimulationTests
     public void ASeed_ReplaysExactly()
     {
         using var memory = new SimulationMemory();
-        Assert.Equal(LayoutSimulation.Run(1, memory).Hash, LayoutSimulation.Run(1, memory).Hash);
+        RestoreResult result = LayoutSimulation.Run(1, memory);
+        Assert.True(result.Failure is null, result.Failure);
+        Assert.Equal(result.Hash, LayoutSimulation.Run(1, memory).Hash);
     }
 
     private static void AssertPasses(int first, int seeds)

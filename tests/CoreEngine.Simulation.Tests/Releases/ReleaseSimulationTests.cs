@@ -18,6 +18,7 @@ public sealed class ReleaseSimulationTests
     ];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void RandomDeployments_KeepTheReplicasEqual() => AssertPasses(first: 1, seeds: 16);
 
     [Fact]

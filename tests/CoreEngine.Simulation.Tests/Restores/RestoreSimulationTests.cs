@@ -15,6 +15,7 @@ public sealed class RestoreSimulationTests
     ];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void AcknowledgedWrites_SurviveOrAreReportedLost() => AssertPasses(first: 1, seeds: 6);
 
     [Fact]

@@ -202,6 +202,7 @@ public sealed class FeedTests
         });
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task Consumers_that_move_between_replicas_miss_nothing_under_random_faults() =>
         RunAsync(Manual with { LogBytes = 4096, RetainBytes = 8192 }, static script =>
         {

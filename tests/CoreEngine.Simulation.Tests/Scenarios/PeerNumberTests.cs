@@ -26,6 +26,7 @@ public sealed class PeerNumberTests
     ];
 
     [Theory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Types))]
     public void Extreme_values_do_not_stop_the_shard(string type)
     {

@@ -12,6 +12,7 @@ public sealed class PowerTests
     private const ulong WorldsPerBlock = 25;
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]

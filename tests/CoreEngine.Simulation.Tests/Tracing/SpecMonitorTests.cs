@@ -32,6 +32,7 @@ public static class SpecMonitorTests
 
     /// <summary>One seed in a hundred of a commit's run: 20 of 2,000, spread over the range.</summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public static void SimulatedSeeds_AreAllowed()
     {
         long lines = 0;

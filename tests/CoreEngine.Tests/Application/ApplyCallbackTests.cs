@@ -93,6 +93,7 @@ public sealed class ApplyCallbackTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task Disposal_names_a_blocked_callback_and_can_be_repeated() => Task.WhenAll(
         DisposeWhileBlockedAsync("Apply", inline: false),
         DisposeWhileBlockedAsync("Apply", inline: true),

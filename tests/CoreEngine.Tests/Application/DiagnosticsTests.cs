@@ -17,6 +17,7 @@ namespace CoreEngine.Tests.Application;
 public sealed class DiagnosticsTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_blocked_log_sink_stops_neither_commits_nor_disposal()
     {
         await using var replica = new ScriptedReplica();

@@ -30,6 +30,7 @@ public sealed class LoggerTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_normal_run_logs_no_error_and_a_lost_peer_is_a_warning()
     {
         using var logger = new RecordingLogger();

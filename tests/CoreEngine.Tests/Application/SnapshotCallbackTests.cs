@@ -12,6 +12,7 @@ namespace CoreEngine.Tests.Application;
 public sealed class SnapshotCallbackTests
 {
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData("Capture", true)]
     [InlineData("Capture", false)]
     [InlineData("StateDigest", false)]

@@ -146,6 +146,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Counters_do_not_fall_when_the_leader_closes_its_group()
     {
         using var recorder = new TelemetryRecorder();

@@ -21,10 +21,12 @@ public sealed class CertifiedSnapshotTests
     private uint _liar;
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task Bft_T10_Other_state_with_the_same_digest_and_valid_checksums_is_rejected() =>
         CatchUpAsync(MessageType.SnapshotChunk, body => Zeros(body, null), "does not match");
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task Bft_T15_A_source_cannot_send_more_than_the_certified_size() =>
         CatchUpAsync(MessageType.SnapshotChunk, body => Zeros(body, SnapshotFormat.ChunkBytesMax), "certified size");
 
@@ -33,6 +35,7 @@ public sealed class CertifiedSnapshotTests
         CatchUpAsync(MessageType.SnapshotChunk, body => body[..^8], "corrupt");
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task Bft_T14_A_source_that_stops_halfway_leaves_nothing_published() => CatchUpAsync(
         MessageType.SnapshotChunk, body => ChunkAddress.Read(body)!.Value.Offset < 300_000 ? body : null, "timed out");
 
@@ -52,6 +55,7 @@ public sealed class CertifiedSnapshotTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task Bft_T7_A_root_that_no_quorum_signed_is_rejected() => CatchUpAsync(
         MessageType.SnapshotOffer,
         body => CheckpointCertificate.Read(body) is { Checkpoint: var signed } real
@@ -93,6 +97,7 @@ public sealed class CertifiedSnapshotTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Snapshots_that_all_differ_are_refused_with_the_remedy_and_lose_nothing()
     {
         (_machines[1].Layout, _machines[2].Layout, _machines[3].Layout) = (1, 2, 3);

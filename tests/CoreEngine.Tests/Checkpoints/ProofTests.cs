@@ -72,6 +72,7 @@ public sealed class ProofTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task The_initial_keys_verify_proofs_after_most_members_were_replaced(bool isByzantine)

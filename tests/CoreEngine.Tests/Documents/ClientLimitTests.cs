@@ -162,6 +162,7 @@ public sealed class ClientLimitTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Another_documents_lost_write_neither_blocks_a_client_nor_is_news()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, DocumentSteps.QuickClose);

@@ -89,6 +89,7 @@ public sealed class DocumentCallbackTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Queued_ordered_changes_are_refused_together_without_a_majority()
     {
         await using Cluster cluster = await Cluster.OpenAsync(

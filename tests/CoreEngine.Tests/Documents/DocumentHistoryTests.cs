@@ -164,6 +164,7 @@ public sealed class DocumentHistoryTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_replica_that_starts_alone_knows_its_history_and_a_forced_recovery_changes_it()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, DocumentSteps.QuickClose);

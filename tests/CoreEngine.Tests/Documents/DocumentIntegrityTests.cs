@@ -17,6 +17,7 @@ namespace CoreEngine.Tests.Documents;
 public sealed class DocumentIntegrityTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Crdt_S53_RightsOfARemovedMember_AreGivenAwayOnce_AndWhatItSpentAloneIsRefused()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);
@@ -71,6 +72,7 @@ public sealed class DocumentIntegrityTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Crdt_S60_AnOrderAddedWithItsCustomer_RevivesWhoWasRemovedElsewhere()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);
@@ -144,6 +146,7 @@ public sealed class DocumentIntegrityTests
             new DocumentChange().Grant(document.BoundedCounter("seats"), actor, amount), null, cancellationToken);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Crdt_S49_EventsThatNobodyKeptForAReplica_ComeToItAsAState_Once()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);

@@ -39,6 +39,7 @@ public sealed class DocumentMemberTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Crdt_S46_AMemberThatWasRemovedWhileItWasAway_BringsBackWhatItWrote()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);

@@ -46,6 +46,7 @@ public sealed class DocumentOpeningTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_first_opening_names_a_missing_member_and_later_ones_need_only_running_engines()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, QuickClose);
@@ -93,6 +94,7 @@ public sealed class DocumentOpeningTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_restarted_replica_opens_alone_what_only_others_have_opened()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, QuickClose);

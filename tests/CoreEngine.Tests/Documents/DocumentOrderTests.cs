@@ -64,6 +64,7 @@ public sealed class DocumentOrderTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Without_a_majority_it_is_refused_and_not_done()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);

@@ -79,6 +79,7 @@ public sealed class DocumentPromiseTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Removals_win_over_unseen_additions_and_concurrent_changes_reveal_a_key()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, QuickClose);

@@ -92,6 +92,7 @@ public sealed class DocumentTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task When_all_have_all_they_know_it_and_fall_silent()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);
@@ -139,6 +140,7 @@ public sealed class DocumentTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Whoever_waits_when_the_engine_ends_or_asks_later_is_answered()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);

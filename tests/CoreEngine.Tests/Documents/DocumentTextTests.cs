@@ -200,6 +200,7 @@ public sealed class DocumentTextTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_client_with_too_much_pending_keeps_its_edits_until_it_reaches_a_replica()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -219,6 +220,7 @@ public sealed class DocumentTextTests : IDisposable
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData("flush")]
     [InlineData("import")]
     [InlineData("removal")]

@@ -27,6 +27,7 @@ public sealed class DocumentTypeTests
     };
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_hosts_own_type_works_at_every_replica_and_after_a_restart()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);
@@ -114,6 +115,7 @@ public sealed class DocumentTypeTests
     /// <summary>Two replicas change the same objects without having seen each other: what each kind makes of it.
     /// </summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Every_kind_keeps_its_word_about_changes_at_once()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);

@@ -16,6 +16,7 @@ public sealed class NamedDocumentTests
     private static readonly string[] Names = ["ann", "bob", "cy", "di", "ed", "flo"];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Replicas_that_create_the_same_names_apart_converge_in_every_shard()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, TwoShards);
@@ -48,6 +49,7 @@ public sealed class NamedDocumentTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_stale_replica_does_not_bring_a_deleted_document_back()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, Quick);

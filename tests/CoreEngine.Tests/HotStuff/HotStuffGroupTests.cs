@@ -80,6 +80,7 @@ public class HotStuffGroupTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Unsupported_and_invalid_calls_are_refused()
     {
         await using var cluster = new SignedCluster();
@@ -113,6 +114,7 @@ public class HotStuffGroupTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Bft_R03_Members_and_keys_change_under_load()
     {
         await using var cluster = new SignedCluster();

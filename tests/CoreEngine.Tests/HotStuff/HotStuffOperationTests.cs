@@ -35,6 +35,7 @@ public class HotStuffOperationTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_wiped_replica_that_catches_up_by_snapshot_retires_its_key_and_says_so()
     {
         await using var cluster = new SignedCluster { Snapshots = new() { KeptLogBytes = 0 } };
@@ -67,6 +68,7 @@ public class HotStuffOperationTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_machine_is_replaced_in_all_groups_once_two_members_approve()
     {
         await using var cluster = new SignedCluster();

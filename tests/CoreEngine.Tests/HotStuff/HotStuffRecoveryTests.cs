@@ -12,6 +12,7 @@ namespace CoreEngine.Tests.HotStuff;
 public class HotStuffRecoveryTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_late_replica_catches_up_from_the_disks_of_its_peers()
     {
         await using var cluster = new SignedCluster();

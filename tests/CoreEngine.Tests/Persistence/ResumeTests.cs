@@ -14,6 +14,7 @@ namespace CoreEngine.Tests.Persistence;
 public class ResumeTests
 {
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(3)]
     [InlineData(4)]
     public async Task Replica_resumes_from_its_database_and_catches_up_by_snapshot(int replicas)

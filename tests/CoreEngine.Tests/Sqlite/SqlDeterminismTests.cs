@@ -54,6 +54,7 @@ public sealed class SqlDeterminismTests : IDisposable
     public void Dispose() => _replicas.Dispose();
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]

@@ -17,6 +17,7 @@ namespace CoreEngine.Yjs.Tests.Format;
 public sealed class OracleTests(ITestOutputHelper output)
 {
     [InstalledFact("node", "npm", Packages = "nodejs npm")]
+    [Trait("Category", "Slow")]
     public Task Random_histories_merge_and_answer_as_in_Yjs() => CheckHistoriesAsync(1, 20);
 
     [InstalledFact("node", "npm", Packages = "nodejs npm")]

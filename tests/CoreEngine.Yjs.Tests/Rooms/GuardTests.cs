@@ -214,6 +214,7 @@ public sealed class GuardTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task While_memory_is_full_a_room_accepts_only_deletions()
     {
         await using Site site = await Site.StartAsync(1);
@@ -265,6 +266,7 @@ public sealed class GuardTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_slow_reader_is_disconnected_and_a_room_above_its_limit_still_loads()
     {
         await using Site site = await Site.StartAsync(1, new() { MaxQueuedBytes = 1 << 20 });

@@ -8,6 +8,7 @@ namespace CoreEngine.Yjs.Tests.Rooms;
 public sealed class RealClientTests
 {
     [InstalledFact("node", "npm", Packages = "nodejs npm")]
+    [Trait("Category", "Slow")]
     public async Task Clients_converge_through_offline_edits_a_stopped_replica_and_a_large_paste()
     {
         await using Site site = await Site.StartAsync(timeouts: Site.Patient with { Peer = Timeouts.Default.Peer });

@@ -108,6 +108,7 @@ public sealed class ServerTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Open_rooms_start_to_keep_deleted_content(bool isJoined)

@@ -147,6 +147,7 @@ public sealed class StorageTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Offline_edits_that_fit_the_room_arrive_in_one_reply()
     {
         await using Site site = await Site.StartAsync(1);
@@ -184,6 +185,7 @@ public sealed class StorageTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_room_that_missed_notices_reads_everything_again()
     {
         await using Site site = await Site.StartAsync(1);
@@ -221,6 +223,7 @@ public sealed class StorageTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_returning_replica_answers_with_what_its_peers_have()
     {
         await using Site site = await Site.StartAsync(timeouts: Site.Patient with { CatchUp = Site.Patient.Peer });
@@ -305,6 +308,7 @@ public sealed class StorageTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Parts_that_a_crash_left_are_ignored_and_later_removed()
     {
         await using Site site = await Site.StartAsync();
@@ -334,6 +338,7 @@ public sealed class StorageTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task An_author_is_disconnected_if_too_few_replicas_store_its_edit()
     {
         await using var site = new Site(3, new() { Copies = 3 });
@@ -363,6 +368,7 @@ public sealed class StorageTests
     }
 
     [NeedsFact(Need.Mount)]
+    [Trait("Category", "Slow")]
     public async Task A_full_disk_disconnects_the_author_and_its_resent_edit_is_stored_later()
     {
         await using var site = new Site(1);

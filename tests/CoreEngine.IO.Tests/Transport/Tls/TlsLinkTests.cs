@@ -96,6 +96,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
     /// ends, and no lane stands still for longer than a heartbeat.
     /// </summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public void Io_Tls_AuthorityIsReplacedUnderTraffic()
     {
         CredentialStore[] stores = [_trial.OpenGood(1), _trial.OpenGood(2), _trial.OpenGood(3)];
@@ -159,6 +160,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
     /// <summary>The queues stay full during the move, so it falls inside a frame and behind records that are
     /// still to be sent.</summary>
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData("1")]
     [InlineData("2")]
     [InlineData("12")]

@@ -203,6 +203,7 @@ public sealed class TlsRefusalTests : IDisposable
         Dialing(HelloRefusal.TlsVersion, "does not support TLS 1.3", _trial.Good(5), Older);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Io_Tls_RefusedDialerIsToldThatItIsRefused()
     {
         using TestAuthority other = TrialCluster.NewAuthority();

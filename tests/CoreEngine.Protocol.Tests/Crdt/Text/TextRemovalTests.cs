@@ -33,6 +33,7 @@ public sealed class TextRemovalTests
     private ClientState Client => _clients[0];
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void RandomRemovals_DeleteWhatTheirAuthorSaw_WithAndWithoutCompaction()
     {
         int compactions = 0;

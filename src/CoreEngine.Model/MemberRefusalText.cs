@@ -63,9 +63,9 @@ internal static class MemberRefusalText
             "progress",
             "the voters with data have {0} votes, but an election needs {1}; add voters or remove witnesses"),
         RefusalCode.QuorumStands => new(
-            "the loss of a quorum", "nothing: this replica leads",
+            "the loss of a quorum", "nothing: a leader is known",
             "what a quorum has acknowledged",
-            "this replica leads term {0} with a quorum; use a normal membership change"),
+            "term {0} has a leader with a quorum; use a normal membership change"),
         _ => OfZones(code),
     };
 

@@ -218,7 +218,7 @@ public sealed partial class Group
     /// again.</summary>
     /// <param name="acceptDataLoss">Must be true, to confirm that acknowledged commands may be lost.</param>
     /// <param name="cancellationToken">Stops the wait, not the recovery.</param>
-    /// <returns>The outcome. It is Refused if this replica is the leader or is not a voter with data.</returns>
+    /// <returns>The outcome. It is Refused if this replica leads, hears a leader or is no member with data.</returns>
     /// <exception cref="ArgumentException"><paramref name="acceptDataLoss"/> is false.</exception>
     public Task<MembershipOutcome> ForceRecoverAsync(
         bool acceptDataLoss, CancellationToken cancellationToken = default)

@@ -54,6 +54,9 @@ internal sealed record ConfigurationMember
     internal bool MayLead => Kind == MemberKind.Voter
         || (OutgoingKind == MemberKind.Voter && Kind != MemberKind.Witness);
 
+    /// <summary>A voter or learner, in either half of a joint configuration.</summary>
+    internal bool HasData => MayLead || Kind == MemberKind.Learner;
+
     internal ConfigurationMember WithoutOutgoingRole() =>
         this with { OutgoingKind = MemberKind.None, OutgoingWeight = 0, OutgoingZone = null };
 }

@@ -71,18 +71,17 @@ internal sealed class QuorumSystem
     /// <inheritdoc cref="VoterSet.ToleranceOf"/>
     internal int ToleranceOf(Func<ConfigurationMember, bool> isRunning)
     {
-        ulong running = 0;
-        for (int i = 0; i < Count; i++)
-        {
-            running |= isRunning(_configuration.Members[i]) ? 1UL << i : 0;
-        }
-
+        ulong running = MaskOf(_configuration, isRunning);
         return int.Min(_incoming.ToleranceOf(running), _outgoing?.ToleranceOf(running) ?? int.MaxValue);
     }
 
     /// <summary>Whether the running members can both commit and elect a leader. Allocates.</summary>
     internal static bool HasQuorum(Configuration configuration, Func<ConfigurationMember, bool> isRunning) =>
         new QuorumSystem(configuration).ToleranceOf(isRunning) >= 0;
+
+    /// <summary>Whether the running members can commit under a leader that they have. Allocates.</summary>
+    internal static bool CanCommit(Configuration configuration, Func<ConfigurationMember, bool> isRunning) =>
+        new QuorumSystem(configuration).IsQuorum(MaskOf(configuration, isRunning));
 
     /// <summary>Adds the configuration's grid, if it has one, to a contract.</summary>
     internal static Contract InForce(Contract contract, Configuration configuration)
@@ -134,4 +133,15 @@ internal sealed class QuorumSystem
         Array.ConvertAll(configuration.Members.ToArray(), zoneOf);
 
     private bool HasMembersOnly(ulong bitmap) => Count == 64 || (bitmap >> Count) == 0;
+
+    private static ulong MaskOf(Configuration configuration, Func<ConfigurationMember, bool> isRunning)
+    {
+        ulong running = 0;
+        for (int i = 0; i < configuration.Members.Length; i++)
+        {
+            running |= isRunning(configuration.Members[i]) ? 1UL << i : 0;
+        }
+
+        return running;
+    }
 }

@@ -266,7 +266,7 @@ internal static class Election
         }
     }
 
-    private static bool IsLeaderAlive(RaftState state) =>
+    internal static bool IsLeaderAlive(RaftState state) =>
         state.Role == Role.Leader
         || ((state.IsQuiescent || state.TrustsLeaderNode) && state.Leader != 0)
         || (state.Leader != 0 && state.NowNs - state.LeaderContactNs < state.Options.ElectionMinNs);

@@ -24,14 +24,14 @@ internal static class ForcedRecovery
     internal static ChangeResult Force(RaftState state, Outputs outputs)
     {
         ConfigurationMember? own = state.Configuration.Find(state.Options.Replica);
-        if (own is null || !own.MayLead)
+        if (own is not { HasData: true })
         {
             return new ChangeResult(0, 0, new Refusal(RefusalCode.NoSuchMember, state.Options.Replica));
         }
 
-        if (state.Role == Role.Leader)
+        if (Election.IsLeaderAlive(state))
         {
-            // A leader has a quorum, or will soon step down.
+            // A leader has a quorum, or will soon step down. A second one beside it would split the group.
             return new ChangeResult(0, 0, new Refusal(RefusalCode.QuorumStands, state.Term));
         }
 

@@ -27,6 +27,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
     private const long PeriodNs = 20_000_000;
 
     private readonly List<Waiting> _waiting = [];
+    private readonly long _listensUntilNs = shard.Now + ShardContext.Nanoseconds(LoneStart.DefaultWait(shard.Options));
     private Dictionary<uint, ulong>? _taken;
     private uint _attempts;
 
@@ -37,12 +38,6 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
 
     internal void Add(MemberChange change, TaskCompletionSource<MembershipOutcome> done)
     {
-        if (_waiting.Count == WaitingMax)
-        {
-            done.SetResult(Refused(new Refusal(RefusalCode.QueueFull, WaitingMax)));
-            return;
-        }
-
         int named = int.Max(change.Set.Length, change.Remove.Length);
         if (named > Limits.ReplicasMax)
         {
@@ -50,21 +45,21 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
             return;
         }
 
-        var waiting = new Waiting(change, done, shard.Now + shard.ProposalTimeoutNs);
-        _waiting.Add(waiting);
-        Start(waiting);
-        _waiting.RemoveAll(static item => item.Done.Task.IsCompleted);
+        Begin(new Waiting(change, done, shard.Now + shard.ProposalTimeoutNs));
     }
 
     /// <summary>Starts a forced recovery, which then completes like any other change.</summary>
+    /// <remarks>A replica that has just started listens for a leader first. One that has just lost its leader needs an
+    /// election timeout to notice, so it is refused only after that.</remarks>
     internal void Force(TaskCompletionSource<MembershipOutcome> done)
     {
-        var waiting = new Waiting(new MemberChange(), done, shard.Now + shard.ProposalTimeoutNs);
-        RecordResult(waiting, core.ForceRecovery(group.Outputs));
-        if (!done.Task.IsCompleted)
+        long startNs = long.Max(shard.Now, _listensUntilNs);
+        long refusalNs = startNs + shard.LeaderlessTimeoutNs;
+        Begin(new Waiting(new MemberChange(), done, refusalNs + shard.ProposalTimeoutNs)
         {
-            _waiting.Add(waiting);
-        }
+            NextAttemptNs = startNs,
+            ForcesUntilNs = refusalNs,
+        });
     }
 
     /// <summary>Completes changes that are decided or have timed out, and retries those that found no leader.</summary>
@@ -187,10 +182,45 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
         return true;
     }
 
+    private void Begin(Waiting waiting)
+    {
+        if (_waiting.Count == WaitingMax)
+        {
+            waiting.Done.SetResult(Refused(new Refusal(RefusalCode.QueueFull, WaitingMax)));
+            return;
+        }
+
+        if (shard.Now >= waiting.NextAttemptNs)
+        {
+            Start(waiting);
+        }
+
+        if (!waiting.Done.Task.IsCompleted)
+        {
+            _waiting.Add(waiting);
+        }
+    }
+
+    private void TryForce(Waiting waiting)
+    {
+        ChangeResult result = core.ForceRecovery(group.Outputs);
+        bool hearsLeader = result.Refusal.Code == RefusalCode.QuorumStands && core.Status.Role != Role.Leader;
+        if (!hearsLeader || shard.Now >= waiting.ForcesUntilNs)
+        {
+            RecordResult(waiting, result);
+        }
+    }
+
     private void Start(Waiting waiting)
     {
         // Without a leader the refusal is immediate, so retries need a pause.
         waiting.NextAttemptNs = shard.Now + PeriodNs;
+        if (waiting.ForcesUntilNs is not null)
+        {
+            TryForce(waiting);
+            return;
+        }
+
         waiting.Correlation = ((ulong)group.BootId << 32) | unchecked(shard.Options.CounterStart + ++_attempts);
         ChangeResult result = core.ChangeMembers(MemberDefaults.Complete(peers, group, waiting.Change), group.Outputs);
         if (result.Refusal.Code == RefusalCode.NotLeader && result.Refusal.First != shard.Replica)
@@ -300,6 +330,9 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
         internal MemberChange Change => change;
 
         internal TaskCompletionSource<MembershipOutcome> Done => done;
+
+        /// <summary>Until when a forced recovery is retried; null for any other change.</summary>
+        internal long? ForcesUntilNs { get; init; }
 
         /// <summary>Identifies the latest attempt.</summary>
         internal ulong Correlation { get; set; }

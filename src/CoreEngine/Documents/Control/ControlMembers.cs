@@ -36,7 +36,7 @@ internal sealed class ControlMembers(ShardContext shard, GroupRuntime control)
         List<ControlMember> members = [];
         foreach (ConfigurationMember member in configuration.Members)
         {
-            if (member.MayLead || member.Kind == Model.MemberKind.Learner)
+            if (member.HasData)
             {
                 members.Add(new ControlMember(member.Replica, member.Incarnation));
             }

@@ -40,8 +40,7 @@ internal static class OpeningStall
             ? "The cluster's first document needs every initial member to be running and to open a document."
             : document is { ControlClient.AwaitsAllMembers: true }
             ? "This replica needs a new actor ID, for which every member must have the document open."
-            : "This opening needs a majority of the members, and one that has the document's data. After a "
-                + "replica was replaced or removed, it can need every member: start or remove those that are down.";
+            : "This opening needs a majority of the members, and one that has the document's data.";
         string stall = control.ExplainProgress().Statement;
         return need + (down.Length > 0 ? $" Unreachable: {List(down)}." : $" Connected: {List(peers)}.")
             + (stall.Length > 0 ? $" Control group: {stall.TrimEnd('.')}." : "");

@@ -49,6 +49,11 @@ internal static class Pulling
 
         peer.ServedByNs = 0;
         peer.PullAtNs = long.MaxValue;
+        if (NeedsFencedEvents(sync, peer))
+        {
+            StateFetching.Start(sync, peer);
+        }
+
         if (TryWrite(sync, peer, out bool isWaiting))
         {
             if (sync.TrySend(peer, SyncMessage.Pull))
@@ -122,6 +127,30 @@ internal static class Pulling
                 return;
             }
         }
+    }
+
+    /// <summary>Whether the peer has events of a retired actor whose end waits for an absent member. Until then they
+    /// are refused as events, with all that depends on them, but are accepted within a member's state.</summary>
+    /// <remarks>A replica whose own actor is retired must wait: its state decides which of its changes it reapplies.
+    /// The safety argument is in docs/internals/lifecycle.md.</remarks>
+    private static bool NeedsFencedEvents(SyncState sync, SyncPeer peer)
+    {
+        DocumentState document = sync.Document;
+        if (document.HasOrphans || document.Ends.ContainsKey(document.Actor) || peer.HasSecondWriter)
+        {
+            return false;
+        }
+
+        for (int actor = 1; actor < peer.Known.Length; actor++)
+        {
+            if (peer.Known[actor] > sync.Proposed[actor]
+                && document.Ends.TryGetValue(actor, out ActorEnd end) && !end.IsFinal)
+            {
+                return sync.Peers.Exists(static it => !it.IsUp || !it.HasSentDigest);
+            }
+        }
+
+        return false;
     }
 
     private static void Serve(SyncState sync, SyncPeer peer, int actor, ulong first, ulong last, int budget)

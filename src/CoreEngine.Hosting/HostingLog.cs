@@ -38,6 +38,14 @@ internal static partial class HostingLog
         + "engine is in memory with temporary files in {Directory}, and runs no leader service, outbox or backup.")]
     internal static partial void LoadedByTool(this ILogger logger, string tool, string directory);
 
+    [LoggerMessage(5008, LogLevel.Error, "{Service} has not ended {Seconds} s after its cancellation. This replica "
+        + "hands the leadership over until it has.")]
+    internal static partial void LeaderServiceHangs(this ILogger logger, string service, double seconds);
+
+    [LoggerMessage(5009, LogLevel.Warning, "{Service} cannot run here, so replica {Next} was asked to lead: {Result}")]
+    internal static partial void LeaderServiceMoves(
+        this ILogger logger, string service, uint next, TransferResult result);
+
     [LoggerMessage(5010, LogLevel.Warning, "{Endpoint} observed a result after its response had started, so the "
         + "client's CoreEngine-Token lacks it. Observe results before writing the body. This is logged once.")]
     internal static partial void TokenSentEarly(this ILogger logger, string? endpoint);

@@ -112,7 +112,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
     {
         HostSettings settings = services.GetRequiredService<HostSettings>();
         yield return new("", true, engine.Host.Pilot?.Problem ?? engine.Host.Pilot?.Mismatch);
-        yield return new("", true, services.GetService<LeaderServices>()?.Problem);
+        yield return new("", true, services.GetService<LeaderServices>()?.Problems.FirstOrDefault());
         uint knownBy = engine.Host.Loop.Peers.KnownBy;
         bool isOutside = !servesAny && !engine.Host.Roster.HasGroups && (knownBy != 0 || engine.Host.Roster.IsJoining);
         if (isOutside || engine.Host.Documents.IsExcluded)

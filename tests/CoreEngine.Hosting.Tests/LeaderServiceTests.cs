@@ -57,6 +57,63 @@ public sealed class LeaderServiceTests
         Assert.Matches("typo.*Job", (await Assert.ThrowsAnyAsync<Exception>(cluster.StartAllAsync)).Message);
     }
 
+    [Fact]
+    public async Task A_service_that_fails_on_two_replicas_moves_on_to_the_third()
+    {
+        var runs = new ConcurrentQueue<Run>();
+        await using var cluster = new HostCluster(3, it => it.AddLeaderService<Picky>().Services.AddSingleton(runs));
+        await Task.WhenAll(Enumerable.Range(1, 3).Select(cluster.StartAsync));
+
+        await UntilAsync(() => runs.DistinctBy(static run => run.Replica).Count() == 3);
+        await cluster.StartAllAsync();
+    }
+
+    [Fact]
+    public async Task A_replica_whose_service_ignores_its_cancellation_says_so_and_does_not_keep_the_lead()
+    {
+        var runs = new ConcurrentQueue<Run>();
+        var release = new TaskCompletionSource();
+        await using var cluster = new HostCluster(2, it => it.AddGroup<Tally>("a").AddLeaderService<Deaf>("a")
+            .Services.AddSingleton(runs).AddSingleton(release));
+        await cluster.StartAllAsync();
+        await UntilAsync(() => !runs.IsEmpty);
+        uint hung = runs.First().Replica;
+        Group group = cluster.Group<Tally>((int)hung).Group;
+        TransferResult moved = default;
+        foreach (uint leader in (uint[])[3 - hung, hung])
+        {
+            await UntilAsync(async () =>
+                (moved = await group.TransferLeadershipAsync(leader, TimeSpan.FromSeconds(5))).IsDone);
+        }
+
+        await UntilAsync(() => runs.Last().Token > moved.Term);
+        Assert.Matches("Deaf ignores its cancellation", (await cluster.CheckAsync((int)hung, "ready")).Description);
+        Assert.Single(runs, run => run.Replica == hung);
+        release.SetResult();
+        await cluster.StartAllAsync();
+    }
+
+    /// <summary>Fails until it has been tried on three replicas.</summary>
+    internal sealed class Picky(Engine engine, ConcurrentQueue<Run> runs) : ILeaderService
+    {
+        public Task RunAsync(Leadership leadership, CancellationToken cancellationToken)
+        {
+            runs.Enqueue(new(engine.Replica, leadership.FencingToken));
+            ArgumentOutOfRangeException.ThrowIfLessThan(runs.DistinctBy(static run => run.Replica).Count(), 3);
+            return Task.CompletedTask;
+        }
+    }
+
+    /// <summary>The cluster's first run hangs.</summary>
+    internal sealed class Deaf(Engine engine, ConcurrentQueue<Run> runs, TaskCompletionSource release) : ILeaderService
+    {
+        public Task RunAsync(Leadership leadership, CancellationToken cancellationToken)
+        {
+            runs.Enqueue(new(engine.Replica, leadership.FencingToken));
+            return runs.Count == 1 ? release.Task : Task.CompletedTask;
+        }
+    }
+
     internal sealed record Run(uint Replica, ulong Token)
     {
         internal bool EndedAsLeader { get; set; }

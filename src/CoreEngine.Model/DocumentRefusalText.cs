@@ -96,6 +96,11 @@ internal static class DocumentRefusalText
             "nothing: the members are known",
             "the requested read quorum",
             "the read asks for {0} replicas, but the cluster has {1}; ask for fewer"),
+        RefusalCode.NoSuchActor => new(
+            "a recipient that exists",
+            "nothing: the actors are known",
+            "the counter's rights",
+            "no replica has actor ID {0}; use the recipient's DocumentStatus.Actor, which is not its replica ID"),
         RefusalCode.TooFewCopies => new(
             "confirmations from other replicas",
             "whether they have stored the change",

@@ -224,6 +224,10 @@ public enum RefusalCode : byte
     /// requested.</summary>
     TooFewCopies = 112,
 
+    /// <summary>A bounded counter's rights were granted to an actor ID that no replica has had. Argument: that ID.
+    /// </summary>
+    NoSuchActor = 113,
+
     /// <summary>The document was deleted after this handle was opened.</summary>
     DocumentDeleted = 119,
 

@@ -213,8 +213,9 @@ public sealed class Document
             return new(new DocumentReceipt { Outcome = Outcome.Refused, Refusal = refusal });
         }
 
-        return new DocumentWrite(_replication, _log, DocumentCall.Rent(), copies, cancellationToken)
-            .StartAsync(change.Operations);
+        return GrantCheck.IsNeeded(Control, change)
+            ? WriteGrantAsync(change, copies, cancellationToken)
+            : WriteAsync(change.Operations, copies, cancellationToken);
     }
 
     /// <summary>Applies a change in a total order with the document's other ordered changes. Use it for unique names,
@@ -234,9 +235,17 @@ public sealed class Document
         DocumentChange change, DocumentCondition? condition = null, CancellationToken cancellationToken = default)
     {
         Check(change);
-        return Admit(change) is { Code: RefusalCode.MemoryFull } full
-            ? new(new DocumentReceipt { Outcome = Outcome.Refused, Refusal = full })
-            : _order.CommitAsync(this, change.Operations.ToArray(), condition, cancellationToken);
+        if (Admit(change) is { Code: RefusalCode.MemoryFull } full)
+        {
+            return new(new DocumentReceipt { Outcome = Outcome.Refused, Refusal = full });
+        }
+
+        return GrantCheck.IsNeeded(Control, change)
+            ? GrantCheck.CommitAsync(Control, change, OrderAsync, cancellationToken)
+            : OrderAsync(change.Operations.ToArray());
+
+        ValueTask<DocumentReceipt> OrderAsync(byte[] operations) =>
+            _order.CommitAsync(this, operations, condition, cancellationToken);
     }
 
     /// <summary>Applies the pending changes of a <see cref="LocalDocument"/>, skipping those that were imported before.
@@ -373,6 +382,13 @@ public sealed class Document
 
     private Refusal Admit(DocumentChange change) =>
         Ended is { Code: not RefusalCode.None } ended ? ended : ChangeAdmission.Check(this, change);
+
+    private ValueTask<DocumentReceipt> WriteAsync(ReadOnlySpan<byte> operations, int copies, CancellationToken token) =>
+        new DocumentWrite(_replication, _log, DocumentCall.Rent(), copies, token).StartAsync(operations);
+
+    /// <summary>Keeps the closure off the path of other changes, which must not allocate.</summary>
+    private ValueTask<DocumentReceipt> WriteGrantAsync(DocumentChange change, int copies, CancellationToken token) =>
+        GrantCheck.CommitAsync(Control, change, operations => WriteAsync(operations, copies, token), token);
 
     /// <summary>Reads an object of a custom type. Call only inside a query.</summary>
     internal byte[] ValueOf(DotStore store, int row, ReadOnlySpan<byte> path)

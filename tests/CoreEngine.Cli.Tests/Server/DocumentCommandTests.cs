@@ -66,12 +66,12 @@ public sealed class DocumentCommandTests
         Assert.Equal(":4", wire.Call("C.TAKE", "stock", "6"));
         Assert.Equal("[:4 :4]", wire.Call("C.LEFT", "stock"));
         Assert.Contains("too few rights", wire.Call("C.TAKE", "stock", "5"), StringComparison.Ordinal);
-        Assert.Equal(":1", wire.Call("C.GRANT", "stock", "9", "3"));
-        Assert.Equal("[:4 :1]", wire.Call("C.LEFT", "stock"));
+        Assert.Matches("^-ERR refused.*no replica has actor ID 9", wire.Call("C.GRANT", "stock", "9", "3"));
+        Assert.Equal("[:4 :4]", wire.Call("C.LEFT", "stock"));
 
         // Whoever got rights may be spending them: nobody can forget the counter alone.
         Assert.StartsWith("-ERR refused", wire.Call("C.DEL", "stock"), StringComparison.Ordinal);
-        Assert.Equal("[:4 :1]", wire.Call("C.LEFT", "stock"));
+        Assert.Equal("[:4 :4]", wire.Call("C.LEFT", "stock"));
     }
 
     /// <summary>Changes that follow each other are answered in their order, and before what is asked behind them.

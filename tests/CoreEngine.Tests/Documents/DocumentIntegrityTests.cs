@@ -53,6 +53,7 @@ public sealed class DocumentIntegrityTests
         }
 
         Assert.True(given.Outcome == Outcome.Committed, given.ToString());
+        Assert.Equal(RefusalCode.NoSuchActor, (await GrantAsync(carts[0], 99, 1, patience.Token)).Refusal.Code);
         Assert.Equal(RefusalCode.TooFewRights, (await GrantAsync(carts[0], heir, 1, patience.Token)).Refusal.Code);
 
         await cluster.StartAsync(3);

@@ -120,6 +120,7 @@ public sealed class DocumentPromiseTests
             (Change().Add(stock, 1), RefusalCode.CounterOutOfRange),
             (Change().Add(stock, long.MinValue), RefusalCode.TooFewRights),
             (Change().Grant(stock, int.MaxValue, 1), RefusalCode.OperationMalformed),
+            (Change().Grant(stock, 9, 1), RefusalCode.NoSuchActor),
             (Change().Add(d.Counter("up", DocumentCounterKind.OnlyUp), -1), RefusalCode.OperationUnknown),
         ];
         foreach ((DocumentChange change, RefusalCode code) in refused)

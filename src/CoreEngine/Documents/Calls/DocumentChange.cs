@@ -31,6 +31,9 @@ public sealed partial class DocumentChange
     /// <summary>The document that its objects belong to; null while it is empty.</summary>
     internal DocumentIdentity? Owner { get; private set; }
 
+    /// <summary>The highest actor ID that it grants rights to.</summary>
+    internal int HighestRecipient { get; private set; }
+
     /// <summary>Removes all operations, so that the change can be reused for any document.</summary>
     public DocumentChange Clear()
     {
@@ -39,6 +42,7 @@ public sealed partial class DocumentChange
         Count = 0;
         FreesMemory = false;
         Owner = null;
+        HighestRecipient = 0;
         return this;
     }
 
@@ -116,7 +120,9 @@ public sealed partial class DocumentChange
         Span<byte> element = stackalloc byte[Varint.BytesMax];
         Span<byte> value = stackalloc byte[Varint.BytesMax];
         element = element[..Varint.Write(element, (ulong)actor)];
-        return Write(OperationCode.Grant, counter.Handle, element, value[..Varint.Write(value, (ulong)amount)]);
+        _ = Write(OperationCode.Grant, counter.Handle, element, value[..Varint.Write(value, (ulong)amount)]);
+        HighestRecipient = int.Max(HighestRecipient, actor);
+        return this;
     }
 
     /// <summary>Writes a field.</summary>

@@ -37,8 +37,8 @@ public readonly record struct DocumentBoundedCounter : IDocumentObject, IHasHand
         Handle.Document.CommitAsync(Document.Rent().Add(this, amount), copies, cancellationToken);
 
     /// <summary>Transfers rights to another replica. The receipt's result is the rights that this one keeps.</summary>
-    /// <param name="actor">The recipient's <see cref="DocumentStatus.Actor"/>, or 0 for the reserve. It is not checked:
-    /// rights granted to an unused ID are unavailable until a replica gets that ID.</param>
+    /// <param name="actor">The recipient's <see cref="DocumentStatus.Actor"/>, or 0 for the reserve. An unused ID is
+    /// refused with NoSuchActor.</param>
     /// <param name="amount">The rights to transfer.</param>
     /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
     /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>

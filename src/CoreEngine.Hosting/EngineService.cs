@@ -4,7 +4,6 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Hosting.Backups;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.Peers;
 using CoreEngine.Recipes;
@@ -53,7 +52,8 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
 
         // Providers expire the sessions of dead holders, so they must run even if nobody here takes a lock.
         Locks = [.. Groups.Select(group => services.GetKeyedService<LockProvider>(group.Name)).OfType<LockProvider>()];
-        Rollout.Serve(_engine, this);
+        _engine.Host.Histories.Declared = () => DeclaredHistories.Of(_engine, this, services);
+        Rollout.Serve(_engine);
         IsRunning = true;
         return Task.CompletedTask;
     }
@@ -153,20 +153,14 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         return await Engine.OpenAsync(options with { Join = true }).ConfigureAwait(false);
     }).GetAwaiter().GetResult();
 
-    /// <summary>The loss of every disk looks like a first start, except for the backups.</summary>
     private static Task<Engine> OpenPilotedAsync(HostSettings settings, EngineOptions options, ILogger logger) =>
         new PilotedStart(options)
         {
             Wait = settings.LoneStartWait,
             Restore = settings.RestoreFrom is null ? null : () => InitializeAsync(settings, options, logger),
-            FindObjection = async () =>
-                await BackupFolder.FindAnyAsync(settings.Backups?.Directory, options.Cluster).ConfigureAwait(false)
-                    is { } file
-                    ? $"Replica {options.Replica} is empty and no member answers, but {file} shows that the cluster "
-                        + "has run. Start the members, or to begin empty, move the backups away. If all disks are "
-                        + "lost, copy the same backup to every machine and start each with it, such as with "
-                        + $"--{settings.Path}:RestoreFrom {file}."
-                    : null,
+            Backups = (
+                settings.Backups?.Directory,
+                file => $"start each with it, such as with --{settings.Path}:RestoreFrom {file}"),
         }.OpenAsync(CancellationToken.None);
 
     /// <summary>Either way the directory gets a new incarnation ID. Raft members accept it only while they all

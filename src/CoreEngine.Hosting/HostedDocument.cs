@@ -26,9 +26,6 @@ public sealed class HostedDocument
 
     internal Task<Document> Opening { get; }
 
-    internal EngineFault? Fault => Opening.IsCompletedSuccessfully ? Opening.Result.Fault
-        : Opening.Exception?.InnerException is { } error ? new(error.Message, error) : null;
-
     /// <summary>Returns the document once it is open. The replica is not ready until then.</summary>
     /// <exception cref="EngineOpenException">The document cannot be opened.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled, or the host stopped first.</exception>

@@ -5,6 +5,7 @@ using System.Linq;
 using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Histories;
 using CoreEngine.Sqlite;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -17,27 +18,18 @@ internal sealed class LivenessCheck(IServiceProvider services) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken)
     {
-        if (services.GetRequiredService<Engine>() is { Fault: { } fault } engine)
+        Engine engine = services.GetRequiredService<Engine>();
+        if (engine.Fault is { } fault)
         {
-            return Task.FromResult(new HealthCheckResult(
-                engine.Host.IsFenced ? HealthStatus.Degraded : HealthStatus.Unhealthy, fault.Reason, fault.Cause));
+            HealthStatus stopped = engine.Host.Standing.IsStopped ? HealthStatus.Degraded : HealthStatus.Unhealthy;
+            return Task.FromResult(new HealthCheckResult(stopped, fault.Reason, fault.Cause));
         }
 
-        EngineService service = services.GetRequiredService<EngineService>();
-        (string Name, EngineFault? Fault)[] all =
-        [
-            .. service.Groups.Select(static group => (group.Name, group.Fault)),
-            .. service.Documents.Select(static document => (document.Name, document.Fault)),
-        ];
-        string[] causes =
-        [
-            .. from part in all where part.Fault is not null select $"{part.Name}: {part.Fault.Reason}",
-            .. service.Groups.SelectMany(static group => group.Problems.Select(text => $"{group.Name}: {text}")),
-        ];
-
-        // A restart would take away this replica's votes in the application's groups that still run.
-        bool needsRestart = all.All(static it => it.Fault is not null || it.Name == LeaderServices.DefaultGroup)
+        // A restart would take this replica away from the application's data that it still serves.
+        IHistory[] all = engine.Host.Histories.ToArray();
+        bool needsRestart = all.All(static it => it.Fault is not null || !it.HoldsData)
             && all.Any(static it => it.Fault is { IsTransient: true } || IsTransient(it.Fault?.Cause));
+        string[] causes = [.. engine.Host.Histories.Problems()];
         HealthStatus status = needsRestart ? HealthStatus.Unhealthy
             : causes.Length > 0 ? HealthStatus.Degraded : HealthStatus.Healthy;
         return Task.FromResult(new HealthCheckResult(status, string.Join("; ", causes)));

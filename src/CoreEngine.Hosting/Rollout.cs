@@ -13,12 +13,12 @@ internal sealed class Rollout(string[] own, (uint Replica, string[] Entries)[] p
 {
     private const string Call = "coreengine.hosting.release";
 
-    internal static void Serve(Engine engine, EngineService service) => engine.Calls.Register(
-        Call, (_, _, _) => new(Encoding.UTF8.GetBytes(string.Join('\0', Describe(engine, service)))));
+    internal static void Serve(Engine engine) => engine.Calls.Register(
+        Call, (_, _, _) => new(Encoding.UTF8.GetBytes(string.Join('\0', Describe(engine)))));
 
-    internal static async Task<Rollout> AskAsync(Engine engine, EngineService service, uint[] peers)
+    internal static async Task<Rollout> AskAsync(Engine engine, uint[] peers)
     {
-        string[] own = [.. Describe(engine, service)];
+        string[] own = [.. Describe(engine)];
         CallResult[] results = await Task.WhenAll(
             peers.Select(peer => engine.Calls.CallAsync(peer, Call, default, TimeSpan.FromSeconds(2))))
             .ConfigureAwait(false);
@@ -40,15 +40,13 @@ internal sealed class Rollout(string[] own, (uint Replica, string[] Entries)[] p
             : null;
     }
 
-    private static IEnumerable<string> Describe(Engine engine, EngineService service)
+    private static IEnumerable<string> Describe(Engine engine)
     {
         // A document gets its local log once the cluster has registered it.
         var formed = engine.Host.Shards.ToArray().SelectMany(static shard => shard.ObservedGroups)
             .Where(static group => group.Options.IsLocal || new Group(group).Members.Epoch != 0)
             .Select(static group => group.Name).ToHashSet();
-        return service.Groups.Select(static group => group.Name)
-            .Concat(service.Documents.Select(static document => document.Name))
-            .Concat(service.Stores.Select(ReadinessCheck.MapOf))
+        return engine.Host.Histories.Declared().Select(static it => it.Declaration!).Distinct()
             .Select(name => (formed.Contains(name) ? '+' : '-') + name);
     }
 }

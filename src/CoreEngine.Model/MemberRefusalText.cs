@@ -53,7 +53,7 @@ internal static class MemberRefusalText
         RefusalCode.Removed => new(
             "membership in the group", "what the members have decided since",
             "removed replicas do not disturb",
-            "this replica was removed by configuration {0}; add it again, or close it"),
+            "this replica was removed or replaced (configuration {0}); add it again, or close it"),
         RefusalCode.WitnessServesNothing => new(
             "a state machine", "what the data is",
             "a witness never serves",

@@ -39,6 +39,9 @@ internal enum MessageType : byte
     /// <summary>How many replicas the sender wants, and whether it asks to be added.</summary>
     Intent = 57,
 
+    /// <summary>The sender's cluster does not list the receiver's data directory.</summary>
+    Exclusion = 58,
+
     /// <summary>An initial member requests the other initial members' incarnations.</summary>
     FoundRequest = 43,
 

@@ -16,6 +16,8 @@ internal sealed class StoreOwner(EngineReplica replica, StoreSettings settings, 
 
     public bool HasFixedMembers(string group) => group != Name + "@map";
 
+    public bool HealsInPlace(string group) => true;
+
     public async Task<string?> MoveGroupsAsync(
         ReplicaChange change,
         IReadOnlyList<uint> members,

@@ -18,6 +18,10 @@ public interface IGroupOwner
     /// <see cref="Engine.ChangeReplicasAsync"/> treats the group like any other.</summary>
     bool HasFixedMembers(string group) => false;
 
+    /// <summary>Whether a replica that lost its disk opens a group with fixed members again by itself. The engine then
+    /// replaces that member within the group, instead of reporting the group as degraded.</summary>
+    bool HealsInPlace(string group) => false;
+
     /// <summary>Takes a short step towards placing the groups with fixed members. It is called repeatedly on the
     /// coordinating replica, after the new replicas were added and before the old ones are removed.</summary>
     /// <param name="change">The change.</param>

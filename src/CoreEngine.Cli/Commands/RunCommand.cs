@@ -115,9 +115,12 @@ internal static class RunCommand
         var security = new ClientSecurity(config, console.Log);
         OptionsCheck.Verify(DurationLimits.Apply(options));
         await RuntimeWarmup.RunAsync();
-        await using Engine engine = options.Layout is null
-            ? await Engine.OpenAsync(options, stop)
-            : await new PilotedStart(options).OpenAsync(stop);
+        var start = new PilotedStart(options)
+        {
+            Backups = (config.BackupDirectory, static file => $"run 'coreengine restore {file} --config FILE' there"),
+        };
+        await using Engine engine =
+            options.Layout is null ? await Engine.OpenAsync(options, stop) : await start.OpenAsync(stop);
         var machine = new KeyValueMachine(new KeyValueStoreOptions()) { IsByzantine = config.IsHotStuff };
         GroupOptions protocol = keys is null ? GroupOptions.Raft()
             : config.ToHotStuffOptions() is { } hotStuff ? GroupOptions.HotStuff(keys.Keys, hotStuff)

@@ -43,6 +43,9 @@ internal sealed record ReplicaConfig
     /// <summary>The passwords that also allow administration. Empty if none is needed.</summary>
     internal string AdminPasswordFile { get; init; } = string.Empty;
 
+    /// <summary>Where the cluster's backups are kept. An empty replica forms no cluster beside one of them.</summary>
+    internal string BackupDirectory { get; init; } = string.Empty;
+
     internal bool IsClientPortSecure => ClientTlsCertificate.Length > 0 && ClientPasswordFile.Length > 0;
 
     internal IReadOnlyList<Peer> Peers { get; init; } = [];

@@ -40,6 +40,10 @@ internal static class ReplicaConfigCheck
             config.ClientPasswordFile.Length == 0 || config.AdminPasswordFile.Length > 0,
             "adminPasswordFile",
             "is missing; with clientPasswordFile, administration needs a password of its own");
+        complaints.Require(
+            config.BackupDirectory.Length == 0 || config.Layout is not null,
+            "backupDirectory",
+            "needs replicas and address; with peers, an empty directory is never formatted by itself");
         if (!config.RemoteClientsInPlaintext && !config.IsClientPortSecure)
         {
             VerifyLoopback("client", config.Client, ClientRemedy, complaints);

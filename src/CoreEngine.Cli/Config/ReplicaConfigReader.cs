@@ -23,7 +23,7 @@ internal static class ReplicaConfigReader
         + "adminPasswordFile, tlsReloadSeconds, maxMemoryBytes, retainLogSeconds, retainLogBytes, "
         + "memoryBudgetBytes, protocol, keys, roundsPerLeader, "
         + "allowUnauthenticatedPeers, replicas, address, zone, preferredZones, leaderFollowsWriters, gridFailures, "
-        + "inSyncTimeoutMs, minInSync";
+        + "inSyncTimeoutMs, minInSync, backupDirectory";
 
     private static readonly ClusterLayout Unset = new(0, string.Empty);
 
@@ -59,6 +59,7 @@ internal static class ReplicaConfigReader
         {
             Directory = FullPath(config.Directory),
             TlsCertificate = FullPath(config.TlsCertificate),
+            BackupDirectory = FullPath(config.BackupDirectory),
             Keys = FullPath(config.Keys),
             TlsKey = FullPath(config.TlsKey),
             TlsTrust = FullPath(config.TlsTrust),
@@ -166,6 +167,7 @@ internal static class ReplicaConfigReader
                 "clientTlsCertificate" => config with { ClientTlsCertificate = fields.Text() },
                 "clientTlsKey" => config with { ClientTlsKey = fields.Text() },
                 "clientPasswordFile" => config with { ClientPasswordFile = fields.Text() },
+                "backupDirectory" => config with { BackupDirectory = fields.Text() },
                 "adminPasswordFile" => config with { AdminPasswordFile = fields.Text() },
                 "peerTransport" => config with { PeerTransport = fields.Choice(Transports) },
                 "fabricProvider" => config with { FabricProvider = fields.Text() },

@@ -2,7 +2,6 @@ using System;
 using System.Buffers;
 using System.Globalization;
 using System.Linq;
-using System.Net;
 using System.Text;
 using System.Text.Json;
 using System.Threading;
@@ -30,17 +29,14 @@ internal static class AdminCommand
     private const int WithinMsMax = 600_000;
 
     internal static readonly TimeSpan ChangePatience = TimeSpan.FromSeconds(20);
-    private static readonly TimeSpan ChangePause = TimeSpan.FromMilliseconds(50);
 
     /// <param name="lastWrite">The log index of the connection's last committed write, or 0.</param>
     internal static Task<AdminReply> AnswerAsync(ServerState server, string[] words, ulong lastWrite) =>
-        HotStuffAdmin.TryAnswer(server.Group, words) ?? SignatureAdmin.TryAnswer(server, words, lastWrite)
+        HotStuffAdmin.TryAnswer(server, words) ?? SignatureAdmin.TryAnswer(server, words, lastWrite)
         ?? ReplicaAdmin.TryAnswer(server, words) ?? AnswerAsync(server, words).AsTask();
 
     /// <summary>Answers <c>STATUS</c>, <c>MEMBERS</c>, <c>DOCUMENTS</c>,
-    /// <c>TRANSFER [replica] [milliseconds]</c> with 0 for nobody,
-    /// <c>ADD replica address</c>, <c>REMOVE replica</c>, <c>SNAPSHOT</c>,
-    /// <c>FORCE-RECOVER accept-data-loss</c>.</summary>
+    /// <c>TRANSFER [replica] [milliseconds]</c> with 0 for nobody, and <c>SNAPSHOT</c>.</summary>
     private static async ValueTask<AdminReply> AnswerAsync(ServerState server, string[] words)
     {
         switch (words[0].ToUpperInvariant())
@@ -55,15 +51,6 @@ internal static class AdminCommand
                 return await SnapshotAsync(server.Group);
             case "TRANSFER" when words.Length <= 3:
                 return await TransferAsync(server.Group, words);
-            case "ADD" when words.Length == 3:
-                return await AddAsync(server, words[1], words[2]);
-            case "REMOVE" when words.Length == 2:
-                return await RemoveAsync(server, words[1]);
-            case "FORCE-RECOVER" when words.Length == 2 && words[1] == "accept-data-loss":
-                return await ChangeAsync(
-                    server,
-                    static (group, stop) => group.ForceRecoverAsync(acceptDataLoss: true, stop),
-                    static members => members.Members.Count > 1);
             default:
                 return AdminReply.Error(
                     "ERR unknown subcommand or wrong arguments for 'ce.admin'; use STATUS, MEMBERS, DOCUMENTS, "
@@ -73,83 +60,8 @@ internal static class AdminCommand
         }
     }
 
-    /// <summary>Adds a learner, which is promoted automatically once it has caught up.</summary>
-    private static async ValueTask<AdminReply> AddAsync(ServerState server, string replica, string address)
-    {
-        if (!TryReplica(replica, out uint added))
-        {
-            return NoReplica();
-        }
-
-        return Peer.TryParseEndPoint(address, out EndPoint? endpoint)
-            ? await ChangeAsync(
-                server,
-                (group, stop) => group.AddLearnerAsync(added, endpoint, promote: true, stop),
-                members => members.Members.All(member => member.Replica != added))
-            : AdminReply.Error("ERR expected the replica's peer address, such as 127.0.0.1:7101 or node4:7101");
-    }
-
-    private static async ValueTask<AdminReply> RemoveAsync(ServerState server, string replica) =>
-        TryReplica(replica, out uint removed)
-            ? await ChangeAsync(
-                server,
-                (group, stop) => group.RemoveAsync(removed, stop),
-                members => members.Members.Any(member => member.Replica == removed))
-            : NoReplica();
-
-    /// <summary>Changes the members of the server's group, then those of its document.</summary>
-    /// <param name="isWanted">Whether a group with these members still needs the change.</param>
-    private static async ValueTask<AdminReply> ChangeAsync(
-        ServerState server,
-        Func<Group, CancellationToken, Task<MembershipOutcome>> change,
-        Func<Membership, bool> isWanted)
-    {
-        AdminReply reply = await ChangeAsync(stop => change(server.Group, stop));
-
-        // When a command is repeated after PARTLY, the store refuses the change that it has made already.
-        bool isRepeat = reply.Text.AsSpan().StartsWith("REFUSED"u8) && !isWanted(server.Group.Members);
-        if ((reply.IsError && !isRepeat) || server.Documents is null)
-        {
-            return reply;
-        }
-
-        // Not through the document, which may be unable to open until this very change is made.
-        Group control = (await server.Engine.Host.Host.Documents.ControlAsync(CancellationToken.None)).Group;
-        if (!isWanted(control.Members))
-        {
-            return reply;
-        }
-
-        AdminReply documents = await ChangeAsync(stop => RepeatAsync(control, change, stop));
-        return !documents.IsError
-            ? isRepeat ? Json(writer => writer.WriteNumber("epoch", server.Group.Members.Epoch)) : reply
-            : AdminReply.Error(
-                "PARTLY the store's membership changed but the document's did not; repeat the command: "
-                + Encoding.UTF8.GetString(documents.Text));
-    }
-
-    /// <summary>Retries a change, because the documents' control group may not know the replica yet or may still be
-    /// busy with its previous change.</summary>
-    private static async Task<MembershipOutcome> RepeatAsync(
-        Group control, Func<Group, CancellationToken, Task<MembershipOutcome>> change, CancellationToken stop)
-    {
-        using var pace = new PeriodicTimer(ChangePause);
-        MembershipOutcome outcome = await change(control, stop);
-        while (outcome.Refusal.Code is RefusalCode.AnotherIncarnation or RefusalCode.NoLeader
-            or RefusalCode.ChangeInProgress && await pace.WaitForNextTickAsync(stop))
-        {
-            outcome = await change(control, stop);
-        }
-
-        // Forced recovery is unnecessary while a quorum is available.
-        return outcome.Refusal.Code == RefusalCode.QuorumStands
-            ? new MembershipOutcome(Outcome.Committed, control.Members.Epoch, default)
-            : outcome;
-    }
-
     internal static async ValueTask<AdminReply> ChangeAsync(
-        Func<CancellationToken, Task<MembershipOutcome>> change,
-        string unknown = "UNKNOWN the change timed out; check the members before repeating it")
+        Func<CancellationToken, Task<MembershipOutcome>> change, string unknown)
     {
         using var patience = new CancellationTokenSource(ChangePatience);
         try
@@ -335,6 +247,7 @@ internal static class AdminCommand
         writer.WriteString("failing", progress.Failing.ToString().ToLowerInvariant());
         writer.WriteNumber("failing_ms", (long)progress.For.TotalMilliseconds);
         writer.WriteString("explanation", progress.Statement);
+        writer.WriteString("standing", engine.Host.Standing.Current.Name);
         writer.WriteString("problems", server.Problems);
         writer.WriteString("change", server.PendingChange);
         WriteIfSet(writer, "zone", server.Engine.Options.Zone);

@@ -65,9 +65,8 @@ internal sealed class ServerState(
     internal ZoneHealth Zones => new(Engine.Host.Host, Engine.Host.Peers);
 
     /// <summary>What the replica waits for, and what else needs attention.</summary>
-    internal string Problems => string.Join("; ", Group.Problems
-        .Prepend(Engine.Host.Host.Pilot?.Problem ?? Engine.Host.Host.Pilot?.Mismatch)
-        .Append(Group.HasLeft ? "this replica is no longer a member; stop it, and delete its data" : null)
+    internal string Problems => string.Join("; ", Engine.Host.Host.Histories.Problems()
+        .Prepend(Engine.Host.Host.Standing.Current.Reason)
         .Append(Zones.Problem)
         .Append(Engine.Host.Host.Options.Budget!.Problem)
         .OfType<string>().DefaultIfEmpty("none"));

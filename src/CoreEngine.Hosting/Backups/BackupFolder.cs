@@ -6,7 +6,6 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Backup;
-using CoreEngine.Model;
 
 namespace CoreEngine.Hosting.Backups;
 
@@ -59,30 +58,6 @@ internal sealed class BackupFolder(Engine engine, string path)
     internal void Prune(DateTimeOffset written, int keep) => Delete(Find(_suffix)
         .Where(file => file.Path != PathOf(written))
         .OrderByDescending(file => (!_damaged.Contains(file.Path), file.Time <= written, file.Time)).Skip(keep - 1));
-
-    /// <summary>The newest file that is a cluster's backup, or that cannot be read and so may be one.</summary>
-    internal static async Task<string?> FindAnyAsync(string? directory, ClusterId? cluster)
-    {
-        string? unreadable = null;
-        string[] files = Directory.Exists(directory) ? Directory.GetFiles(directory, "*.backup") : [];
-        foreach (string file in files.OrderDescending(StringComparer.Ordinal))
-        {
-            try
-            {
-                using FileStream stream = File.OpenRead(file);
-                if ((await Engine.VerifyBackupAsync(stream).ConfigureAwait(false)).Cluster == cluster)
-                {
-                    return file;
-                }
-            }
-            catch (Exception error) when (error is BackupException or IOException or UnauthorizedAccessException)
-            {
-                unreadable ??= file;
-            }
-        }
-
-        return unreadable;
-    }
 
     private static void Delete(IEnumerable<(string Path, DateTimeOffset)> files) =>
         files.ToList().ForEach(static file => File.Delete(file.Path));

@@ -100,6 +100,12 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
         bool isGood = false;
         try
         {
+            // What a replica holds before it has joined or after it has left is not the cluster's state.
+            if (engine.Host.Standing.Current is { MayServe: false } standing)
+            {
+                throw new BackupException($"{standing.Reason}.");
+            }
+
             // A document that is still opening would be left out.
             _cause = "a document is not open yet";
             await Task.WhenAll(services.GetRequiredService<EngineService>().Documents.Select(it => it.Opening))

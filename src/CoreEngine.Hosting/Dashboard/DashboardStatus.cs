@@ -7,6 +7,7 @@ using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
 using CoreEngine.Shards;
@@ -72,6 +73,7 @@ internal sealed record DashboardStatus(
                 .OrderBy(static row => row.Health).ThenBy(static row => row.Name, StringComparer.OrdinalIgnoreCase),
         ];
         IReadOnlyList<ReplicaStatus> peers = engine.Peers;
+        Standing standing = engine.Host.Standing.Current;
         var summary = new EngineSummary(
             engine.Replica,
             engine.Cluster.ToString(),
@@ -88,7 +90,9 @@ internal sealed record DashboardStatus(
                 it.Replica, it.IsReachable, it.Since, it.RoundTrip?.TotalMilliseconds, it.DeliveryRate,
                 it.ReceiveRate, it.Zone))],
             engine.Host.Options.Zone,
-            new ZoneHealth(engine.Host, peers).Summary);
+            new ZoneHealth(engine.Host, peers).Summary,
+            standing.Name,
+            services is null && standing.Reason is not null ? Hidden : standing.Reason);
         GroupPage page = PageOf(all, $"{query["filter"]}", int.TryParse(query["page"], out int at) ? at : 0, pageSize);
         GroupRow? selected = uint.TryParse(query["group"], out uint id) ? Array.Find(all, row => row.Id == id) : null;
         selected ??= page.Rows.FirstOrDefault();
@@ -144,7 +148,8 @@ internal sealed record DashboardStatus(
 
 internal sealed record EngineSummary(
     uint Replica, string Cluster, string? Fault, int Groups, int Leading, int Degraded, int Stalled, int Stopped,
-    string? ClusterName, int? FaultTolerance, double? DiskLatencyMs, PeerRow[] Peers, string? Zone, string? ZoneLoss);
+    string? ClusterName, int? FaultTolerance, double? DiskLatencyMs, PeerRow[] Peers, string? Zone, string? ZoneLoss,
+    string Standing, string? StandingReason);
 
 internal sealed record PeerRow(
     uint Replica, bool IsReachable, DateTimeOffset Since, double? RoundTripMs, long? DeliveryRate, long? ReceiveRate,

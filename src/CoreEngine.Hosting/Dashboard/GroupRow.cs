@@ -23,7 +23,7 @@ internal sealed class GroupRow
 
     /// <summary>Not public, or the JSON generator would include every type that a group refers to.</summary>
     internal GroupRow(Group source, IServiceProvider? services = null) => (Group, _status, _progress, _problems) =
-        (source, source.Status, source.ExplainProgress(), [.. ReadinessCheck.ProblemsOf(source, services)]);
+        (source, source.Status, source.ExplainProgress(), [.. DeclaredHistories.ProblemsOf(source, services)]);
 
     internal Group Group { get; }
 

@@ -50,6 +50,7 @@ function showEngine(engine) {
     $("zone-loss").hidden = !engine.zoneLoss;
     set($("cluster"), `Cluster ${engine.clusterName ? `${engine.clusterName} · ` : ""}${engine.cluster}`);
     set($("fault"), engine.fault ? `A shard has stopped: ${engine.fault}` : "");
+    set($("standing"), engine.standingReason ? `Standing: ${engine.standing}; ${engine.standingReason}` : "");
     set($("total-groups"), exact(engine.groups));
     set($("total-leading"), exact(engine.leading));
     set($("total-stalled"), exact(engine.stalled), engine.stalled ? "warn" : "");

@@ -6,7 +6,6 @@ using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
-using CoreEngine.Peers;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Raft;
 using CoreEngine.Reconfiguration;
@@ -18,6 +17,7 @@ namespace CoreEngine.Autopilot;
 internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, ClusterLayout layout)
 {
     private const long RetryNs = 2_000_000_000;
+    private const long SlowNs = 5_000_000_000;
 
     /// <summary>A change that has been stuck for this long gives way to the others.</summary>
     private const long AbandonNs = 60_000_000_000;
@@ -29,28 +29,14 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
     private readonly Dictionary<uint, (long EndedNs, string? Failure)> _attempts = [];
     private (uint Replica, Task<ReplicaChangeResult> Result)? _running;
     private long? _blockedSinceNs;
-    private bool _isRemembered = LoneStart.IsRemembered(host.Options);
+    private (string? Status, long SinceNs) _progress;
 
-    /// <summary>Any thread: what this replica or another waits for, or null.</summary>
-    internal string? Problem { get; private set; }
-
-    /// <summary>Any thread: this replica has yet to become a voter.</summary>
-    internal bool Asks => _intents.Asks;
-
-    /// <summary>Any thread: how this replica's setting differs from the voters, or null.</summary>
-    internal string? Mismatch =>
-        host.Roster.Voters is [.., var last] voters && (last != layout.Replicas || voters.Length != last)
-            ? $"Replicas is {layout.Replicas} here, but the voters are [{string.Join(", ", voters)}]. Finish the "
-                + "resizing on every machine: with too low a number, lost disks can start a second cluster"
-            : null;
+    private bool Asks => host.Standing.Asks;
 
     private long Now => host.Loop.Shard.FreshNow();
 
-    internal void Start() => _intents.Asks = _isRemembered || host.Roster is { HasGroups: false, WasRestored: false };
-
     internal async Task RunAsync(Task stopped)
     {
-        Start();
         while (!stopped.IsCompleted)
         {
             await Task.Delay(TimeSpan.FromTicks(IntentExchange.PeriodNs / 200)).ConfigureAwait(false);
@@ -83,8 +69,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
             _attempts[replica] = (Now, result.Outcome == Outcome.Committed ? null : result.Message);
         }
 
-        Intent[] running = _intents.Current;
-        var plan = new MembershipPlan(Asks ? [] : RowsFor(running), running, Now, FindGrid());
+        MembershipPlan plan = MakePlan();
         uint[] wanted = [.. plan.Add.Where(layout.HasAddress), .. plan.Retire];
         if (IsStuck(changes.Pending) && (wanted is not [] || changes.Pending is { IsAutomatic: true, Add: [] }))
         {
@@ -92,6 +77,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
         }
 
         Coordinate(plan, wanted);
+        ReportSlowChange(plan);
         _intents.Obstacles = plan.Obstacles;
         Publish(Describe(plan));
     }
@@ -102,9 +88,20 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
             ? row with { Incarnation = intent.Incarnation }
             : row);
 
-    private Configuration? FindGrid() => !host.Roster.Rows.Any(static row => row.Zone is not null) ? null
-        : SpanningGroups().Select(static it => it.Runtime.Configuration)
-            .FirstOrDefault(static it => it.GridFailures is not null);
+    /// <summary>A newcomer plans once it votes, because it may then lead.</summary>
+    private MembershipPlan MakePlan()
+    {
+        Intent[] running = _intents.Current;
+        if (Asks && !SpanningGroups().Any(IsVoterIn))
+        {
+            return new([], running, Now);
+        }
+
+        Group? grid = host.Roster.Rows.Any(static row => row.Zone is not null)
+            ? Array.Find(SpanningGroups(), static it => it.Runtime.Configuration.GridFailures is not null)
+            : null;
+        return new(RowsFor(running), running, Now, grid?.Runtime.Configuration, grid is { Status.Leader: not 0 });
+    }
 
     /// <summary>Its replica is gone, or two changes that began out of each other's reach wait for each other.
     /// </summary>
@@ -117,29 +114,26 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
             || (change is { IsAutomatic: true } && change.Remove.Any(id => _intents.SilenceNsOf(id) > AbandonNs));
     }
 
-    /// <summary>The request outlasts a restart, and ends for good, so that a removed replica stays out.</summary>
+    /// <summary>A newcomer asks until its whole change is done, so that another coordinator finishes it if this one
+    /// is lost. A founder asks only until the cluster has formed.</summary>
     private void FollowOwnRequest()
     {
         Group[] groups = SpanningGroups();
         bool isExcluded = _intents.IsExcluded;
-
-        // A retired or stopped replica never takes back its exclusion.
-        bool isVoter = groups.Any(IsVoterIn)
-            && (_isRemembered ? host.Roster.WasAdded || groups.All(IsVoterIn) : !isExcluded);
-        if (isVoter || groups.Any(static it => it.HasLeft))
+        bool isFounder = !host.Standing.KnowsCluster && !isExcluded;
+        bool isMember = groups.Any(IsVoterIn) && (isFounder || host.Roster.WasAdded);
+        if (isMember || groups.Any(static it => it.HasLeft))
         {
-            LoneStart.ForgetCluster(host.Options);
-            _intents.Asks = false;
+            host.Standing.EndRequest();
         }
-        else if (isExcluded && groups is not [] && !_isRemembered)
+        else if (isExcluded && groups is not [] && !host.Standing.KnowsCluster)
         {
-            LoneStart.RememberCluster(host.Options);
-            _isRemembered = true;
+            host.Standing.RememberCluster();
         }
-
-        bool IsVoterIn(Group group) => group.Runtime.Configuration is var now && now.Find(_self) is { IsVoter: true }
-            && MemberIncarnations.HasIncarnation(now, _self, host.Incarnation);
     }
+
+    private bool IsVoterIn(Group group) => group.Runtime.Configuration is var now
+        && now.Find(_self) is { IsVoter: true } && MemberIncarnations.HasIncarnation(now, _self, host.Incarnation);
 
     /// <summary>The leader of the first group coordinates. A change refuses to begin beside another.</summary>
     private void Coordinate(MembershipPlan plan, uint[] wanted)
@@ -165,36 +159,66 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
         }
     }
 
+    /// <summary>The newcomer's health then says what its change waits for, which only the coordinator knows.</summary>
+    private void ReportSlowChange(MembershipPlan plan)
+    {
+        ReplicaChange? change = changes.Pending;
+        if (change?.Status != _progress.Status)
+        {
+            _progress = (change?.Status, Now);
+        }
+        else if (change is { Add: [{ Replica: var id }] } && Now - _progress.SinceNs > SlowNs)
+        {
+            _ = plan.Obstacles.TryAdd(id, $"the change of replica {id} waits: {change.Status}");
+        }
+    }
+
     private string? Describe(MembershipPlan plan)
     {
         Intent[] running = _intents.Current;
         string[] causes = [.. plan.Obstacles.Values.Union(running.Select(static it => it.Obstacle)).Except([""])];
+        if (causes is not [])
+        {
+            return string.Join("; ", causes);
+        }
+
+        return Asks ? DescribeWait(running) : null;
+    }
+
+    private string? DescribeWait(Intent[] running)
+    {
+        bool knowsCluster = host.Standing.KnowsCluster;
+        if (knowsCluster && running.Any(static it => !it.Asks))
+        {
+            return "this replica was empty, and is being added";
+        }
+
         Peer[] silent = Array.FindAll(layout.PeersWith(_self), peer => running.All(it => it.Replica != peer.Replica));
-        return causes is not [] ? string.Join("; ", causes)
-            : !Asks ? DescribeExclusion(running)
-            : _isRemembered && running.Any(static it => !it.Asks) ? "this replica was empty, and is being added"
-            : silent is not [] ? "this replica is empty, and waits for "
-                + string.Join(", ", silent.Select(static it => $"replica {it.Replica} at {it.EndPoint}"))
-            : running.FirstOrDefault(it => it.Replicas != layout.Replicas) is { } other
-            ? $"Replicas is {layout.Replicas} here and {other.Replicas} on replica {other.Replica}. Make them equal"
-            : _isRemembered ? "this replica belongs to a cluster of which no member is running. Start one, or empty "
-                + "every data directory and restore a backup"
+        if (silent is not [])
+        {
+            return "this replica is empty, and waits for "
+                + string.Join(", ", silent.Select(static it => $"replica {it.Replica} at {it.EndPoint}"));
+        }
+
+        if (running.FirstOrDefault(it => it.Replicas != layout.Replicas) is { } other)
+        {
+            return $"Replicas is {layout.Replicas} here and {other.Replicas} on replica {other.Replica}. Make them "
+                + "equal";
+        }
+
+        return knowsCluster
+            ? "this replica belongs to a cluster of which no member is connected. Start one, and check that it reaches "
+                + "this replica. If every member has lost its disk, empty this directory and restore a backup"
             : null;
     }
 
-    private string? DescribeExclusion(Intent[] running) =>
-        2 * running.Count(it => it.Excludes && host.Roster.Contains(it.Replica)) > host.Members.Length
-        && !SpanningGroups().Any(static it => it.HasLeft)
-            ? "most members do not list this data directory. If it was replaced or retired, empty it to rejoin"
-            : null;
-
     private void Publish(string? problem)
     {
-        if (problem is not null && problem != Problem)
+        if (problem is not null && problem != host.Standing.Obstacle)
         {
             host.Options.Report(Asks ? LogEvent.BootstrapPending : LogEvent.MembershipWaiting, problem);
         }
 
-        Problem = problem;
+        host.Standing.Obstacle = problem;
     }
 }

@@ -4,7 +4,7 @@ namespace CoreEngine.Autopilot;
 
 /// <summary>What a replica last said of itself. Times are monotonic nanoseconds.</summary>
 /// <param name="Replicas">The number in its settings.</param>
-/// <param name="Asks">Its directory was empty, and it is not yet a voter in all its groups.</param>
+/// <param name="Asks">Its directory was empty, and it does not hold all that it should yet.</param>
 internal sealed record Intent(uint Replica, ulong Incarnation, int Replicas, bool Asks)
 {
     /// <summary>It belongs to a formed cluster that does not list the receiver's incarnation.</summary>

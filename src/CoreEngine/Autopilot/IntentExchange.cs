@@ -5,6 +5,7 @@ using System.Linq;
 using System.Text;
 using CoreEngine.Context;
 using CoreEngine.IO.Transport;
+using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Peers;
@@ -15,7 +16,7 @@ namespace CoreEngine.Autopilot;
 /// <summary>Sends this replica's <see cref="Intent"/> to every connected one, and keeps theirs.</summary>
 /// <remarks>It runs in shard 0, and also reaches a wiped replica, whose other frames are dropped. Any thread may use
 /// the internal members.</remarks>
-internal sealed class IntentExchange(EngineLoop loop, int replicas) : IShardService
+internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStanding? standing = null) : IShardService
 {
     internal const long PeriodNs = 250_000_000;
 
@@ -33,8 +34,10 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas) : IShardServ
 
     public bool TrustsPeers => true;
 
-    /// <inheritdoc cref="Intent.Asks"/>
-    internal bool Asks { get; set; }
+    private bool Asks => standing is { Asks: true };
+
+    /// <summary>Replicas beyond this one's setting, at whose addresses something listens.</summary>
+    internal uint[] Awaited { get; set; } = [];
 
     /// <summary>By replica, why its request has to wait.</summary>
     internal IReadOnlyDictionary<uint, string> Obstacles { get; set; } = ImmutableDictionary<uint, string>.Empty;
@@ -106,7 +109,9 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas) : IShardServ
 
     /// <summary>A peer that has dialled but not spoken is first asking the others about this incarnation.</summary>
     private bool IsWaiting(TimeSpan wait) => _shard.FreshNow() - _startedNs < ShardContext.Nanoseconds(
-        loop.Peers.Seen.All(_heard.ContainsKey) ? wait : wait + (2 * LoneStart.DefaultWait(_shard.Options)));
+        loop.Peers.Seen.Concat(Awaited).All(_heard.ContainsKey)
+            ? wait
+            : wait + (2 * LoneStart.DefaultWait(_shard.Options)));
 
     /// <summary>Only a member's new directory counts, and not a newcomer's that was never added.</summary>
     private ImmutableArray<long> WithReturn(ImmutableArray<long> returns, uint replica) =>
@@ -116,8 +121,7 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas) : IShardServ
 
     private void Send(uint replica, ulong incarnation)
     {
-        bool excludes = _shard.Roster!.Rows is [_, ..] rows
-            && !rows.Any(row => _shard.Roster.Names(row, replica, incarnation));
+        bool excludes = _shard.Roster!.Excludes(replica, incarnation);
         ushort flags = (ushort)((Asks ? AsksFlag : 0) | (excludes ? ExcludesFlag : 0));
         var header = new FrameHeader(
             (byte)MessageType.Intent, flags, 0, _shard.Replica, replica, incarnation, (ulong)replicas,

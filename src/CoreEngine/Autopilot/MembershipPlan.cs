@@ -20,12 +20,16 @@ internal sealed class MembershipPlan
     private readonly uint[] _lost;
     private readonly Intent[] _intact;
     private readonly Configuration? _grid;
+    private readonly bool _hasLeader;
 
     /// <param name="members">The rows of all groups that span the cluster.</param>
     /// <param name="grid">The configuration of one of those groups that has grid quorums, if any.</param>
-    internal MembershipPlan(ConfigurationMember[] members, Intent[] running, long nowNs, Configuration? grid = null)
+    /// <param name="hasLeader">That group has one, which may still commit although no other could be elected.</param>
+    internal MembershipPlan(
+        ConfigurationMember[] members, Intent[] running, long nowNs, Configuration? grid = null, bool hasLeader = false)
     {
         _grid = grid;
+        _hasLeader = hasLeader;
         _voters = [.. members.Where(static row => row.IsVoter).Select(static row => row.Replica).Distinct()];
         _lost = [.. _voters.Intersect(running.Where(it => it.Asks && !IsVoter(it)).Select(static it => it.Replica))];
         _intact = Array.FindAll(running, it => _voters.Except(_lost).Contains(it.Replica));
@@ -64,9 +68,12 @@ internal sealed class MembershipPlan
 
     private bool IsMajority(int count) => 2 * count > _voters.Length;
 
-    private bool IsQuorum(uint[] replicas) => _grid is null
-        ? IsMajority(replicas.Length)
-        : QuorumSystem.HasQuorum(_grid, row => replicas.Contains(row.Replica));
+    private bool IsQuorum(uint[] replicas) => _grid switch
+    {
+        null => IsMajority(replicas.Length),
+        _ when _hasLeader => QuorumSystem.CanCommit(_grid, row => replicas.Contains(row.Replica)),
+        _ => QuorumSystem.HasQuorum(_grid, row => replicas.Contains(row.Replica)),
+    };
 
     private void PlanAddition(Intent intent, bool isBegun)
     {
@@ -107,5 +114,6 @@ internal sealed class MembershipPlan
             + string.Join(", ", _voters.Except(_lost).Except(IntactIds))
         : $"no {Quorum} is left, because replica {string.Join(", ", _lost)} came back empty. Mount the volumes again "
             + "if you can. Otherwise run 'coreengine admin force-recover --accept-data-loss' at the most up-to-date "
-            + $"of replica {string.Join(", ", _voters.Except(_lost))}, or restore a backup";
+            + $"of replica {string.Join(", ", _voters.Except(_lost))}, which loses the writes that it lacks, or "
+            + "restore a backup";
 }

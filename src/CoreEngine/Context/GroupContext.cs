@@ -99,10 +99,11 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>The lowest index at which the state may be served.</summary>
     internal ulong ServedFrom => RestartIndex == 0 && Frontiers.Applied == 0 && MayHaveMissedData ? 1 : RestartIndex;
 
-    /// <summary>Until then, members may yet say that this empty replica has lost its disk. 0 if none would.</summary>
+    /// <summary>Until then, members may yet say that this empty replica has lost its disk, or that they have a
+    /// leader. 0 if none would.</summary>
     internal long EmptyUntilNs { get; set; }
 
-    private bool MayHaveMissedData => EmptyUntilNs != 0
+    private bool MayHaveMissedData => EmptyUntilNs != 0 && !IsInternal
         && (shard.Now < EmptyUntilNs || shard.WasWiped || Options.Join || shard.Options.Join
             || Core.Status is { IsRemoved: true } or { Leader: not 0 });
 

@@ -59,9 +59,31 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
 
     /// <summary>Whether a row means a directory. Forced recovery lists its survivor under a derived incarnation.
     /// </summary>
-    internal bool Names(ConfigurationMember row, uint replica, ulong incarnation) => row.Replica == replica
-        && (row.Incarnation == incarnation
-            || _forcedEpochs.Any(epoch => row.Incarnation == Configuration.SurvivorIncarnation(incarnation, epoch)));
+    internal bool Names(ConfigurationMember row, uint replica, ulong incarnation)
+    {
+        bool isSame = row.Incarnation == incarnation;
+        foreach (ulong epoch in _forcedEpochs)
+        {
+            isSame |= row.Incarnation == Configuration.SurvivorIncarnation(incarnation, epoch);
+        }
+
+        return isSame && row.Replica == replica;
+    }
+
+    /// <summary>Whether the cluster has formed, and none of its groups lists a directory. Allocates nothing.</summary>
+    internal bool Excludes(uint replica, ulong incarnation)
+    {
+        ConfigurationMember[] rows = _rows;
+        foreach (ConfigurationMember row in rows)
+        {
+            if (Names(row, replica, incarnation))
+            {
+                return false;
+            }
+        }
+
+        return rows.Length > 0;
+    }
 
     internal EndPoint? AddressOf(uint replica) =>
         _rows.FirstOrDefault(row => row.Replica == replica) is { } row ? Member.Of(row).EndPoint : null;

@@ -28,6 +28,11 @@ public sealed class DocumentCatalog
         _options = options with { Types = [.. options.Types], Snapshots = DurationLimits.Apply(options.Snapshots) };
     }
 
+    /// <summary>Null until <see cref="StartAsync"/> is called.</summary>
+    internal Task<DocumentOpening[]>? Starting => Volatile.Read(ref _partitions);
+
+    internal DocumentOpening[] Partitions => Starting is { IsCompletedSuccessfully: true } done ? done.Result : [];
+
     /// <summary>Opens the document with this name, and creates it if it does not exist on this replica.</summary>
     /// <remarks>
     /// Replicas that create the same name independently get the same document. Each call returns a new handle, which is

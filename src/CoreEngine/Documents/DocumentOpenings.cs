@@ -22,7 +22,7 @@ internal sealed class DocumentOpenings
     private readonly Lock _controlGate = new();
 
     /// <summary>Documents that are open or have a call in flight.</summary>
-    private readonly HashSet<uint> _claimed = [];
+    private readonly Dictionary<uint, DocumentOpening> _claimed = [];
 
     /// <summary>Openings whose caller left after the log was started. The next call for the document
     /// resumes them.</summary>
@@ -31,7 +31,6 @@ internal sealed class DocumentOpenings
     /// <summary>Counts first openings: while they complete, the others are queued rather than stalled.</summary>
     private long _created;
     private Task<ControlGroup>? _control;
-    private RetirementFence? _fence;
 
     internal DocumentOpenings(IEngineHost host, ShardPlacement placement)
     {
@@ -41,11 +40,17 @@ internal sealed class DocumentOpenings
 
     internal DocumentCatalog Catalog { get; }
 
-    internal RetirementFence Fence =>
-        LazyInitializer.EnsureInitialized(ref _fence, () => new(_host.Options, _host.Loop.Shard.FreshNow()));
-
-    /// <summary>The control group is open, and this replica is no member of it.</summary>
-    internal bool IsExcluded => _control is { IsCompletedSuccessfully: true, Result.Group.Members.IsRemoved: true };
+    /// <summary>The documents and partitions that are open, opening or stopped.</summary>
+    internal DocumentOpening[] All
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return [.. _claimed.Values, .. _abandoned.Values, .. Catalog.Partitions];
+            }
+        }
+    }
 
     /// <inheritdoc cref="_claimed"/>
     internal uint[] Claimed
@@ -54,7 +59,7 @@ internal sealed class DocumentOpenings
         {
             lock (_gate)
             {
-                return [.. _claimed];
+                return [.. _claimed.Keys];
             }
         }
     }
@@ -135,10 +140,10 @@ internal sealed class DocumentOpenings
     private async Task<ControlGroup> OpenControlAsync()
     {
         GroupOptions options = ControlGroup.Options with { RemovedAt = Retirement.EpochOf(_host.Options) };
-        var machine = new ControlMachine { Fence = Fence };
+        var machine = new ControlMachine { Standing = _host.Standing };
         Group group = await _host.OpenGroupAsync(ControlGroup.Name, machine, options, default).ConfigureAwait(false);
-        var control = new ControlGroup(group) { Verdict = Retirement.AwaitVerdictAsync(group, _host.Options) };
-        _ = Retirement.RecordAsync(group, Fence, _host.Options, options.RemovedAt);
+        var control = new ControlGroup(group) { Verdict = Retirement.AwaitVerdictAsync(group, _host) };
+        _ = Retirement.RecordAsync(group, _host.Standing.Fence, _host.Options, options.RemovedAt);
         _host.Loop.Post(() =>
         {
             DocumentTurns turns = _host.Loop.Service<DocumentTurns>();
@@ -168,7 +173,7 @@ internal sealed class DocumentOpenings
                 ? earlier.ResumeFor(wanted)
                 : wanted;
             _ = _abandoned.Remove(id);
-            return _claimed.Add(id) ? opening : throw new ArgumentException(
+            return _claimed.TryAdd(id, opening) ? opening : throw new ArgumentException(
                 $"Document {id} is open already, or is being opened. Open it once and share the Document, which "
                 + "is thread-safe.");
         }

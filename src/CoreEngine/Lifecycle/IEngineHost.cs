@@ -1,4 +1,6 @@
 using System;
+using System.Collections.Generic;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
@@ -25,6 +27,8 @@ internal interface IEngineHost
 
     Roster Roster { get; }
 
+    ReplicaStanding Standing { get; }
+
     /// <inheritdoc cref="Engine.Members"/>
     Member[] Members { get; }
 
@@ -33,6 +37,10 @@ internal interface IEngineHost
 
     ValueTask<Group> OpenGroupAsync(
         string name, IStateMachine machine, GroupOptions options, CancellationToken cancellationToken);
+
+    /// <summary>The Raft and HotStuff groups that are open or have faulted, with the control group.</summary>
+    IEnumerable<GroupRuntime> ReplicatedGroups() => Shards.ToArray().SelectMany(static shard => shard.ObservedGroups)
+        .Where(static it => !it.Options.IsLocal && it.Fault is not { IsOrderly: true });
 
     /// <summary>How many groups have changed shards; null while one is listed by none.</summary>
     int? CountMoves() => 0;

@@ -99,6 +99,9 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
         }
     }
 
+    /// <summary>Dials a replica that no group names, until <see cref="LinkEnded"/>.</summary>
+    internal void Invite(Peer peer) => Reach(new ConfigurationMember { Replica = peer.Replica }, peer.EndPoint);
+
     /// <summary>Schedules a disconnected replica to be dropped, unless a group still needs it.</summary>
     internal void LinkEnded(uint replica) => Leave(Configuration.None, replica);
 

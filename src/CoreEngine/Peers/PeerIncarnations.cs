@@ -62,6 +62,9 @@ internal sealed class PeerIncarnations
     /// <summary>Any thread: the replicas that have tried to connect.</summary>
     internal IEnumerable<uint> Seen => _seen.Keys;
 
+    /// <summary>The connected replicas, accepted or not.</summary>
+    internal Dictionary<uint, ulong>.KeyCollection Linked => _linked.Keys;
+
     /// <summary>Any thread: a replica that knows this one under another incarnation, or 0.</summary>
     internal uint KnownBy { get; set; }
 

@@ -27,7 +27,6 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
     private const long PeriodNs = 20_000_000;
 
     private readonly List<Waiting> _waiting = [];
-    private readonly long _listensUntilNs = shard.Now + ShardContext.Nanoseconds(LoneStart.DefaultWait(shard.Options));
     private Dictionary<uint, ulong>? _taken;
     private uint _attempts;
 
@@ -53,7 +52,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
     /// election timeout to notice, so it is refused only after that.</remarks>
     internal void Force(TaskCompletionSource<MembershipOutcome> done)
     {
-        long startNs = long.Max(shard.Now, _listensUntilNs);
+        long startNs = long.Max(shard.Now, group.EmptyUntilNs);
         long refusalNs = startNs + shard.LeaderlessTimeoutNs;
         Begin(new Waiting(new MemberChange(), done, refusalNs + shard.ProposalTimeoutNs)
         {
@@ -190,7 +189,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
             return;
         }
 
-        if (shard.Now >= waiting.NextAttemptNs)
+        if (waiting.NextAttemptNs <= shard.Now)
         {
             Start(waiting);
         }

@@ -1,6 +1,8 @@
 using System.Collections.Generic;
 using System.Linq;
 using System.Text.Json.Serialization;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Raft;
 
 namespace CoreEngine.Reconfiguration;
 
@@ -58,6 +60,20 @@ internal sealed record ChangeRequest(
 {
     /// <summary>By replica, its <see cref="ChangeReply.NowNs"/> before the handover that a removal relies on.</summary>
     public Dictionary<uint, long>? SurveyedNs { get; init; }
+
+    /// <summary>The surveyed replicas' directories. A replica that lost its disk runs, but is no copy.</summary>
+    public Dictionary<uint, ulong>? Incarnations { get; init; }
+
+    /// <summary>By document, how many members serve it, apart from the newcomers.</summary>
+    public Dictionary<uint, int>? Holders { get; init; }
+
+    /// <summary>Every running member knows <see cref="IGroupOwner.HealsInPlace"/>, which 0.4.0 does not.</summary>
+    public bool HealsInPlace { get; init; }
+
+    /// <summary>Whether a member runs with the directory that a configuration lists.</summary>
+    internal bool Runs(Configuration members, uint replica) => Running.Contains(replica)
+        && (Incarnations?.TryGetValue(replica, out ulong incarnation) != true
+            || MemberIncarnations.HasIncarnation(members, replica, incarnation));
 }
 
 /// <param name="From">The retiring replicas that are still members of the documents.</param>
@@ -84,6 +100,12 @@ internal sealed record ChangeReply(
     /// <summary>Survey: the replica's monotonic clock.</summary>
     public long NowNs { get; init; }
 
+    /// <summary>Survey: the replica's directory; 0 from 0.4.0 or older.</summary>
+    public ulong Incarnation { get; init; }
+
+    /// <summary>Survey: the <see cref="Documents"/> that are open and have not stopped.</summary>
+    public uint[]? Served { get; init; }
+
     /// <summary>Survey before a forced recovery: each group of which it is a member.</summary>
     public RecoveryView[]? Recoveries { get; init; }
 
@@ -92,7 +114,11 @@ internal sealed record ChangeReply(
 }
 
 /// <param name="IsSurvivor">By its own configuration, this replica is the one to recover the group.</param>
-internal sealed record RecoveryView(uint Replica, uint Group, string Name, ulong Epoch, bool IsSurvivor);
+internal sealed record RecoveryView(uint Replica, uint Group, string Name, ulong Epoch, bool IsSurvivor)
+{
+    /// <summary>A leader that has just shown a quorum although the running replicas could not elect it, or 0.</summary>
+    public uint Leader { get; init; }
+}
 
 /// <param name="IsServing">The replica is a voter that has caught up and has not paused.</param>
 internal sealed record TypedGroup(

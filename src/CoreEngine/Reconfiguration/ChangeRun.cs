@@ -1,18 +1,19 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
-using System.Net.Sockets;
 using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Lifecycle;
+using CoreEngine.Model;
 
 namespace CoreEngine.Reconfiguration;
 
 /// <summary>The coordinator's side of one change. Each pass starts from the beginning and stops at the first thing
 /// that is left to do, so it needs no memory of earlier passes.</summary>
-internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationToken cancellationToken)
+internal sealed class ChangeRun(
+    IEngineHost host, IChangePort port, ChangePlan plan, CancellationToken cancellationToken)
 {
     internal const string Service = "coreengine.replicas";
     internal const string Superseded = "this change has ended, because a replica that it names has been retired or "
@@ -21,14 +22,14 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
 
     private readonly uint _self = host.Options.Replica;
-    private readonly PeerCalls _calls = new(host.Shards[0].Rpc!);
+    private readonly long _startedNs = host.Loop.Shard.FreshNow();
     private uint[] _members = [];
     private uint[] _running = [];
     private string _dropped = "";
     private HashSet<uint> _degraded = [];
     private Dictionary<uint, ChangeReply> _surveys = [];
 
-    internal ChangePlan Plan => plan;
+    private bool HasBegun { get; set; } = plan.IsResumed;
 
     /// <summary>Why repeating a forced recovery would not help, or null.</summary>
     internal string? Conflict { get; private set; }
@@ -40,9 +41,48 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
     internal string Summary => $"Done. The members are [{string.Join(", ", Target)}]."
         + (_dropped is "" ? "" : $" Warning: the dropped '{_dropped}' kept its members. Repeat this if it returns.");
 
+    /// <summary>Checks the change and takes its next steps. Returns what is left, or null.</summary>
+    /// <param name="store">Makes the plan durable before the first step, and is given null at the end.</param>
+    internal async Task<string?> PassAsync(Action<ChangePlan?> store)
+    {
+        string? left = await CheckAsync(HasBegun).ConfigureAwait(false);
+        if (left is null && !HasBegun)
+        {
+            store(plan);
+            HasBegun = true;
+        }
+
+        left ??= await StepAsync().ConfigureAwait(false);
+        if (left is null or Superseded)
+        {
+            store(null);
+        }
+
+        return left;
+    }
+
+    /// <summary>How the change ends after a pass; null if it needs another.</summary>
+    internal Outcome? OutcomeAfter(string? left)
+    {
+        if (left is null)
+        {
+            return Outcome.Committed;
+        }
+
+        // Replicas that have just started need a moment to connect, and longer if they are first turned away.
+        long timeoutNs = ShardContext.Nanoseconds((plan.Add.Length > 0 ? 12 : 2) * host.Options.ElectionMax);
+        bool isStopped = cancellationToken.IsCancellationRequested;
+        if (!HasBegun && (isStopped || host.Loop.Shard.FreshNow() - _startedNs > timeoutNs))
+        {
+            return Outcome.Refused;
+        }
+
+        return isStopped || left == Superseded ? Outcome.Unknown : null;
+    }
+
     /// <summary>Finds the running replicas, and returns what prevents the change, or null. It changes no group.
     /// </summary>
-    internal async Task<string?> CheckAsync(bool hasBegun)
+    private async Task<string?> CheckAsync(bool hasBegun)
     {
         for (int i = 0; i < plan.Add.Length; i++)
         {
@@ -75,7 +115,7 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
     }
 
     /// <summary>Takes the next steps after a check, and returns what is left, or null.</summary>
-    internal async Task<string?> StepAsync() =>
+    private async Task<string?> StepAsync() =>
         ObstacleIn(await RequestAsync(ChangeStage.Purge).ConfigureAwait(false))
         ?? ObstacleIn(await RequestAsync(ChangeStage.Add).ConfigureAwait(false))
         ?? await CallOwnersAsync(isCheck: false).ConfigureAwait(false)
@@ -100,7 +140,7 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
             return ([], "replicas are starting or stopping");
         }
 
-        if ((Conflict = FindRival()) is not null)
+        if ((Conflict = FindLeader() ?? FindRival()) is not null)
         {
             return ([], Conflict);
         }
@@ -134,6 +174,12 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
         return new ServingCheck(plan, surveys).FindLastServing(group);
     }
 
+    private string? FindLeader() => _surveys.Values.SelectMany(static it => it.Recoveries ?? [])
+        .Where(static it => it.Leader != 0)
+        .Select(static it => $"replica {it.Leader} leads group '{it.Name}' and commits. Replace or remove the replicas "
+            + "that are lost instead. If another group has no leader, stop all replicas but one, and recover that")
+        .FirstOrDefault();
+
     /// <summary>Replicas with different configurations could each recover a group, which would split it.</summary>
     private string? FindRival() =>
         (from views in _surveys.Values.SelectMany(static it => it.Recoveries ?? []).GroupBy(static it => it.Group)
@@ -159,11 +205,11 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
     private async Task<string?> CheckNewcomerAsync(int index, bool hasBegun)
     {
         (uint id, string address, ulong planned, _) = plan.Add[index];
-        ulong linked = id == _self ? host.Incarnation : await host.Loop.Requests
-            .CallAsync(() => host.Loop.Peers.LinkedIncarnation(id), static () => 0UL, cancellationToken)
-            .ConfigureAwait(false);
+        ulong linked = id == _self ? host.Incarnation
+            : await port.InspectAsync(() => host.Loop.Peers.LinkedIncarnation(id)).ConfigureAwait(false);
         plan.Add[index] = plan.Add[index] with { Incarnation = plan.IsResumed ? planned : linked };
-        if (linked == 0 || !(hasBegun || await IsListeningAsync(Peer.Parse(id, address)).ConfigureAwait(false)))
+        if (linked == 0
+            || !(hasBegun || await port.IsListeningAsync(Peer.Parse(id, address), SurveyTimeout).ConfigureAwait(false)))
         {
             return $"replica {id} is not {(linked == 0 ? "connected" : $"listening at {address}")}. Start it at "
                 + $"{address} with Join, this cluster's ID and shard count, and replica {_self} among its peers";
@@ -176,19 +222,6 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
             : isReformatted ? $"replica {id} is a member already, with another data directory. If it lost its disk, "
                 + "replace it: remove and add it in one call. Otherwise give the new machine an unused ID"
             : null;
-    }
-
-    private async Task<bool> IsListeningAsync(Peer peer)
-    {
-        if (host.Options.Memory is not null)
-        {
-            return true;
-        }
-
-        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        Task connecting = socket.ConnectAsync(peer.EndPoint, cancellationToken).AsTask();
-        await connecting.WaitAsync(SurveyTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return connecting.IsCompletedSuccessfully;
     }
 
     private async Task<string?> SurveyAsync()
@@ -287,10 +320,9 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
             return null;
         }
 
-        uint slow = await host.Loop.Requests.CallAsync(
-            () => handover.From.Except(_surveys.Keys).FirstOrDefault(id => DocumentSteps.IsAwaited(host, plan, id)),
-            static () => 0u,
-            cancellationToken).ConfigureAwait(false);
+        ulong slow = await port.InspectAsync(
+            () => handover.From.Except(_surveys.Keys).FirstOrDefault(id => DocumentSteps.IsAwaited(host, plan, id)))
+            .ConfigureAwait(false);
         return slow != 0 ? $"replica {slow} must hand its documents over, but does not answer. Restart or stop it"
             : ObstacleIn(await RequestAsync(ChangeStage.Add, handover).ConfigureAwait(false));
     }
@@ -300,7 +332,8 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
 
     private async Task<ChangeReply[]> RequestAsync(ChangeStage stage, HandoverRequest? handover = null)
     {
-        TimeSpan timeout = SurveyTimeout + (4 * host.Options.ElectionMax);
+        // A forced recovery first listens for a leader.
+        TimeSpan timeout = SurveyTimeout + ((stage == ChangeStage.Force ? 12 : 4) * host.Options.ElectionMax);
         uint[] replicas = [.. _surveys.Keys];
         CallResult[] results = await CallAsync(replicas, stage, timeout, handover).ConfigureAwait(false);
         ChangeReply[] replies =
@@ -318,14 +351,20 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
     private Task<CallResult[]> CallAsync(
         uint[] replicas, ChangeStage stage, TimeSpan timeout, HandoverRequest? handover = null)
     {
+        ChangeReply[] members = [.. from it in _surveys where Counts(it.Key) && !plan.Adds(it.Key) select it.Value];
         var message = new ChangeRequest(stage, plan, _members, _running, handover)
         {
+            Incarnations = _surveys.Where(static it => it.Value.Incarnation != 0)
+                .ToDictionary(static it => it.Key, static it => it.Value.Incarnation),
+            Holders = stage != ChangeStage.Add ? null
+                : members.SelectMany(static it => it.Served ?? it.Documents ?? []).CountBy(id => id).ToDictionary(),
+            HealsInPlace = members.All(static it => it.Incarnation != 0),
             SurveyedNs = stage == ChangeStage.Remove && DocumentSteps.RequestOf(host, plan, []) is not null
                 ? _surveys.ToDictionary(static it => it.Key, static it => it.Value.NowNs)
                 : null,
         };
         byte[] request = JsonSerializer.SerializeToUtf8Bytes(message, ChangeJson.Default.ChangeRequest);
-        return Task.WhenAll(replicas.Select(id => _calls.CallAsync(id, Service, request, timeout, cancellationToken)));
+        return Task.WhenAll(replicas.Select(id => port.CallAsync(id, request, timeout)));
     }
 
     private static ChangeReply Decode(CallResult result) =>

@@ -37,7 +37,7 @@ internal static class DocumentSteps
             return null;
         }
 
-        int fence = openings.Fence.Raise(host.Loop.Shard.FreshNow());
+        int fence = host.Standing.Fence.Raise(host.Loop.Shard.FreshNow());
         uint[] heirs = [.. request.Running.Intersect(request.Members).Where(id => !request.Plan.Retires(id)).Order()];
         IEnumerable<uint> finished = host.Shards.ToArray()
             .SelectMany(shard => shard.Loop.Service<DocumentTurns>().Handover.Poll(fence, heirs));

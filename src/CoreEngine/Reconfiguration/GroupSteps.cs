@@ -5,7 +5,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Documents;
-using CoreEngine.IO;
+using CoreEngine.Histories;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
@@ -32,28 +32,22 @@ internal sealed class GroupSteps(
     private readonly uint _self = host.Options.Replica;
     private int _steps;
 
+    private RecoverySteps Recovery => new(_self, OwnGroups(), request, cancellationToken);
+
     /// <summary>The running replicated groups, with the control group.</summary>
-    internal static IEnumerable<Group> GroupsOf(IEngineHost host) => host.Shards.ToArray()
-        .SelectMany(static shard => shard.ObservedGroups).Where(static it => !it.Options.IsLocal && it.Fault is null)
-        .OrderBy(static it => it.Id).Select(static it => new Group(it));
+    internal static IEnumerable<Group> GroupsOf(IEngineHost host) => host.ReplicatedGroups()
+        .Where(static it => it.Fault is null).OrderBy(static it => it.Id).Select(static it => new Group(it));
 
     internal async Task<ChangeReply> ServeAsync(uint caller)
     {
         if (request.Stage == ChangeStage.Survey)
         {
-            if (_plan.Groups.Contains(Documents.ControlGroup.Id) && _plan.Adds(_self))
-            {
-                _ = await documents.ControlAsync(cancellationToken).ConfigureAwait(false);
-            }
+            return await SurveyAsync().ConfigureAwait(false);
+        }
 
-            uint[] open = [.. GroupsOf(host).Select(static group => group.Number)];
-            return new(null, open, [], Typed: SurveyTyped(), Documents: DocumentSteps.Survey(host, documents))
-            {
-                Zone = host.Options.Zone,
-                NowNs = host.Loop.Shard.FreshNow(),
-                Recoveries = _plan is not { Add: [], Remove: [] } ? null : Array.ConvertAll(
-                    OwnGroups(), it => new RecoveryView(_self, it.Number, it.Name, it.Members.Epoch, IsSurvivor(it))),
-            };
+        if (request.Stage == ChangeStage.Force)
+        {
+            return await Recovery.ForceAsync().ConfigureAwait(false);
         }
 
         if (request.SurveyedNs?.TryGetValue(_self, out long surveyedNs) == true
@@ -65,6 +59,24 @@ internal sealed class GroupSteps(
         return request.Handover is null
             ? await ServeGroupsAsync(caller).ConfigureAwait(false)
             : new(DocumentSteps.HandOver(host, documents, request), [], []);
+    }
+
+    private async Task<ChangeReply> SurveyAsync()
+    {
+        if (_plan.Groups.Contains(ControlGroup.Id) && _plan.Adds(_self))
+        {
+            _ = await documents.ControlAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        uint[] open = [.. GroupsOf(host).Select(static group => group.Number)];
+        return new(null, open, [], Typed: SurveyTyped(), Documents: DocumentSteps.Survey(host, documents))
+        {
+            Zone = host.Options.Zone,
+            NowNs = host.Loop.Shard.FreshNow(),
+            Incarnation = host.Incarnation,
+            Served = [.. from it in documents.All where new DocumentHistory(it).IsOpen select it.Identity.Id],
+            Recoveries = _plan is { Add: [], Remove: [] } ? await Recovery.SurveyAsync().ConfigureAwait(false) : null,
+        };
     }
 
     private Group[] OwnGroups() => [.. GroupsOf(host).Where(group => !group.Members.IsRemoved
@@ -83,12 +95,33 @@ internal sealed class GroupSteps(
             return await CheckAsync(caller, groups).ConfigureAwait(false);
         }
 
-        host.Roster.WasAdded |= request.Stage == ChangeStage.Remove && _plan.Adds(_self);
-        bool isForced = request.Stage == ChangeStage.Force;
-        groups = Array.FindAll(groups, group => isForced ? IsSurvivor(group) : !IsFixed(group));
-        string[] left = [.. (await Task.WhenAll(groups.Select(StepAsync)).ConfigureAwait(false)).OfType<string>()];
-        string? obstacle = left is [_, _, ..] ? $"{left[0]} (and {left.Length - 1} more)" : left.FirstOrDefault();
-        return new(obstacle, isForced ? [.. groups.Select(static group => group.Number)] : [], []);
+        if (_plan.Adds(_self))
+        {
+            host.Standing.RecordAddition(isComplete: request.Stage == ChangeStage.Remove);
+        }
+
+        string?[] steps = await Task.WhenAll(groups.Where(it => !IsFixed(it)).Select(StepAsync)).ConfigureAwait(false);
+        string[] left = [.. steps.OfType<string>()];
+        if (request.Stage == ChangeStage.Add && _plan.Adds(_self))
+        {
+            left = [.. left, .. await FindLacksAsync().ConfigureAwait(false)];
+        }
+
+        return new(left is [_, _, ..] ? $"{left[0]} (and {left.Length - 1} more)" : left.FirstOrDefault(), [], []);
+    }
+
+    private async Task<IEnumerable<string>> FindLacksAsync()
+    {
+        Dictionary<uint, int> holders = request.Holders ?? [];
+        if (holders.ContainsKey(DocumentPartitions.IdOf(0)))
+        {
+            _ = await documents.Catalog.StartAsync().ConfigureAwait(false);
+        }
+
+        return from history in new HistoryList(host, documents).ToArray()
+               let lack = history.FindLack(holders)
+               where lack is not null
+               select $"group '{history.Name}': replica {_self} {lack}";
     }
 
     private async Task<ChangeReply> CheckAsync(uint caller, Group[] groups)
@@ -100,7 +133,7 @@ internal sealed class GroupSteps(
             CheckReplica(caller, groups) ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
             [.. groups.Where(IsDegraded).Select(static group => group.Number)],
             [.. from it in groups
-                where !Roster.Spans(it.Runtime.Options)
+                where !Roster.Spans(it.Runtime.Options) && !HealsInPlace(it)
                 from newcomer in NewcomersOf(it)
                 select new GroupJoin(newcomer.Replica, it.Number, it.Name)],
             [.. unopened.Where(static it => it.IsDropped).Select(static it => it.Label)],
@@ -170,21 +203,36 @@ internal sealed class GroupSteps(
             return null;
         }
 
-        if (!QuorumSystem.HasQuorum(now, row => request.Running.Contains(row.Replica) && !IsStale(now, row)))
+        // A grid's leader can commit with fewer members than an election needs, and may replace those that are lost.
+        bool canElect = QuorumSystem.HasQuorum(now, IsIntact);
+        if (!canElect && !(group.Status.Leader != 0 && QuorumSystem.CanCommit(now, IsIntact)))
         {
-            return $"group '{group.Name}' has no quorum: {Describe(now)}. Start the others or, if they are lost for "
-                + "good, force recovery";
+            return $"group '{group.Name}' has no quorum: {Describe(now, IsIntact)}. Start the others or, if they are "
+                + "lost for good, force recovery with 'coreengine admin force-recover', which can lose writes";
         }
 
-        Configuration next = TargetOf(now, kept, added);
-        return IsFixed(group) ? null
-            : !next.Members.ToArray().Any(static row => row.MayLead)
-            ? $"group '{group.Name}' would lose its last voter. Add a replacement in the same call"
-            : ConfigurationCheck.ValidateChange(now, next) is { Code: not RefusalCode.None } refusal
-            ? $"group '{group.Name}' would have invalid quorums: {refusal}. Change its quorum settings first"
-            : !QuorumSystem.HasQuorum(next, row => request.Running.Contains(row.Replica) || _plan.Adds(row.Replica))
-            ? $"group '{group.Name}' would lose its quorum: {Describe(next)}. Start the others, or retire them first"
-            : null;
+        return IsFixed(group) ? null : CheckTarget(group, now, TargetOf(now, kept, added), canElect);
+
+        bool IsIntact(ConfigurationMember row) => request.Runs(now, row.Replica) && !IsStale(now, row);
+    }
+
+    private string? CheckTarget(Group group, Configuration now, Configuration next, bool canElect)
+    {
+        if (!next.Members.ToArray().Any(static row => row.MayLead))
+        {
+            return $"group '{group.Name}' would lose its last voter. Add a replacement in the same call";
+        }
+
+        if (ConfigurationCheck.ValidateChange(now, next) is { Code: not RefusalCode.None } refusal)
+        {
+            return $"group '{group.Name}' would have invalid quorums: {refusal}. Change its quorum settings first";
+        }
+
+        bool keepsQuorum = canElect ? QuorumSystem.HasQuorum(next, WillRun) : QuorumSystem.CanCommit(next, WillRun);
+        return keepsQuorum ? null : $"group '{group.Name}' would lose its quorum: {Describe(next, WillRun)}. Start the "
+            + "others, or retire them first";
+
+        bool WillRun(ConfigurationMember row) => _plan.Adds(row.Replica) || request.Runs(now, row.Replica);
     }
 
     /// <summary>A replica that lost its disk reports its zone only once it is a learner. If the zone is not known
@@ -216,14 +264,8 @@ internal sealed class GroupSteps(
         (string? left, MembershipChange? change) = request.Stage == ChangeStage.Add
             ? await NextAdditionAsync(group, now).ConfigureAwait(false)
             : NextRemoval(now);
-        left ??= FindUnapplied(group, now);
         MembershipOutcome outcome = default;
-        if (request.Stage == ChangeStage.Force)
-        {
-            outcome = await group.ForceRecoverAsync(acceptDataLoss: true, cancellationToken).ConfigureAwait(false);
-            left = outcome.Outcome == Outcome.Committed ? null : "recovering";
-        }
-        else if (now.IsJoint || group.Frontiers.Committed < now.Epoch)
+        if (now.IsJoint || group.Frontiers.Committed < now.Epoch)
         {
             left ??= "waiting for its configuration to commit and leave joint consensus";
         }
@@ -279,21 +321,6 @@ internal sealed class GroupSteps(
     private static bool AwaitsPromotion(Configuration now, Newcomer newcomer) =>
         now.Find(newcomer.Replica) is { IsPromoted: true } row && row.Zone == ZoneOf(now, newcomer);
 
-    /// <summary>A newcomer votes once it stores the log, but can take another's place only once it has applied it.
-    /// </summary>
-    private string? FindUnapplied(Group group, Configuration now)
-    {
-        if (request.Stage != ChangeStage.Add || !_plan.Adds(_self))
-        {
-            return null;
-        }
-
-        ulong applied = group.Frontiers.Applied;
-        return group.Runtime.Context.Problems.TryGetValue(LogEvent.ReplicaPaused, out string? reason)
-            ? $"replica {_self} has paused, so nobody is retired ({reason})"
-            : applied < now.Epoch ? $"replica {_self} is applying the log, at entry {applied}" : null;
-    }
-
     /// <summary>Replicas that are down go first, so that every configuration on the way has a quorum.</summary>
     private (string?, MembershipChange?) NextRemoval(Configuration now) => now.Members.ToArray()
         .Where(row => request.Stage == ChangeStage.Purge ? IsStale(now, row) : _plan.Retires(row.Replica))
@@ -302,11 +329,35 @@ internal sealed class GroupSteps(
         ? ($"removing replica {id}", new() { Remove = [id], IsReplacement = request.Stage == ChangeStage.Purge })
         : default;
 
-    private IEnumerable<Newcomer> NewcomersOf(Group group) => _plan.Add.Where(newcomer =>
-        Roster.Spans(group.Runtime.Options) || newcomer.Groups.Contains(group.Number)
-        || (!IsFixed(group) && group.Runtime.Configuration.Find(_plan.Replaces(newcomer)) is not null));
+    private IEnumerable<Newcomer> NewcomersOf(Group group)
+    {
+        if (HealsInPlace(group))
+        {
+            return _plan.Add.Where(it => group.Runtime.Options.InitialMembers!.Contains(it.Replica));
+        }
 
-    private bool IsFixed(Group group) => host.Owners.Of(group.Name)?.HasFixedMembers(group.Name) == true;
+        return _plan.Add.Where(it => Roster.Spans(group.Runtime.Options) || it.Groups.Contains(group.Number)
+            || (!IsFixed(group) && group.Runtime.Configuration.Find(_plan.Replaces(it)) is not null));
+    }
+
+    /// <summary>This change leaves the group to its owner, which replaces it if necessary.</summary>
+    private bool IsFixed(Group group) =>
+        host.Owners.Of(group.Name)?.HasFixedMembers(group.Name) == true && !HealsInPlace(group);
+
+    /// <summary>The change gives a group with fixed members exactly its initial ones again. After a forced recovery
+    /// they may hold another history.</summary>
+    private bool HealsInPlace(Group group)
+    {
+        if (!request.HealsInPlace || host.Owners.Of(group.Name) is not { } owner
+            || !owner.HasFixedMembers(group.Name) || !owner.HealsInPlace(group.Name))
+        {
+            return false;
+        }
+
+        Configuration now = group.Runtime.Configuration;
+        return now.ForcedEpoch == 0 && group.Runtime.Options.InitialMembers is { } initial && initial.Any(_plan.Adds)
+            && initial.All(id => _plan.Adds(id) || (now.Find(id) is not null && !_plan.Retires(id)));
+    }
 
     private bool IsStale(Configuration now, ConfigurationMember row) => _plan.Add.Any(
         it => it.Replica == row.Replica && !MemberIncarnations.HasIncarnation(now, it.Replica, it.Incarnation));
@@ -314,15 +365,10 @@ internal sealed class GroupSteps(
     private bool IsDegraded(Group group) => IsFixed(group) && group.Runtime.Configuration is var now
         && now.Members.ToArray().Count(row => !IsStale(now, row)) < group.Runtime.Options.InitialMembers?.Count;
 
-    /// <summary>Of the running voters of a group without a quorum, exactly one recovers it.</summary>
-    private bool IsSurvivor(Group group) => group.Runtime.Configuration is var now
-        && !QuorumSystem.HasQuorum(now, row => request.Running.Contains(row.Replica))
-        && request.Running.FirstOrDefault(id => now.Find(id) is { MayLead: true }) == _self;
-
-    private string Describe(Configuration members)
+    private static string Describe(Configuration members, Func<ConfigurationMember, bool> isRunning)
     {
-        uint[] voters = [.. members.Members.ToArray().Where(static row => row.IsVoter).Select(static it => it.Replica)];
-        return $"of the voters [{string.Join(", ", voters)}], only "
-            + $"[{string.Join(", ", voters.Intersect(request.Running))}] are running";
+        ConfigurationMember[] voters = Array.FindAll(members.Members.ToArray(), static row => row.IsVoter);
+        return $"of the voters [{string.Join(", ", voters.Select(static it => it.Replica))}], only "
+            + $"[{string.Join(", ", voters.Where(isRunning).Select(static it => it.Replica))}] are running";
     }
 }

@@ -23,6 +23,9 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     private const string HotStuffRefusal =
         "HotStuff has no forced recovery. Restore a survivor's backup into a new cluster.";
 
+    /// <summary>Passes without progress, after which the pause grows.</summary>
+    private const int QuickPasses = 20;
+
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
@@ -38,13 +41,24 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     private bool IsHotStuff =>
         GroupSteps.GroupsOf(host).Any(static it => it.Runtime.Options.Protocol.HasKeyedMembers);
 
+    internal static ChangePlan PlanOf(IEngineHost host, ReplicaChange change) => new(
+        [.. change.Add.Select(static peer => new Newcomer(peer.Replica, $"{peer.EndPoint}", 0, []))],
+        [.. change.Remove],
+        [.. GroupSteps.GroupsOf(host).Where(static it => Roster.Spans(it.Runtime.Options) && it.Members.Epoch != 0)
+            .Select(static group => group.Number)],
+        [.. host.Owners.All.Select(static owner => owner.Name)],
+        [.. host.Roster.Rows.Select(static row => row.Incarnation)])
+    {
+        IsAutomatic = change.IsAutomatic,
+    };
+
     /// <summary>Serves other coordinators, and resumes the stored change.</summary>
     internal void Start()
     {
         foreach (IEngineShard shard in host.Shards)
         {
             shard.Loop.Shard.FindLastServing = (group, leaving, kept, token) =>
-                new ChangeRun(host, new([], leaving, [], [], []), token).FindLastServingAsync(group, kept);
+                CreateRun(new([], leaving, [], [], []), token).FindLastServingAsync(group, kept);
         }
 
         _ = host.Shards[0].Rpc!.Handlers.Register(ChangeRun.Service, async (caller, bytes, token) =>
@@ -59,7 +73,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
             if (host.Options.Memory is null && File.Exists(FilePath)
                 && JsonSerializer.Deserialize(File.ReadAllBytes(FilePath), ChangeJson.Default.ChangePlan) is { } plan)
             {
-                _ = Attach(plan with { IsResumed = true }, hasBegun: true);
+                _ = Attach(plan with { IsResumed = true });
             }
         }
         catch (Exception error) when (error is IOException or JsonException or FormatException)
@@ -80,16 +94,10 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
                 .ConfigureAwait(false);
         }
 
-        var plan = new ChangePlan(
-            [.. change.Add.Select(static peer => new Newcomer(peer.Replica, $"{peer.EndPoint}", 0, []))],
-            [.. change.Remove],
-            [.. GroupSteps.GroupsOf(host).Where(static it => Roster.Spans(it.Runtime.Options) && it.Members.Epoch != 0)
-                .Select(static group => group.Number)],
-            [.. host.Owners.All.Select(static owner => owner.Name)],
-            [.. host.Roster.Rows.Select(static row => row.Incarnation)]);
+        ChangePlan plan = PlanOf(host, change);
         string warning = string.Concat(change.Remove.Except(host.Members.Select(static member => member.Replica))
             .Select(static id => $" Replica {id} was not a member."));
-        (ReplicaChange pending, Line line) = Attach(plan with { IsAutomatic = change.IsAutomatic }, hasBegun: false);
+        (ReplicaChange pending, Line line) = Attach(plan);
         if ($"{pending}" != $"{plan.ToChange()}")
         {
             return new(Outcome.Refused, $"Another change is pending ({pending}). Wait for it, or abandon it.");
@@ -114,7 +122,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     /// <summary>A leader needs an election timeout to notice that it has lost its quorum, so this retries.</summary>
     internal async Task<ReplicaChangeResult> ForceAsync(CancellationToken cancellationToken)
     {
-        var run = new ChangeRun(host, new([], [], [], [], []), cancellationToken);
+        ChangeRun run = CreateRun(new([], [], [], [], []), cancellationToken);
         HashSet<uint> recovered = [];
         for (long end = MonotonicClock.Now() + ShardContext.Nanoseconds(StallTimeout); !IsHotStuff;)
         {
@@ -157,7 +165,10 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         return running is not null;
     }
 
-    private (ReplicaChange, Line) Attach(ChangePlan plan, bool hasBegun)
+    private ChangeRun CreateRun(ChangePlan plan, CancellationToken token) =>
+        new(host, new ChangePort(host, token), plan, token);
+
+    private (ReplicaChange, Line) Attach(ChangePlan plan)
     {
         lock (_gate)
         {
@@ -167,32 +178,32 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
                 return (_running.Change, _running.Latest);
             }
 
-            Running running = _running = new(plan.ToChange()) { HasBegun = hasBegun };
+            Running running = _running = new(plan.ToChange());
             Line first = running.Latest;
-            running.Work = Task.Run(() => RunAsync(running, new ChangeRun(host, plan, running.Stop.Token)));
+            running.Work = Task.Run(() => RunAsync(running, CreateRun(plan, running.Stop.Token)));
             return (running.Change, first);
         }
     }
 
     private async Task RunAsync(Running running, ChangeRun run)
     {
-        // Replicas that have just started need a moment to connect, and longer if they are first turned away.
-        TimeSpan timeout = (run.Plan.Add.Length > 0 ? 12 : 2) * host.Options.ElectionMax;
         Line line;
-        for (long end = MonotonicClock.Now() + ShardContext.Nanoseconds(timeout); ;)
+        for (int unchanged = 0; ; unchanged++)
         {
             string? left = await PassAsync(running, run).ConfigureAwait(false);
-            bool isStopped = running.Stop.IsCancellationRequested;
-            line = left is null ? new(run.Summary, Outcome.Committed)
-                : !running.HasBegun && (isStopped || MonotonicClock.Now() > end)
-                ? new($"Nothing was changed: {left}.", Outcome.Refused)
-                : new(left, isStopped || left == ChangeRun.Superseded ? Outcome.Unknown : null);
-            if (line.Outcome is not null)
+            Outcome? outcome = run.OutcomeAfter(left);
+            line = new(outcome == Outcome.Refused ? $"Nothing was changed: {left}." : left ?? run.Summary, outcome);
+            if (outcome is not null)
             {
                 break;
             }
 
-            await Task.Delay(Report(running, line) ? Pause : 4 * Pause, running.Stop.Token)
+            if (Report(running, line))
+            {
+                unchanged = 0;
+            }
+
+            await Task.Delay(unchanged < QuickPasses ? Pause : 4 * Pause, running.Stop.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -205,20 +216,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     {
         try
         {
-            string? left = await run.CheckAsync(running.HasBegun).ConfigureAwait(false);
-            if (left is null && !running.HasBegun)
-            {
-                Store(run.Plan);
-                running.HasBegun = true;
-            }
-
-            left ??= await run.StepAsync().ConfigureAwait(false);
-            if (left is null or ChangeRun.Superseded)
-            {
-                Store(null);
-            }
-
-            return left;
+            return await run.PassAsync(Store).ConfigureAwait(false);
         }
         catch (Exception error)
         {
@@ -264,8 +262,6 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     private sealed record Running(ReplicaChange Change)
     {
         internal volatile Line Latest = new("checking the replicas and their groups");
-
-        internal bool HasBegun { get; set; }
 
         internal CancellationTokenSource Stop { get; } = new();
 

@@ -80,6 +80,7 @@ internal static class GroupOpening
         if (step == OpeningStep.None)
         {
             ForgetUnusedIdentity(recovered, wanted);
+            ForgetUnusedMembers(loop, recovered, wanted, request.Options);
             RestorePoint.Verify(recovered, wanted, request.Options);
             Check(recovered, wanted, request.Options, membership.IsCurrent);
             CheckLevel(recovered, wanted, loop.Shard.Options.MaxFeatureLevel);
@@ -129,9 +130,12 @@ internal static class GroupOpening
             group.Context.RestartIndex = parts.WasStoppedCleanly
                 ? parts.Frontiers.Committed
                 : ulong.Max(recovered.Suffix.LastIndex, recovered.LostBase);
-            group.Context.EmptyUntilNs = options.Factory.Kind == ProtocolKind.Raft
-                ? loop.Shard.FreshNow() + ShardContext.Nanoseconds(LoneStart.DefaultWait(loop.Shard.Options))
-                : 0;
+        }
+
+        if (options.Factory.Kind == ProtocolKind.Raft)
+        {
+            group.Context.EmptyUntilNs =
+                loop.Shard.FreshNow() + ShardContext.Nanoseconds(LoneStart.DefaultWait(loop.Shard.Options));
         }
 
         if (recovered.LostBase > 0)
@@ -189,6 +193,26 @@ internal static class GroupOpening
     {
         if (recovered.Descriptor is { Members.Length: not 1 } found && recovered.IsUnused
             && (found.Name != wanted.Name || found.Contract != wanted.Contract))
+        {
+            recovered.Descriptor = null;
+        }
+    }
+
+    /// <summary>Lets Replicas be corrected before the cluster has formed. The members that drop out cannot have
+    /// committed anything if they are no majority, or if one of the earlier members has never been here.</summary>
+    private static void ForgetUnusedMembers(
+        EngineLoop loop, RecoveredGroup recovered, GroupDescriptor wanted, GroupOptions options)
+    {
+        if (recovered is not { Descriptor: { Members.Length: > 1 } found, IsUnused: true }
+            || loop.Shard.Options.Layout is null || !Roster.Spans(options))
+        {
+            return;
+        }
+
+        bool hasChanged = wanted.Members is not [] && !found.Members.SequenceEqual(wanted.Members);
+        bool isSafe = 2 * found.Members.Except(wanted.Members).Count() <= found.Members.Length
+            || found.Members.Any(id => id != loop.Shard.Replica && loop.Peers.AcceptedIncarnation(id) == 0);
+        if (hasChanged && isSafe)
         {
             recovered.Descriptor = null;
         }

@@ -11,6 +11,7 @@ using CoreEngine.Autopilot;
 using CoreEngine.Context;
 using CoreEngine.Diagnostics;
 using CoreEngine.Documents;
+using CoreEngine.Histories;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
@@ -18,6 +19,7 @@ using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Raft;
 using CoreEngine.Reconfiguration;
 using CoreEngine.Recovery;
 
@@ -27,8 +29,6 @@ namespace CoreEngine.Shards;
 [SuppressMessage("Design", "CA1001", Justification = "the end of the last shard releases the port and the lock")]
 internal sealed class EngineHost : IEngineHost
 {
-    private const string FenceFile = "second-cluster.txt";
-
     private readonly HostLog _log;
     private readonly DirectoryLock? _lock;
     private readonly EngineShard[] _shards;
@@ -39,7 +39,6 @@ internal sealed class EngineHost : IEngineHost
     private readonly ulong _seed;
     private readonly FaultModelGuard _faultModel = new();
     private int _disposed;
-    private int _fenced;
 
     private EngineHost(
         EngineOptions options,
@@ -63,12 +62,19 @@ internal sealed class EngineHost : IEngineHost
         Changes = new ReplicaChanges(this, Documents);
         uint[] stored = [.. storages.SelectMany(static it => it.Recovery.StoredVoters).Distinct()];
         bool wasRestored = stored is [] && shards.Any(static it => it.Loop.Shard.Snapshots.Groups.Count > 0);
-        Roster = new Roster(options, stored) { Fence = Fence, WasRestored = wasRestored };
-        Array.ForEach(shards, shard => shard.Loop.Shard.Roster = Roster);
+        Roster = new(options, stored) { Fence = id => Standing!.StopSecondCluster(id), WasRestored = wasRestored };
+        Standing = new ReplicaStanding(this);
+        Histories = new HistoryList(this, Documents);
+        foreach (EngineShard shard in shards)
+        {
+            shard.Loop.Shard.Roster = Roster;
+            shard.Loop.Services.Add(new ExclusionNotices(shard.Loop, Standing));
+        }
+
         _stopped = EndAsync();
         if (options.Layout is { } layout)
         {
-            Loop.Services.Add(new IntentExchange(Loop, layout.Replicas));
+            Loop.Services.Add(new IntentExchange(Loop, layout.Replicas, Standing));
             Pilot = new ClusterPilot(this, Changes, layout);
         }
     }
@@ -83,9 +89,13 @@ internal sealed class EngineHost : IEngineHost
 
     public Roster Roster { get; }
 
+    public ReplicaStanding Standing { get; }
+
+    internal HistoryList Histories { get; }
+
     internal ReplicaChanges Changes { get; }
 
-    internal ClusterPilot? Pilot { get; }
+    private ClusterPilot? Pilot { get; }
 
     public Member[] Members =>
     [
@@ -134,9 +144,6 @@ internal sealed class EngineHost : IEngineHost
     internal string Backends =>
         string.Join("; ", _shards.Select(static shard => shard.Description)) + "; "
         + $"{Loop.Shard.Transport.Description}; snapshots by LZ4";
-
-    /// <summary>This replica has started a second cluster, and its directory will not open again.</summary>
-    internal bool IsFenced => Volatile.Read(ref _fenced) != 0;
 
     /// <summary>Any thread. The fault of the lowest-numbered shard that has stopped, or null.</summary>
     internal EngineFault? Fault
@@ -274,12 +281,7 @@ internal sealed class EngineHost : IEngineHost
                 + $"'coreengine format {options.Directory} --replica {options.Replica}' first");
         }
 
-        if (Path.Combine(options.Directory, FenceFile) is var fence && File.Exists(fence))
-        {
-            throw new EngineOpenException(
-                $"{File.ReadAllText(fence)}. To keep this data instead, stop the other cluster and delete {fence}");
-        }
-
+        ReplicaStanding.RequireNotStopped(options);
         CpuAffinity.Verify(options);
         DirectoryLock directoryLock = undo.Push(DirectoryLock.Acquire(options.Directory));
         var placement = new ShardPlacement(options.Shards);
@@ -362,20 +364,6 @@ internal sealed class EngineHost : IEngineHost
         }
 
         return this;
-    }
-
-    private void Fence(uint leader)
-    {
-        uint self = Options.Replica;
-        string reason = $"replica {self} has started a second cluster: replica {leader} has it as a member with an "
-            + "earlier data directory. Writes acknowledged here are not in that cluster. Empty the data directory, "
-            + (Pilot is not null ? "and start with the Replicas that the members have"
-            : $"start with Join and the members in Peers, and run 'coreengine admin replace {self} {self} ADDRESS'");
-        Array.ForEach(_shards, shard => shard.Loop.Post(() => shard.Loop.Stop(new EngineFault(reason, null))));
-        if (Options.Memory is null && Interlocked.Exchange(ref _fenced, 1) == 0)
-        {
-            DurableFile.Write(Options.Directory, FenceFile, reason);
-        }
     }
 
     private void RecordProtocol(ShardStorage storage)

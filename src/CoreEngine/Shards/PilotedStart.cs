@@ -13,6 +13,9 @@ namespace CoreEngine.Shards;
 /// </summary>
 internal sealed class PilotedStart(EngineOptions options)
 {
+    /// <summary>How many addresses beyond its own setting an empty replica tries.</summary>
+    private const int LaterAddresses = 4;
+
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromMilliseconds(500);
 
     /// <summary>How long an empty replica listens for a cluster before it takes part in forming one.</summary>
@@ -21,8 +24,8 @@ internal sealed class PilotedStart(EngineOptions options)
     /// <summary>Fills an empty directory from a backup, in place of formatting it.</summary>
     internal Func<Task>? Restore { get; init; }
 
-    /// <summary>Says why no empty cluster may be formed, or returns null.</summary>
-    internal Func<Task<string?>>? FindObjection { get; init; }
+    /// <summary>Where the cluster's backups are kept, if anywhere, and how to start from a given one.</summary>
+    internal (string? Directory, Func<string, string> Advice)? Backups { get; init; }
 
     /// <summary>Unlike File.Exists, this throws if the directory cannot be read.</summary>
     internal static bool IsFormatted(string directory) =>
@@ -35,20 +38,9 @@ internal sealed class PilotedStart(EngineOptions options)
         bool joins = LoneStart.IsRemembered(options);
         Engine engine = await Engine.OpenAsync(options with { Join = joins }, cancellationToken).ConfigureAwait(false);
         EngineHost host = engine.Host;
-        if (joins || host.Roster.HasGroups)
-        {
-            return engine;
-        }
-
-        IntentExchange intents = host.Loop.Service<IntentExchange>();
-        while (intents.MustListen(Wait))
-        {
-            await Task.Delay(host.Options.Heartbeat, CancellationToken.None).ConfigureAwait(false);
-        }
-
-        (joins, bool isRestored) = (intents.IsExcluded, host.Roster.WasRestored);
-        string? objection = await FindObjectionAsync(joins, isRestored).ConfigureAwait(false);
-        if (!joins && objection is null)
+        StartStep step = await ListenAsync(host).ConfigureAwait(false);
+        string? objection = await FindObjectionAsync(step, host.Roster.WasRestored).ConfigureAwait(false);
+        if (step != StartStep.Join && objection is null)
         {
             return engine;
         }
@@ -63,13 +55,84 @@ internal sealed class PilotedStart(EngineOptions options)
         return await OpenAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    private async Task<string?> FindObjectionAsync(bool joins, bool isRestored) => (joins, isRestored) switch
+    private async Task<StartStep> ListenAsync(EngineHost host)
     {
-        (true, true) => $"Replica {options.Replica} was restored while its former cluster is running. Stop all old "
-            + "replicas first. To rejoin them instead, start it without a backup (RestoreFrom).",
-        (false, false) when FindObjection is not null => await FindObjection().ConfigureAwait(false),
-        _ => null,
-    };
+        StartStep step = StartPlan.Next(host, Wait);
+        if (step != StartStep.Listen)
+        {
+            return step;
+        }
+
+        Peer[] others = await FindLaterReplicasAsync().ConfigureAwait(false);
+        host.Loop.Post(() => Array.ForEach(others, host.Loop.PeerConnections.Invite));
+        IntentExchange intents = host.Loop.Service<IntentExchange>();
+        intents.Awaited = [.. others.Select(static it => it.Replica)];
+        while ((step = StartPlan.Next(host, Wait)) == StartStep.Listen)
+        {
+            await Task.Delay(host.Options.Heartbeat, CancellationToken.None).ConfigureAwait(false);
+        }
+
+        host.Loop.Post(() => Array.ForEach(intents.Awaited, host.Loop.PeerConnections.LinkEnded));
+        return step;
+    }
+
+    /// <summary>The cluster may have grown beyond this replica's setting, and its members may still dial this
+    /// machine's old address.</summary>
+    private async Task<Peer[]> FindLaterReplicasAsync()
+    {
+        ClusterLayout layout = options.Layout!;
+        Peer[] later =
+        [
+            .. Enumerable.Range(layout.Replicas + 1, LaterAddresses).Select(static id => (uint)id)
+                .Where(layout.HasAddress).Select(layout.PeerOf),
+        ];
+        bool[] answers = await Task.WhenAll(later.Select(AnswersAsync)).ConfigureAwait(false);
+        return [.. later.Where((_, index) => answers[index])];
+    }
+
+    private async Task<string?> FindObjectionAsync(StartStep step, bool isRestored)
+    {
+        if (step == StartStep.Join && isRestored)
+        {
+            return $"Replica {options.Replica} was restored while its former cluster is running. Stop all old "
+                + "replicas first. To rejoin them instead, start it without a backup (RestoreFrom).";
+        }
+
+        // The loss of every disk looks like a first start, except for the backups.
+        if (step == StartStep.Form && !isRestored && Backups is var (directory, advice)
+            && await FindBackupAsync(directory).ConfigureAwait(false) is { } file)
+        {
+            return $"Replica {options.Replica} is empty and no member answers, but {file} shows that the cluster has "
+                + "run. Start the members, or to begin empty, move the backups away. If all disks are lost, copy the "
+                + $"same backup to every machine and {advice(file)}.";
+        }
+
+        return null;
+    }
+
+    /// <summary>The newest file that is the cluster's backup, or that cannot be read and so may be one.</summary>
+    private async Task<string?> FindBackupAsync(string? directory)
+    {
+        string? unreadable = null;
+        string[] files = Directory.Exists(directory) ? Directory.GetFiles(directory, "*.backup") : [];
+        foreach (string file in files.OrderDescending(StringComparer.Ordinal))
+        {
+            try
+            {
+                using FileStream stream = File.OpenRead(file);
+                if ((await Engine.VerifyBackupAsync(stream).ConfigureAwait(false)).Cluster == options.Cluster)
+                {
+                    return file;
+                }
+            }
+            catch (Exception error) when (error is BackupException or IOException or UnauthorizedAccessException)
+            {
+                unreadable ??= file;
+            }
+        }
+
+        return unreadable;
+    }
 
     /// <returns>What the directory held before.</returns>
     private async Task<string[]> InitializeAsync()

@@ -1,25 +1,26 @@
 using System;
+using System.Collections.Generic;
 using System.Linq;
+using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Context;
+using CoreEngine.Documents;
 using CoreEngine.Model;
 using CoreEngine.Reconfiguration;
 using CoreEngine.Simulation.Tests.Restores;
 
 namespace CoreEngine.Simulation.Tests.Layouts;
 
-/// <summary>A model of <see cref="ReplicaChanges"/> and <see cref="ChangeRun"/>, which need threads. Each tick sends
-/// one stage to the product's <see cref="GroupSteps"/> on the replicas that it reaches, without delay.</summary>
-internal sealed class Coordinator(Site site, Node self, MembershipMonitor monitor) : IReplicaChanges
+/// <summary>Runs the product's <see cref="ChangeRun"/> without threads. Each tick delivers the calls that it has made
+/// to the product's <see cref="GroupSteps"/>, on the replicas that it reaches.</summary>
+internal sealed class Coordinator(Site site, Node self, MembershipMonitor monitor) : IReplicaChanges, IChangePort
 {
+    private readonly Queue<(uint Replica, byte[] Request, TaskCompletionSource<CallResult> Reply)> _calls = [];
     private TaskCompletionSource<ReplicaChangeResult> _result = new();
     private ChangePlan? _plan;
-    private ChangePlan? _stored;
-    private ChangeStage _stage;
-    private Node[] _surveyed = [];
-    private uint[] _members = [];
-    private long _deadlineNs;
+    private byte[]? _stored;
+    private ChangeRun? _run;
+    private Task<string?>? _pass;
     private string? _left;
 
     public ReplicaChange? Pending => _plan is null ? null : _plan.ToChange() with { Status = _left ?? "" };
@@ -40,109 +41,116 @@ internal sealed class Coordinator(Site site, Node self, MembershipMonitor monito
         return Task.FromResult(true);
     }
 
+    public Task<CallResult> CallAsync(uint replica, byte[] request, TimeSpan timeout)
+    {
+        var reply = new TaskCompletionSource<CallResult>();
+        _calls.Enqueue((replica, request, reply));
+        return reply.Task;
+    }
+
+    public Task<ulong> InspectAsync(Func<ulong> inspect) => Task.FromResult(inspect());
+
+    public Task<bool> IsListeningAsync(Peer peer, TimeSpan timeout) => Task.FromResult(true);
+
+    /// <summary>A node opens its control group with its journal, so the plan need not ask it to.</summary>
     internal void Submit(ReplicaChange change)
     {
-        _plan = new(
-            [.. change.Add.Select(static peer => new Newcomer(peer.Replica, $"{peer.EndPoint}", 0, []))],
-            [.. change.Remove],
-            [],
-            [],
-            [.. self.Roster.Rows.Select(static row => row.Incarnation)]);
-        _plan = _plan with { IsAutomatic = change.IsAutomatic };
-        _deadlineNs = site.Now + ShardContext.Nanoseconds((_plan.Add is [] ? 2 : 12) * self.Options.ElectionMax);
-        (_result, _stage) = (new(), ChangeStage.Check);
+        ChangePlan plan = ReplicaChanges.PlanOf(self, change);
+        _result = new();
+        Begin(plan with { Groups = [.. plan.Groups.Except([ControlGroup.Id])] });
     }
 
     internal void Resume()
     {
-        _plan = _stored is null ? null : _stored with { IsResumed = true };
-        _stage = ChangeStage.Check;
-        _ = _plan is not null && site.Reached.Add("resumed change");
+        Begin(null);
+        if (_stored is not null)
+        {
+            site.Reach("resumed change");
+            Begin(JsonSerializer.Deserialize(_stored, ChangeJson.Default.ChangePlan)! with { IsResumed = true });
+        }
     }
 
     internal void Tick()
     {
-        if (_plan is not { } plan)
+        if (_run is null)
         {
             return;
         }
 
-        _left = (_stage == ChangeStage.Check ? Survey(plan) : HandOver(plan)) ?? Request(plan, _stage, null);
-        site.Trace.Say(site.Now, self.Id, $"{_stage} of {this}");
-        if (_left is null && _stored is null)
+        if (_pass is null)
         {
-            monitor.CheckQuorum(self, withinNs: 0);
-            _stored = plan with { Add = [.. plan.Add] };
+            _pass = _run.PassAsync(Store);
+            Deliver();
         }
 
-        if (_left is null && _stage == ChangeStage.Remove)
+        Deliver();
+        MembershipMonitor.Require(_pass.IsCompleted || _calls.Count > 0, "the change has left the simulation's thread");
+        if (_pass.IsCompleted)
         {
-            End(Outcome.Committed);
+            _left = _pass.GetAwaiter().GetResult();
+            _pass = null;
+            site.Trace.Say(site.Now, self.Id, $"{this}");
+            if (_run.OutcomeAfter(_left) is { } outcome)
+            {
+                End(outcome);
+            }
         }
-        else if (_left == ChangeRun.Superseded || (_stored is null && site.Now > _deadlineNs))
-        {
-            End(_stored is null ? Outcome.Refused : Outcome.Unknown);
-        }
+    }
 
-        _stage = _left is null ? _stage + 1 : ChangeStage.Check;
+    private void Begin(ChangePlan? plan)
+    {
+        _calls.Clear();
+        _plan = plan;
+        _pass = null;
+        _run = plan is null ? null : new ChangeRun(self, this, plan, default);
     }
 
     private void End(Outcome outcome)
     {
-        (_plan, _stored) = (null, null);
+        Begin(null);
+        Store(null);
         _ = _result.TrySetResult(new(outcome, _left ?? ""));
     }
 
-    private string? Survey(ChangePlan plan)
+    private void Store(ChangePlan? plan)
     {
-        if (plan.Add is [var newcomer])
+        _stored = null;
+        if (plan is not null)
         {
-            ulong linked = self.Loop.Peers.LinkedIncarnation(newcomer.Replica);
-            if (linked == 0 || (plan.IsResumed && linked != newcomer.Incarnation))
-            {
-                return linked == 0 ? "the newcomer is not connected" : ChangeRun.Superseded;
-            }
-
-            plan.Add[0] = newcomer with { Incarnation = linked };
+            monitor.CheckQuorum(self, withinNs: 0);
+            _stored = JsonSerializer.SerializeToUtf8Bytes(plan, ChangeJson.Default.ChangePlan);
         }
-
-        _members = [.. self.Members.Select(static member => member.Replica)];
-        _surveyed = [.. monitor.Nodes.Where(Reaches).OrderBy(it => it != self)
-            .Where(it => plan.Adds(it.Id) || self.ConfiguredReplicas().Contains(it.Id))];
-        return _surveyed.Any(it => Counts(plan, it) && !it.Server.HasGroups) ? "a group is not running" : null;
     }
 
-    private string? HandOver(ChangePlan plan) =>
-        _stage != ChangeStage.Remove || DocumentSteps.RequestOf(self, plan, []) is not { } handover ? null
-        : handover.From.Any(id => _surveyed.All(it => it.Id != id) && DocumentSteps.IsAwaited(self, plan, id))
-        ? "the retiring replica does not answer"
-        : Request(plan, ChangeStage.Add, handover);
-
-    private string? Request(ChangePlan plan, ChangeStage stage, HandoverRequest? handover)
+    /// <summary>The run continues on this thread only if that has no synchronization context.</summary>
+    private void Deliver()
     {
-        var request = new ChangeRequest(stage, plan, _members, [.. _surveyed.Select(static it => it.Id)], handover);
-        string?[] obstacles =
-        [
-            .. from node in _surveyed
-               let obstacle = Reaches(node) ? Serve(node, request) : $"replica {node.Id} did not answer"
-               where Counts(plan, node) && !(stage == ChangeStage.Remove && plan.Retires(node.Id))
-               select obstacle,
-        ];
-        return obstacles.DefaultIfEmpty("none of the replicas that stay is running")
-            .MaxBy(static it => (it == ChangeRun.Superseded, it?.Length));
+        SynchronizationContext? context = SynchronizationContext.Current;
+        SynchronizationContext.SetSynchronizationContext(null);
+        for (int count = _calls.Count; count > 0; count--)
+        {
+            (uint replica, byte[] request, TaskCompletionSource<CallResult> reply) = _calls.Dequeue();
+            reply.SetResult(monitor.Nodes.Find(it => it.Id == replica && Reaches(it)) is { } node
+                ? Serve(node, JsonSerializer.Deserialize(request, ChangeJson.Default.ChangeRequest)!)
+                : CallResult.Failure(CallStatus.Unreachable, "not connected"));
+        }
+
+        SynchronizationContext.SetSynchronizationContext(context);
     }
 
     /// <summary>A step that waits for its loop always reports something left. The thread pool only words that reply.
     /// </summary>
-    private string? Serve(Node node, ChangeRequest request)
+    private CallResult Serve(Node node, ChangeRequest request)
     {
-        Task<ChangeReply> reply =
+        Task<ChangeReply> serving =
             new GroupSteps(node, node.Changes, node.Documents, request, default).ServeAsync(self.Id);
         node.Server.Wake();
-        return reply.IsCompleted ? reply.GetAwaiter().GetResult().Obstacle : $"replica {node.Id} takes a step";
+        ChangeReply reply = serving.IsCompleted
+            ? serving.GetAwaiter().GetResult()
+            : new($"replica {node.Id} takes a step", [], []);
+        byte[] bytes = JsonSerializer.SerializeToUtf8Bytes(reply, ChangeJson.Default.ChangeReply);
+        return new CallResult { Status = CallStatus.Replied, Reply = bytes };
     }
-
-    private bool Counts(ChangePlan plan, Node node) => _members.Contains(node.Id) || plan.Adds(node.Id);
 
     private bool Reaches(Node node) => node == self
         || (node.Server.IsRunning && !site.Network.IsCut(self.Id, node.Id) && self.Loop.Peers.IsLinked(node.Id)

@@ -181,7 +181,7 @@ internal sealed class LayoutSimulation(Site site, string home, bool hasInSyncSet
     private static bool Leads(Node node) => node.Groups.FirstOrDefault()?.Status.Leader == node.Id;
 
     private static bool Says(Node node, string text) =>
-        node.Pilot.Problem?.Contains(text, StringComparison.Ordinal) == true;
+        node.Standing.Obstacle?.Contains(text, StringComparison.Ordinal) == true;
 
     private T[] Shuffle<T>(IEnumerable<T> items) => [.. items.OrderBy(_ => _random.Next())];
 
@@ -242,7 +242,8 @@ internal sealed class LayoutSimulation(Site site, string home, bool hasInSyncSet
 
     private string? FindLack(Node member) =>
         !member.Server.HasGroups || !member.Groups.All(HasAllMembers) ? $"progress: replica {member.Id} lacks members"
-        : member is not { Pilot: { Asks: false, Problem: null }, Changes.Pending: null } ? $"progress: {member}"
+        : member is not { Standing: { Asks: false, Obstacle: null, IsExcluded: false }, Changes.Pending: null }
+        ? $"progress: {member}"
         : !_writers.IsIdle ? "progress: a call does not end"
         : _writers.ReadChanges(member.Server) is not { } changes ? $"progress: replica {member.Id} does not serve"
         : _writers.Monitor.Audit(member.Server, changes) is { } write ? $"lost write: replica {member.Id} lacks {write}"

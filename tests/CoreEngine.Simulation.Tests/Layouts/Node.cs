@@ -12,6 +12,7 @@ using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Peers;
+using CoreEngine.Raft;
 using CoreEngine.Rpc;
 using CoreEngine.Simulation.Tests.Restores;
 
@@ -60,6 +61,8 @@ internal sealed class Node : IEngineHost, IEngineShard
 
     public Roster Roster => Loop.Shard.Roster!;
 
+    public ReplicaStanding Standing => Server.Standing!;
+
     public Member[] Members => [.. Roster.Rows.DistinctBy(static row => row.Replica).Select(Member.Of)];
 
     public int Number => 0;
@@ -92,7 +95,7 @@ internal sealed class Node : IEngineHost, IEngineShard
 
     internal long LastRunningNs { get; private set; }
 
-    public override string ToString() => $"replica {Id} of {Replicas}: asks {Pilot.Asks}, {Pilot.Problem}; {Changes}";
+    public override string ToString() => $"replica {Id} of {Replicas}: {Standing.Current}; {Changes}";
 
     public uint[] ConfiguredReplicas() => [.. Roster.Configured.Union(Members.Select(static it => it.Replica))];
 
@@ -127,26 +130,24 @@ internal sealed class Node : IEngineHost, IEngineShard
 
     private void Start(Action openGroups)
     {
-        Loop.Services.Add(new IntentExchange(Loop, Replicas));
+        Server.Standing = new ReplicaStanding(this);
+        Loop.Services.Add(new ExclusionNotices(Loop, Standing));
+        Loop.Services.Add(new IntentExchange(Loop, Replicas, Standing));
         Documents = new DocumentOpenings(this, new(1));
-        Server.Fence = Documents.Fence;
         Pilot = new ClusterPilot(this, Changes, Layout);
-        Pilot.Start();
         Changes.Resume();
         _openGroups = openGroups;
     }
 
-    /// <summary>Follows <see cref="CoreEngine.Shards.PilotedStart"/>, which needs a real engine.</summary>
     private void ContinueStart()
     {
-        IntentExchange intents = Loop.Service<IntentExchange>();
-        bool listens = !Options.Join && !Roster.HasGroups;
-        if (Server.HasGroups || (listens && intents.MustListen(LoneStart.DefaultWait(Options))))
+        StartStep step = StartPlan.Next(this, LoneStart.DefaultWait(Options));
+        if (Server.HasGroups || step == StartStep.Listen)
         {
             return;
         }
 
-        if (listens && intents.IsExcluded)
+        if (step == StartStep.Join)
         {
             LoneStart.RememberCluster(Options);
             Restart(Replicas);

@@ -6,6 +6,7 @@ using CoreEngine.Context;
 using CoreEngine.Documents;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
+using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Peers;
@@ -49,7 +50,7 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
 
     internal Func<EngineOptions, EngineOptions> Configure { get; init; } = static options => options;
 
-    internal RetirementFence? Fence { get; set; }
+    internal ReplicaStanding? Standing { get; set; }
 
     /// <summary>Runs at each start, and gets the action that opens the groups.</summary>
     internal Action<Action> OnStart { get; init; } = static open => open();
@@ -210,7 +211,8 @@ internal sealed class Server(Site site, uint id, uint[] configured, bool joins) 
     private void OpenGroups(GroupRecovery recovery)
     {
         Journal = Open(recovery, "journal", new JournalMachine(), GroupOptions.Raft());
-        Control = Open(recovery, ControlGroup.Name, new ControlMachine { Fence = Fence }, ControlGroup.Options);
+        var machine = new ControlMachine { Standing = Standing };
+        Control = Open(recovery, ControlGroup.Name, machine, ControlGroup.Options);
         Loop.Service<DocumentTurns>().Serve(Control.Runtime);
 
         var document = new DocumentOptions { Number = DocumentPart.Number };

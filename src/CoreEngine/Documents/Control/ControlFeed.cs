@@ -33,12 +33,14 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     /// <summary>Whether a snapshot holds all members, actors and registrations that were applied.</summary>
     internal bool IsSaved => _index == _machine.State.Index && _unsaved <= SavedIndex;
 
+    private bool IsOutside => control.Context.HasLeft || _machine.Standing is { IsExcluded: true };
+
     private ulong SavedIndex => loop.Shard.Snapshots.Newest(control.Id)?.Manifest.Index ?? 0;
 
     /// <summary>Monotonic nanoseconds.</summary>
     internal long DeadlineNs => long.Min(
         long.Min(_members.DeadlineNs, _unsaved == 0 ? long.MaxValue : _saveAtNs),
-        _machine.Fence?.DeadlineNs ?? long.MaxValue);
+        _machine.Standing?.Fence.DeadlineNs ?? long.MaxValue);
 
     /// <summary>Registers another shard that has documents, to be signalled after control commands.</summary>
     internal void Add(ControlLink shard)
@@ -55,7 +57,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     {
         _members.Turn();
         ControlState state = _machine.State;
-        if (state != _state || state.Index != _index || control.Context.HasLeft != _hasLeft)
+        if (state != _state || state.Index != _index || IsOutside != _hasLeft)
         {
             Follow(state);
         }
@@ -65,9 +67,9 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
             Save(state);
         }
 
-        if (loop.Shard.Now >= _machine.Fence?.DeadlineNs)
+        if (loop.Shard.Now >= _machine.Standing?.Fence.DeadlineNs)
         {
-            _machine.Fence.Review(new Group(control), loop.Shard.Now);
+            _machine.Standing.Fence.Review(new Group(control), loop.Shard.Now);
         }
     }
 
@@ -75,9 +77,9 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     {
         (ulong, int) fences = (state.Epoch, state.Actors.Retired);
         (int, int) counts = (state.Actors.Count, state.Documents);
-        if (state != _state || fences != _fences || control.Context.HasLeft != _hasLeft)
+        if (state != _state || fences != _fences || IsOutside != _hasLeft)
         {
-            _hasLeft = control.Context.HasLeft;
+            _hasLeft = IsOutside;
             turns.WakeAll();
         }
 

@@ -4,6 +4,7 @@ using System.Collections.Generic;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Lifecycle;
 using CoreEngine.Protocol.Crdt.Control;
 using CoreEngine.Protocol.Wire;
 
@@ -25,7 +26,7 @@ internal sealed class ControlMachine : IStateMachine
     internal ControlState State { get; private set; } = new();
 
     /// <summary>Null where the replica has no directory to be retired from, as in most simulations.</summary>
-    internal RetirementFence? Fence { get; init; }
+    internal ReplicaStanding? Standing { get; init; }
 
     /// <summary>The index of the last command in the restored snapshot; 0 if none was restored.</summary>
     internal ulong RestoredIndex { get; private set; }

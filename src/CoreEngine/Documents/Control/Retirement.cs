@@ -1,9 +1,11 @@
 using System;
 using System.Globalization;
 using System.IO;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
+using CoreEngine.Lifecycle;
 using CoreEngine.Peers;
 
 namespace CoreEngine.Documents;
@@ -43,13 +45,22 @@ internal static class Retirement
         ulong Epoch() => control.Runtime.View.Read().Status.RemovedAt;
     }
 
-    /// <summary>Gives the members time to say that this replica was retired while it was down.</summary>
-    internal static async Task AwaitVerdictAsync(Group control, EngineOptions options)
+    /// <summary>Gives the members time to say that this replica was retired or replaced while it was down.</summary>
+    internal static async Task AwaitVerdictAsync(Group control, IEngineHost host)
     {
-        long endNs = MonotonicClock.Now() + (LoneStart.DefaultWait(options).Ticks * 100);
-        while (control is { Status.Leader: 0, HasLeft: false, Fault: null } && MonotonicClock.Now() < endNs)
+        long startNs = MonotonicClock.Now();
+        while (control is { Status.Leader: 0, HasLeft: false, Fault: null } && !host.Standing.IsExcluded)
         {
-            await Task.Delay(options.Heartbeat / 4).ConfigureAwait(false);
+            // A member that rejects this directory asks the others about it, and only then lets it connect.
+            bool isRejected = host.Loop.Peers.KnownBy != 0
+                || host.Loop.Peers.Seen.Any(id => host.Loop.PeerMonitor?.StatusOf(id).IsReachable == false);
+            TimeSpan limit = LoneStart.DefaultWait(host.Options) * (isRejected ? 3 : 1);
+            if (MonotonicClock.Now() - startNs >= limit.Ticks * 100)
+            {
+                return;
+            }
+
+            await Task.Delay(host.Options.Heartbeat / 4).ConfigureAwait(false);
         }
     }
 }

@@ -6,13 +6,13 @@ using CoreEngine.Protocol.Crdt;
 namespace CoreEngine.Documents;
 
 /// <summary>Keeps a replica that is being retired from taking the only copy of a change with it.</summary>
-/// <remarks>Behind the <see cref="RetirementFence"/>, what a shard's documents hold is all that they owe.</remarks>
+/// <remarks>Behind the <see cref="Lifecycle.RetirementFence"/>, what a shard's documents hold is all that they owe.</remarks>
 internal sealed class DocumentHandover(EngineLoop loop)
 {
     private volatile Attempt? _attempt;
 
     /// <summary>Any thread: begins or continues the handover, and returns the documents that have finished.</summary>
-    /// <param name="fence">The result of <see cref="RetirementFence.Raise"/>.</param>
+    /// <param name="fence">The result of <see cref="Lifecycle.RetirementFence.Raise"/>.</param>
     /// <param name="heirs">The running replicas that stay. A majority of them must have what a document owes.</param>
     internal uint[] Poll(int fence, uint[] heirs)
     {

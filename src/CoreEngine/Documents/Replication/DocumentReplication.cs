@@ -121,8 +121,8 @@ internal sealed class DocumentReplication : ISyncPort
     internal IReadOnlyList<SyncPeer> Peers => _sync.Peers;
 
     /// <summary>Any thread: why no change may be acknowledged here, or default.</summary>
-    internal Refusal Departure => ControlMachine.Fence is { IsRaised: true } && !Control.Context.HasLeft
-        ? new(RefusalCode.Closing) : Control.Context.HasLeft ? Control.Context.Removal : default;
+    internal Refusal Departure =>
+        Control.Context.HasLeft ? Control.Context.Removal : ControlMachine.Standing?.Departure ?? default;
 
     /// <summary>Any thread. Created on first use.</summary>
     internal DeferredCompactions Compactions => LazyInitializer.EnsureInitialized(ref _compactions, static () => new());
@@ -157,7 +157,7 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>Runs the document's part of a shard turn; false if it has stopped or is busy.</summary>
     internal bool Turn()
     {
-        Watches.SetEnded(_log.Fault is not null || Control.Context.HasLeft);
+        Watches.SetEnded(_log.Fault is not null || Departure.Code == RefusalCode.Removed);
         if (_log.Fault is not null)
         {
             _backlog?.Abandon();

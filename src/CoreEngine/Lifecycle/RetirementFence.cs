@@ -4,7 +4,7 @@ using System.Threading;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 
-namespace CoreEngine.Documents;
+namespace CoreEngine.Lifecycle;
 
 /// <summary>Stops a replica from acknowledging changes of documents between its handover and its removal.</summary>
 /// <remarks>It outlasts restarts and partitions, during which the removal may happen unseen. Thread-safe.</remarks>

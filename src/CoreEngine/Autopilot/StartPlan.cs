@@ -1,0 +1,43 @@
+using System;
+using CoreEngine.Lifecycle;
+
+namespace CoreEngine.Autopilot;
+
+/// <summary>What an engine with a <see cref="ClusterLayout"/> does before the application may open its groups.
+/// </summary>
+internal enum StartStep
+{
+    /// <summary>It has its groups, or already waits to be added.</summary>
+    Open,
+
+    /// <summary>It may yet learn of a cluster.</summary>
+    Listen,
+
+    /// <summary>It knows of none, and helps to form one.</summary>
+    Form,
+
+    /// <summary>It stores that a cluster exists, and starts again in order to be added.</summary>
+    Join,
+}
+
+/// <summary>Decides the next <see cref="StartStep"/> from what has been observed. It neither waits nor writes.
+/// </summary>
+internal static class StartPlan
+{
+    /// <param name="wait">How long an empty replica listens.</param>
+    internal static StartStep Next(IEngineHost host, TimeSpan wait)
+    {
+        if (host.Options.Join || host.Roster.HasGroups)
+        {
+            return StartStep.Open;
+        }
+
+        IntentExchange intents = host.Loop.Service<IntentExchange>();
+        if (intents.MustListen(wait))
+        {
+            return StartStep.Listen;
+        }
+
+        return intents.IsExcluded ? StartStep.Join : StartStep.Form;
+    }
+}

@@ -1,0 +1,272 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Threading;
+using CoreEngine.Context;
+using CoreEngine.IO;
+using CoreEngine.IO.Ring;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Peers;
+
+namespace CoreEngine.Lifecycle;
+
+/// <summary>Decides this replica's <see cref="Standing"/>, and keeps the facts behind it across restarts. Thread-safe.
+/// </summary>
+internal sealed class ReplicaStanding
+{
+    internal const string Retired = "this replica was retired, and is no longer a member. Stop it. If it was down or "
+        + "cut off then, it may have changes of documents that no member has: 'coreengine admin add' takes it back "
+        + "with them, and emptying its directory gives them up";
+
+    private const string OutsideFile = "outside.txt";
+    private const string SecondClusterFile = "second-cluster.txt";
+
+    /// <summary>A notice or a coordinator's request counts for this long unless it is repeated.</summary>
+    private const long RepeatNs = 3_000_000_000;
+
+    private readonly Lock _gate = new();
+    private readonly IEngineHost _host;
+    private readonly EngineOptions _options;
+    private readonly bool _mayBeNew;
+    private volatile string? _exclusion;
+    private long _excludedUntilNs;
+    private long _addedUntilNs;
+
+    internal ReplicaStanding(IEngineHost host)
+    {
+        (_host, _options) = (host, host.Options);
+        Fence = new RetirementFence(_options, Now);
+        _exclusion = File.Exists(PathOf(OutsideFile)) ? File.ReadAllText(PathOf(OutsideFile)!) : null;
+        _mayBeNew = _options.Join || !host.Roster.HasGroups;
+        if (_options.Layout is not null)
+        {
+            KnowsCluster = LoneStart.IsRemembered(_options);
+            Asks = KnowsCluster || host.Roster is { HasGroups: false, WasRestored: false };
+        }
+    }
+
+    internal RetirementFence Fence { get; }
+
+    /// <summary>The directory was empty, and asks the cluster's pilot to make it a member.</summary>
+    internal bool Asks { get; private set; }
+
+    /// <summary>It has stored that it belongs to a cluster, so it starts no other.</summary>
+    internal bool KnowsCluster { get; private set; }
+
+    /// <summary>What the pilot waits for, on behalf of this replica or another.</summary>
+    internal string? Obstacle { get; set; }
+
+    internal bool IsExcluded => _exclusion is not null;
+
+    /// <summary>It has led a second cluster, and its directory will not open again.</summary>
+    internal bool IsStopped { get; private set; }
+
+    /// <summary>Why nothing may be acknowledged here without a quorum, or default. Allocates nothing.</summary>
+    internal Refusal Departure => IsExcluded ? new(RefusalCode.Removed)
+        : Fence.IsRaised ? new(RefusalCode.Closing)
+        : default;
+
+    internal Standing Current
+    {
+        get
+        {
+            if ((_exclusion ?? (HasLeftAllGroups() ? Retired : null)) is { } exclusion)
+            {
+                return new(StandingKind.Outside, exclusion);
+            }
+
+            if (Fence.IsRaised)
+            {
+                return new(StandingKind.Leaving, "this replica is being retired, and hands its documents over");
+            }
+
+            if (IsBeingAdded)
+            {
+                return new(StandingKind.Joining, Obstacle ?? "this replica was empty, and is being added");
+            }
+
+            if (_host.Roster.HasGroups || _host.ReplicatedGroups().Any(static it => it.Configuration.Epoch != 0))
+            {
+                return new(StandingKind.Member, Obstacle ?? DescribeMismatch());
+            }
+
+            return DescribeWaitForCommand() is { } wait
+                ? new(StandingKind.Joining, wait)
+                : new(StandingKind.Forming, Obstacle);
+        }
+    }
+
+    private long Now => _host.Loop.Shard.FreshNow();
+
+    private bool IsBeingAdded => !_host.Roster.WasAdded
+        && (Now < Volatile.Read(ref _addedUntilNs) || (Asks && (KnowsCluster || _host.Roster.WasExcluded)));
+
+    /// <exception cref="EngineOpenException">The directory has led a second cluster.</exception>
+    internal static void RequireNotStopped(EngineOptions options)
+    {
+        string path = Path.Combine(options.Directory, SecondClusterFile);
+        if (File.Exists(path))
+        {
+            throw new EngineOpenException(
+                $"{File.ReadAllText(path)}. To keep this data instead, stop the other cluster and delete {path}");
+        }
+    }
+
+    /// <summary>The request to be added then outlasts a restart.</summary>
+    internal void RememberCluster()
+    {
+        LoneStart.RememberCluster(_options);
+        KnowsCluster = true;
+    }
+
+    /// <summary>The request ends for good, so that a replica that is removed later stays out.</summary>
+    internal void EndRequest()
+    {
+        LoneStart.ForgetCluster(_options);
+        Asks = false;
+    }
+
+    /// <summary>A coordinator is adding this replica.</summary>
+    /// <param name="isComplete">Every history that it should hold is whole here.</param>
+    internal void RecordAddition(bool isComplete)
+    {
+        if (isComplete)
+        {
+            _host.Roster.WasAdded = true;
+        }
+        else if (_mayBeNew)
+        {
+            Volatile.Write(ref _addedUntilNs, Now + RepeatNs);
+        }
+    }
+
+    /// <summary>Whether groups of the whole cluster have formed here, and all have removed this replica.</summary>
+    internal bool HasLeftAllGroups()
+    {
+        GroupRuntime[] formed = [.. _host.ReplicatedGroups().Where(static it => it.Configuration.Epoch != 0
+            && (Roster.Spans(it.Options) || it.Options.Protocol.HasKeyedMembers))];
+        return formed is not [] && formed.All(static it => it.Context.HasLeft);
+    }
+
+    /// <summary>Puts the replica outside, until <see cref="Readmit"/>. Blocks the first time.</summary>
+    /// <param name="distrustsLeader">The leader that it hears is outside too.</param>
+    internal void Exclude(string reason, bool distrustsLeader = false)
+    {
+        lock (_gate)
+        {
+            if (distrustsLeader)
+            {
+                _excludedUntilNs = Now + RepeatNs;
+            }
+
+            if (_exclusion is null)
+            {
+                _exclusion = reason;
+                _options.Report(LogEvent.MembershipWaiting, reason);
+                Store(OutsideFile, reason);
+            }
+        }
+    }
+
+    /// <summary>A leader treats this replica as a member.</summary>
+    internal void Readmit()
+    {
+        lock (_gate)
+        {
+            if (IsExcluded && !IsStopped && Now >= _excludedUntilNs)
+            {
+                Store(OutsideFile, null);
+                _exclusion = null;
+            }
+        }
+    }
+
+    /// <summary>Stops the engine for good: the given replica leads a group that this one bootstrapped alone.</summary>
+    internal void StopSecondCluster(uint leader)
+    {
+        uint self = _options.Replica;
+        string remedy = _options.Layout is not null
+            ? "and start with the Replicas that the members have"
+            : $"start with Join and the members in Peers, and run 'coreengine admin replace {self} {self} ADDRESS'";
+        Stop($"replica {self} has started a second cluster: replica {leader} has it as a member with an earlier data "
+            + $"directory. Writes acknowledged here are not in that cluster. Empty the data directory, {remedy}");
+    }
+
+    /// <summary>Stops the engine for good, because it leads beside the cluster.</summary>
+    internal void Stop(string reason)
+    {
+        lock (_gate)
+        {
+            if (IsStopped)
+            {
+                return;
+            }
+
+            IsStopped = true;
+            _exclusion = reason;
+            foreach (IEngineShard shard in _host.Shards)
+            {
+                shard.Loop.Post(() => shard.Loop.Stop(new EngineFault(reason, null)));
+            }
+
+            Store(SecondClusterFile, reason);
+        }
+    }
+
+    private string? DescribeWaitForCommand()
+    {
+        uint self = _options.Replica;
+        return _options.Layout is null && (_host.Loop.Peers.KnownBy != 0 || _host.Roster.IsJoining)
+            ? $"this replica is not a member. If its data was lost, run 'coreengine admin replace {self} {self} "
+                + "ADDRESS' against a member, and otherwise 'coreengine admin add' (Engine.ChangeReplicasAsync)"
+            : null;
+    }
+
+    /// <summary>How this replica's setting differs from the voters, or null.</summary>
+    private string? DescribeMismatch()
+    {
+        uint[] voters = _host.Roster.Voters;
+        if (_options.Layout is not { Replicas: var count } || voters is []
+            || (voters.Length == count && voters[^1] == count))
+        {
+            return null;
+        }
+
+        string mismatch = $"Replicas is {count} here, but the voters are [{string.Join(", ", voters)}]. Finish the "
+            + "resizing on every machine: with too low a number, lost disks can start a second cluster";
+        uint[] gone = [.. voters.Where(id => id > count && _host.Loop.PeerMonitor?.StatusOf(id).IsReachable == false)];
+        return gone is []
+            ? mismatch
+            : $"{mismatch}. A voter that is down is never retired. Start it with this Replicas, or run 'coreengine "
+                + $"admin remove {string.Join(' ', gone)}', which gives up the changes of documents that only it has";
+    }
+
+    private string? PathOf(string file) => _options.Memory is null ? Path.Combine(_options.Directory, file) : null;
+
+    /// <param name="text">Null deletes the file.</param>
+    private void Store(string file, string? text)
+    {
+        if (PathOf(file) is not { } path)
+        {
+            return;
+        }
+
+        try
+        {
+            if (text is null)
+            {
+                File.Delete(path);
+            }
+            else
+            {
+                DurableFile.Write(_options.Directory, file, text);
+            }
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            _options.Report(
+                LogEvent.CallbackFailed, $"a restart will forget this replica's standing, in {path}: {error.Message}");
+        }
+    }
+}

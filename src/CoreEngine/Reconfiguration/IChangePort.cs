@@ -1,0 +1,43 @@
+using System;
+using System.Net.Sockets;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Lifecycle;
+
+namespace CoreEngine.Reconfiguration;
+
+/// <summary>All that a <see cref="ChangeRun"/> waits for, so that a simulation can run it without threads.</summary>
+internal interface IChangePort
+{
+    Task<CallResult> CallAsync(uint replica, byte[] request, TimeSpan timeout);
+
+    /// <summary>Runs on the first shard's thread. Returns 0 if that has stopped.</summary>
+    Task<ulong> InspectAsync(Func<ulong> inspect);
+
+    Task<bool> IsListeningAsync(Peer peer, TimeSpan timeout);
+}
+
+/// <summary>The port of a running engine.</summary>
+internal sealed class ChangePort(IEngineHost host, CancellationToken cancellationToken) : IChangePort
+{
+    private readonly PeerCalls _calls = new(host.Shards[0].Rpc!);
+
+    public Task<CallResult> CallAsync(uint replica, byte[] request, TimeSpan timeout) =>
+        _calls.CallAsync(replica, ChangeRun.Service, request, timeout, cancellationToken);
+
+    public Task<ulong> InspectAsync(Func<ulong> inspect) =>
+        host.Loop.Requests.CallAsync(inspect, static () => 0UL, cancellationToken);
+
+    public async Task<bool> IsListeningAsync(Peer peer, TimeSpan timeout)
+    {
+        if (host.Options.Memory is not null)
+        {
+            return true;
+        }
+
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        Task connecting = socket.ConnectAsync(peer.EndPoint, cancellationToken).AsTask();
+        await connecting.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return connecting.IsCompletedSuccessfully;
+    }
+}

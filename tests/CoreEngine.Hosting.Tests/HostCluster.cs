@@ -11,18 +11,22 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Xunit;
 
 namespace CoreEngine.Hosting.Tests;
 
 /// <summary>Generic hosts in this process, with real directories and loopback connections.</summary>
 internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAsyncDisposable
 {
-    private readonly Dictionary<int, IHost> _hosts = [];
+    private readonly ConcurrentDictionary<int, IHost> _hosts = [];
     private readonly int _ports = FreePorts.Below(size);
 
     internal string Root { get; } = Directory.CreateTempSubdirectory("coreengine-hosting-").FullName;
 
     internal ConcurrentQueue<string> Log { get; } = new();
+
+    /// <summary>Whether each line of the log starts with its replica.</summary>
+    internal bool NamesReplicas { get; init; }
 
     /// <summary>Keys below the CoreEngine section, for hosts that start later.</summary>
     internal Dictionary<string, string?> Settings { get; } = new()
@@ -90,7 +94,10 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
         Settings[$"Groups:{group}:HotStuff:AllowUnauthenticatedPeers"] = "true";
     }
 
-    internal Task StartAsync(int replica)
+    internal Task StartAsync(int replica) => StartWithAsync(replica, []);
+
+    /// <param name="own">Settings for this start alone.</param>
+    internal Task StartWithAsync(int replica, Dictionary<string, string?> own)
     {
         IHostApplicationBuilder builder = Map is null
             ? Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = Root })
@@ -104,15 +111,16 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
             section[$"Peers:{peer}"] = $"{PeerOf(peer).EndPoint}";
         }
 
-        foreach ((string key, string? value) in Settings)
+        foreach ((string key, string? value) in Settings.Concat(own))
         {
             section[key] = value;
         }
 
-        add(builder.Services.AddCoreEngine(builder.Configuration, options => options with { Log = Log.Enqueue }));
-        _hosts.Add(
-            replica, builder is WebApplicationBuilder web ? Build(web) : ((HostApplicationBuilder)builder).Build());
-        return _hosts[replica].StartAsync();
+        Action<string> log = NamesReplicas ? line => Log.Enqueue($"{replica}: {line}") : Log.Enqueue;
+        add(builder.Services.AddCoreEngine(builder.Configuration, options => options with { Log = log }));
+        IHost host = builder is WebApplicationBuilder web ? Build(web) : ((HostApplicationBuilder)builder).Build();
+        Assert.True(_hosts.TryAdd(replica, host));
+        return host.StartAsync();
     }
 
     /// <summary>Starts the replicas that are not running, and waits until all are ready.</summary>
@@ -124,7 +132,7 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
 
     internal async Task StopAsync(int replica)
     {
-        _ = _hosts.Remove(replica, out IHost? host);
+        _ = _hosts.TryRemove(replica, out IHost? host);
         await host!.StopAsync();
         await ((IAsyncDisposable)host).DisposeAsync();
     }

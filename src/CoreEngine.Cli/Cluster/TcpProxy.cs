@@ -19,10 +19,11 @@ internal sealed class TcpProxy : IDisposable
     private readonly Task _accepting;
     private bool _isBlocked;
 
-    internal TcpProxy(IPEndPoint target)
+    /// <param name="listen">Null takes a free port.</param>
+    internal TcpProxy(IPEndPoint target, IPEndPoint? listen = null)
     {
         _target = target;
-        _listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        _listener.Bind(listen ?? new IPEndPoint(IPAddress.Loopback, 0));
         _listener.Listen();
         Endpoint = (IPEndPoint)_listener.LocalEndPoint!;
         _accepting = Task.Run(AcceptAsync);

@@ -1,0 +1,75 @@
+using System;
+using System.Collections.Generic;
+using System.Net;
+using System.Threading;
+using System.Threading.Tasks;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+
+namespace CoreEngine.Cli.Tests.Lifecycle;
+
+/// <summary>The kinds of state that a service can have. Each stores numbers.</summary>
+[Flags]
+public enum Parts
+{
+    Group = 1,
+    Sqlite = 2,
+    Store = 4,
+    Cache = 8,
+
+    /// <summary>A numbered document, written with two copies.</summary>
+    Document = 16,
+
+    /// <summary>A named document or the server's, written with one copy.</summary>
+    Named = 32,
+    Rooms = 64,
+
+    /// <summary>A leader service, which stores nothing.</summary>
+    Job = 128,
+    All = 255,
+}
+
+/// <summary>The settings of one start.</summary>
+internal sealed record Machine(int Id, int Replicas, string Address, IPEndPoint Listen)
+{
+    internal string? Zone { get; init; }
+
+    internal int? GridFailures { get; init; }
+
+    internal string? RestoreFrom { get; init; }
+}
+
+internal sealed record Health(HealthStatus Status, string Text)
+{
+    internal bool IsReady => Status != HealthStatus.Unhealthy;
+}
+
+/// <summary>Hosts or servers, as an operator and clients see them.</summary>
+internal interface IDeployment : IAsyncDisposable
+{
+    Parts Parts { get; }
+
+    int RunningJobs { get; }
+
+    IEnumerable<string> Log { get; }
+
+    string DirectoryOf(int id);
+
+    Task StartAsync(Machine machine);
+
+    /// <summary>Ends a replica without a handover.</summary>
+    Task KillAsync(int id);
+
+    Task<Health> CheckAsync(int id);
+
+    Task<bool> CoordinatesAsync(int id);
+
+    Task<(bool IsDone, string Reply)> AdminAsync(int id, params string[] words);
+
+    Task BackUpAsync(int id, string file);
+
+    /// <returns>Whether the write was acknowledged.</returns>
+    Task<bool> WriteAsync(int id, Parts part, int number, CancellationToken token);
+
+    /// <summary>Returns which of the numbers a replica has. Throws if it cannot read.</summary>
+    Task<IEnumerable<int>> ReadAsync(int id, Parts part, int[] numbers, CancellationToken token);
+}

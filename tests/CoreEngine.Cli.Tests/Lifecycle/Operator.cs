@@ -1,0 +1,305 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+
+namespace CoreEngine.Cli.Tests.Lifecycle;
+
+/// <summary>What an operator does to a healthy cluster. Each step leaves it healthy again.</summary>
+public enum Act
+{
+    RollRestarts,
+    RollNewDisks,
+    MountLate,
+    Retire,
+    SendCommands,
+    Resize,
+    RollGrowthBack,
+    KillCoordinator,
+    CutLinks,
+    HealWithOneDown,
+    LoseMajority,
+    Restore,
+}
+
+/// <summary>Carries out the steps. The seed fixes their choices, but not their timing.</summary>
+internal sealed class Operator(Site site, Random random)
+{
+    private const string NoMember = "(not|no longer) a member";
+
+    private IDeployment Deployment => site.Deployment;
+
+    private IEnumerable<Parts> SingleCopyParts => site.Clients.Kinds.Where(static it => it >= Parts.Named);
+
+    internal async Task FormAsync(int replicas = 3)
+    {
+        site.Replicas = replicas;
+        await site.StartAsync(site.Wanted);
+        await site.AuditAsync();
+    }
+
+    /// <summary>A founder that still has Replicas 1 loses its disk, and nobody can dial it at first.</summary>
+    internal async Task FormFromOneAsync()
+    {
+        await FormAsync(1);
+        site.Replicas = 3;
+        await site.StartAsync(2, 3);
+        await site.ReachAsync(HealthStatus.Degraded);
+        await site.WipeAsync([1]);
+        site.Proxies[0].Block();
+        site.Replicas = 1;
+        await site.StartAsync(1);
+        Health health = await Deployment.CheckAsync(1);
+        site.Require(!health.IsReady, $"the founder has started a second cluster: {health}");
+        site.Proxies[0].Unblock();
+        site.Replicas = 3;
+        await RestartAsync(1);
+        await site.AuditAsync();
+    }
+
+    internal async Task RunAsync(Act act)
+    {
+        site.Say($"== {act}");
+        await (act switch
+        {
+            Act.RollRestarts => RollAsync(Shuffle(site.Running)),
+            Act.RollNewDisks => RollNewDisksAsync(),
+            Act.MountLate => MountLateAsync(Pick()),
+            Act.Retire => RetireAsync(Pick()),
+            Act.SendCommands => SendCommandsAsync(),
+            Act.Resize => ResizeAsync(8 - site.Replicas),
+            Act.RollGrowthBack => RollGrowthBackAsync(),
+            Act.KillCoordinator => KillCoordinatorAsync(Pick()),
+            Act.CutLinks => CutLinksAsync(Pick()),
+            Act.HealWithOneDown => HealWithOneDownAsync(),
+            Act.LoseMajority => LoseMajorityAsync(Shuffle(site.Running)),
+            _ => RestoreAsync(),
+        });
+        await site.AuditAsync();
+    }
+
+    private int[] Shuffle(IEnumerable<int> ids) => [.. ids.OrderBy(_ => random.Next())];
+
+    private int Pick() => Shuffle(site.Running)[0];
+
+    private async Task RestartAsync(int id)
+    {
+        await site.KillAsync(id);
+        await site.StartAsync(id);
+    }
+
+    private async Task RollAsync(int[] ids)
+    {
+        foreach (int id in ids)
+        {
+            await RestartAsync(id);
+            await site.ReachAsync(HealthStatus.Degraded);
+        }
+    }
+
+    private async Task HealAsync(int id)
+    {
+        await site.WipeAsync([id]);
+        await site.StartAsync(id);
+        await site.ReachAsync(HealthStatus.Degraded);
+    }
+
+    private async Task RollNewDisksAsync()
+    {
+        foreach (int id in Shuffle(site.Running))
+        {
+            await HealAsync(id);
+        }
+    }
+
+    /// <summary>The volume has changes that no other replica has, and the remedy must keep them.</summary>
+    private async Task MountLateAsync(int id)
+    {
+        string directory = Deployment.DirectoryOf(id);
+        int volume = site.Disks[id];
+        Array.ForEach(site.Proxies, static proxy => proxy.Block());
+        await Task.WhenAll(SingleCopyParts.Select(part => site.WriteAsync(id, part)));
+        await site.KillAsync(id);
+        Array.ForEach(site.Proxies, static proxy => proxy.Unblock());
+        Directory.Move(directory, $"{directory}.volume");
+        site.MountNewDisk(id);
+        await site.StartAsync(id);
+        await site.ReachAsync(HealthStatus.Degraded);
+
+        await site.WipeAsync([id]);
+        Directory.Move($"{directory}.volume", directory);
+        site.Disks[id] = volume;
+        await site.StartAsync(id);
+        await RequireOutsideAsync(id);
+    }
+
+    /// <summary>It says so and acknowledges nothing, also after a restart without any contact.</summary>
+    private async Task RequireOutsideAsync(int id)
+    {
+        await site.UntilUnreadyAsync(id, NoMember);
+        Array.ForEach(site.Proxies, static proxy => proxy.Block());
+        await RestartAsync(id);
+        await site.UntilUnreadyAsync(id, NoMember);
+        foreach (Parts part in SingleCopyParts)
+        {
+            bool isTaken = await site.Clients.TryWriteAsync(id, site.Disks[id], part);
+            site.Require(!isTaken, $"replica {id} is outside, and acknowledges a write to {part}");
+        }
+
+        Array.ForEach(site.Proxies, static proxy => proxy.Unblock());
+    }
+
+    /// <summary>The links have a delay, so that the leaving replica always has changes that the others lack.</summary>
+    private async Task RetireAsync(int id)
+    {
+        int at = Shuffle(site.Running.Except([id]))[0];
+        await site.Clients.StopAsync(id);
+        site.Clients.Start(id, site.Disks[id], TimeSpan.FromMilliseconds(10));
+        Array.ForEach(site.Proxies, static proxy => proxy.Delay = TimeSpan.FromMilliseconds(10));
+        await site.UntilAsync(async () => await site.AdminAsync(at, "remove", $"{id}") ? null : "the removal fails");
+        await site.UntilUnreadyAsync(id, NoMember);
+        Array.ForEach(site.Proxies, static proxy => proxy.Delay = default);
+        await site.WipeAsync([id], mayLose: false);
+        await site.StartAsync(id);
+    }
+
+    private async Task SendCommandsAsync()
+    {
+        foreach (int id in Shuffle(site.Running))
+        {
+            bool isForced = await site.AdminAsync(id, "force-recover", "accept-data-loss");
+            site.Require(!isForced, $"replica {id} was recovered beside a quorum");
+            string[][] commands = [["transfer", $"{Pick()}", "2000"], ["snapshot"], ["abandon"], ["remove", "9"]];
+            _ = await site.AdminAsync(id, commands[random.Next(commands.Length)]);
+        }
+    }
+
+    private async Task ResizeAsync(int replicas)
+    {
+        int[] before = site.Running;
+        if (replicas == site.Replicas)
+        {
+            return;
+        }
+
+        site.Replicas = replicas;
+        await site.StartAsync([.. site.Wanted.Except(before)]);
+        await site.ReachAsync(HealthStatus.Degraded);
+        await RollAsync(Shuffle(before.Intersect(site.Wanted)));
+        foreach (int id in Shuffle(before.Except(site.Wanted)))
+        {
+            await RestartAsync(id);
+            await site.UntilUnreadyAsync(id, "no longer a member|was retired");
+            await site.WipeAsync([id], mayLose: false);
+        }
+    }
+
+    /// <summary>One newcomer is deleted, because two could take a range's quorum with them.</summary>
+    private async Task RollGrowthBackAsync()
+    {
+        await ResizeAsync(3);
+        site.Replicas = 5;
+        await site.StartAsync(4);
+        await site.ReachAsync(HealthStatus.Degraded);
+        await site.WipeAsync([4]);
+        site.Replicas = 3;
+    }
+
+    private async Task KillCoordinatorAsync(int id)
+    {
+        if (await BeginHealingAsync(id) is { } coordinator)
+        {
+            await RestartAsync(coordinator);
+        }
+    }
+
+    private async Task CutLinksAsync(int id)
+    {
+        _ = await BeginHealingAsync(id);
+        Array.ForEach(site.Proxies, static proxy => proxy.Block());
+        await Task.Delay(random.Next(3000));
+        await RestartAsync(Pick());
+        Array.ForEach(site.Proxies, static proxy => proxy.Unblock());
+    }
+
+    /// <summary>Returns the coordinator at some point of its change, or null if the change was missed or needs a
+    /// command.</summary>
+    private async Task<int?> BeginHealingAsync(int id)
+    {
+        int delayMs = random.Next(400);
+        await site.WipeAsync([id]);
+        await site.StartAsync(id);
+        for (int look = 0; look < 200; look++)
+        {
+            bool[] coordinates = await Task.WhenAll(site.Running.Select(Deployment.CoordinatesAsync));
+            await Task.Delay(coordinates.Contains(true) ? delayMs : 20);
+            if (coordinates.Contains(true))
+            {
+                return site.Running[Array.IndexOf(coordinates, true)];
+            }
+        }
+
+        return null;
+    }
+
+    private async Task HealWithOneDownAsync()
+    {
+        await ResizeAsync(5);
+        await site.AuditAsync();
+        int[] order = Shuffle(site.Running);
+        (int down, int wiped) = (order[0], order[1]);
+        if (Deployment is HostedDeployment hosts && hosts.Parts.HasFlag(Parts.Store))
+        {
+            // A range has three replicas, and needs its own majority.
+            var ranges = (await hosts.Get<Recipes.ShardedStore>(down).GetMapAsync()).Map.Ranges;
+            (down, wiped) = order.SelectMany(id => order.Except([id]), (a, b) => (a, b))
+                .First(pair => ranges.All(it => it.Replicas.Count(id => id == pair.a || id == pair.b) < 2));
+        }
+
+        await site.Clients.StopAsync(down);
+        await site.AuditWritesAsync();
+        await site.KillAsync(down);
+        await site.AuditWritesAsync();
+        int[] before = site.Clients.Acknowledged;
+        await HealAsync(wiped);
+        string? lack = await site.Clients.FindLackAsync(wiped, before);
+        site.Require(lack is null, $"although it is ready, {lack}");
+        await Task.WhenAll(site.Clients.Kinds.Select(part => site.WriteAsync(wiped, part)));
+        await site.AuditWritesAsync();
+        await site.StartAsync(down);
+    }
+
+    /// <summary>One replica loses its disk. Another is given up, and returns after the recovery.</summary>
+    private async Task LoseMajorityAsync(int[] order)
+    {
+        await ResizeAsync(3);
+        order = [.. order.Intersect(site.Running)];
+        await Task.WhenAll(order.Select(site.Clients.StopAsync));
+        await site.AuditAsync();
+        await site.ReachAsync(HealthStatus.Healthy);
+        await site.KillAsync(order[1..]);
+        await site.WipeAsync([order[1]]);
+        await RestartAsync(order[0]);
+        site.Require(await site.AdminAsync(order[0], "force-recover", "accept-data-loss"), "the recovery fails");
+        await site.StartAsync(order[2]);
+        await RequireOutsideAsync(order[2]);
+        await site.WipeAsync([order[2]]);
+        await site.StartAsync(order[1..]);
+    }
+
+    private async Task RestoreAsync()
+    {
+        string file = $"{Deployment.DirectoryOf(1)}-{random.Next()}.backup";
+        int[] saved = site.Clients.Acknowledged;
+        await site.AuditWritesAsync();
+        await Deployment.BackUpAsync(Pick(), file);
+        await site.WipeAsync(site.Running);
+        site.Clients.Forget(site.Clients.Acknowledged.Except(saved));
+        Func<Machine, Machine> usual = site.Configure;
+        site.Configure = machine => usual(machine) with { RestoreFrom = file };
+        await site.StartAsync(site.Wanted);
+        site.Configure = usual;
+    }
+}

@@ -1,0 +1,117 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Text.Json.Nodes;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
+using CoreEngine.Cli.Tests.Admin;
+using CoreEngine.Cli.Workload;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+
+namespace CoreEngine.Cli.Tests.Lifecycle;
+
+/// <summary>Processes of the key-value server.</summary>
+internal sealed class ServerDeployment : IDeployment
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+
+    private readonly ScratchDirectory _directory = new(AppContext.BaseDirectory);
+
+    internal ServerDeployment() => Servers = Enumerable.Range(1, Site.MachinesMax).ToDictionary(
+        id => id, id => new ServerProcess(_directory.Path, (uint)id, FreePorts.Addresses(1)[0]));
+
+    public Parts Parts => Parts.Group | Parts.Named;
+
+    public int RunningJobs => 0;
+
+    public IEnumerable<string> Log => Servers.Select(static it => $"replica {it.Key}: {it.Value.Tail()}");
+
+    internal Dictionary<int, ServerProcess> Servers { get; }
+
+    public ValueTask DisposeAsync()
+    {
+        Array.ForEach([.. Servers.Values], static server => server.Dispose());
+        _directory.Dispose();
+        return default;
+    }
+
+    public string DirectoryOf(int id) => Servers[id].DataDirectory;
+
+    public async Task StartAsync(Machine machine)
+    {
+        ServerProcess server = Servers[machine.Id];
+        await File.WriteAllTextAsync(server.ConfigFile, $$"""
+            {
+              "cluster": "shop", "replica": {{machine.Id}}, "replicas": {{machine.Replicas}},
+              "address": "{{machine.Address}}", "listen": "{{machine.Listen}}", "client": "{{server.Client}}",
+              "directory": "replica-{id}", "segmentBytes": 4194304,
+              {{(machine.Zone is null ? "" : $"\"zone\": \"{machine.Zone}\"")}}
+            }
+            """);
+        if (machine.RestoreFrom is { } backup)
+        {
+            (await AdminCalls.RunToolAsync("restore", backup, "--config", server.ConfigFile)).RequireSuccess();
+        }
+
+        await server.StartAsync();
+    }
+
+    public Task KillAsync(int id) => Servers[id].KillAsync();
+
+    /// <summary>The probe that the manual recommends. A server of 0.4.0 has no standing.</summary>
+    public async Task<Health> CheckAsync(int id)
+    {
+        JsonNode status = await StatusAsync(id);
+        string problems = (string)status["problems"]!;
+        if ((string?)status["standing"] is not ("member" or null)
+            || !(await CallAsync(id, "GET", "probe")).IsDone || !(await CallAsync(id, "C.GET", "probe")).IsDone)
+        {
+            return new(HealthStatus.Unhealthy, $"{problems}; {status["explanation"]}");
+        }
+
+        return new(problems == "none" ? HealthStatus.Healthy : HealthStatus.Degraded, problems);
+    }
+
+    public async Task<bool> CoordinatesAsync(int id) => (string?)(await StatusAsync(id))["change"] != "none";
+
+    public Task<(bool IsDone, string Reply)> AdminAsync(int id, params string[] words) =>
+        CallAsync(id, ["CE.ADMIN", .. words]);
+
+    public async Task BackUpAsync(int id, string file) =>
+        (await AdminCalls.RunToolAsync("backup", file, "--connect", $"{Servers[id].Client}")).RequireSuccess();
+
+    public async Task<bool> WriteAsync(int id, Parts part, int number, CancellationToken token) =>
+        (await CallAsync(id, part == Parts.Group ? "SET" : "C.WRITE", $"{number}", "1").WaitAsync(token)).IsDone;
+
+    public async Task<IEnumerable<int>> ReadAsync(int id, Parts part, int[] numbers, CancellationToken token)
+    {
+        using RespConnection client = await RespConnection.ConnectAsync(Servers[id].Client, Timeout, token);
+        List<int> found = [];
+        foreach (int number in numbers)
+        {
+            RespReply reply = await client.CallAsync(part == Parts.Group ? "GET" : "C.READ", $"{number}");
+            if (reply.Type == RespReplyType.Error)
+            {
+                throw new IOException(reply.String);
+            }
+
+            if (reply.String == "1")
+            {
+                found.Add(number);
+            }
+        }
+
+        return found;
+    }
+
+    private async Task<JsonNode> StatusAsync(int id) => JsonNode.Parse((await AdminAsync(id, "STATUS")).Reply)!;
+
+    private async Task<(bool IsDone, string Reply)> CallAsync(int id, params string[] words)
+    {
+        using RespConnection client = await RespConnection.ConnectAsync(Servers[id].Client, Timeout, default);
+        RespReply reply = await client.CallAsync(words);
+        return (reply.Type != RespReplyType.Error, reply.String ?? "");
+    }
+}

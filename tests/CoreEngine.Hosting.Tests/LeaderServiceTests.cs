@@ -58,6 +58,7 @@ public sealed class LeaderServiceTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_service_that_fails_on_two_replicas_moves_on_to_the_third()
     {
         var runs = new ConcurrentQueue<Run>();
@@ -69,6 +70,7 @@ public sealed class LeaderServiceTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_replica_whose_service_ignores_its_cancellation_says_so_and_does_not_keep_the_lead()
     {
         var runs = new ConcurrentQueue<Run>();

@@ -47,6 +47,11 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
 
     /// <summary>Records below this index have been deleted. Null if there is no readable oldest record.</summary>
     private ulong? _pruned;
+    private ulong _replayableFrom;
+
+    /// <summary>The database has outlived its data directory, and has deleted the records of the entries that the
+    /// group sends next.</summary>
+    internal bool HasOutlivedLog => group.Shard.Options.Join && group.Frontiers.Applied + 1 < _replayableFrom;
 
     internal bool IsOpen => ResumeIndex != ulong.MaxValue;
 
@@ -142,7 +147,9 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
             await ReadPageAsync(_stored).ConfigureAwait(false);
             if (_stored > 0 && await machine.ReadRecordsAsync(0, 1, _stopped.Token).ConfigureAwait(false) is [var item])
             {
-                _pruned = ProgressRecord.Decode(item)?.Last;
+                ProgressRecord? oldest = ProgressRecord.Decode(item);
+                _pruned = oldest?.Last;
+                _replayableFrom = oldest?.First ?? 0;
             }
         }
         catch (Exception error)

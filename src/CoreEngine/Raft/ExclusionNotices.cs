@@ -2,6 +2,7 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Linq;
+using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Lifecycle;
@@ -26,10 +27,13 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
     private const string Export = "Emptying its directory lets it rejoin, and loses the writes that only it has. To "
         + "keep a copy, first run 'coreengine backup --allow-stale' at this replica";
 
+    private static readonly Read ReviewRead = Read.Linearizable.Within(TimeSpan.FromSeconds(2));
+
     private readonly ShardContext _shard = loop.Shard;
 
     /// <summary>By member ID, when a replica of an unrelated history last sent a notice.</summary>
     private readonly Dictionary<uint, long> _strangers = [];
+    private Task _review = Task.CompletedTask;
     private long _nextNs;
     private int _cursor;
 
@@ -44,11 +48,6 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
     /// <summary>It needs no deadline, because the shard turns at least once a second.</summary>
     public bool Turn()
     {
-        if (standing.IsExcluded && HearsLeader())
-        {
-            standing.Readmit();
-        }
-
         if (_shard.Now < _nextNs)
         {
             return false;
@@ -58,6 +57,11 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
         if (NextGroup() is not { } group)
         {
             return false;
+        }
+
+        if (standing.IsExcluded && _review.IsCompleted && ListsSelf(group) && group.Core.Status.Leader != 0)
+        {
+            _review = Task.Run(() => ReviewAsync(group));
         }
 
         if (!group.Context.HasLeft)
@@ -101,7 +105,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
         {
             OnReplaced(group, BinaryPrimitives.ReadUInt64LittleEndian(body[sizeof(ulong)..]));
         }
-        else
+        else if (group.Core.Status.Leader == 0)
         {
             OnStranger(group.Configuration, header.From);
         }
@@ -115,17 +119,18 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
     private bool ListsSelf(GroupRuntime group) => IsFormed(group) && !group.Core.Status.IsRemoved
         && MemberIncarnations.HasIncarnation(group.Configuration, _shard.Replica, _shard.Log.Identity.Incarnation);
 
-    private bool HearsLeader()
+    /// <summary>A leader sends heartbeats to any directory with a member's ID, but answers only the member's reads.
+    /// </summary>
+    private async Task ReviewAsync(GroupRuntime group)
     {
-        foreach (GroupRuntime group in loop.Groups)
+        ReadResult read = await new Group(group).ReadAsync(ReviewRead).ConfigureAwait(false);
+        loop.Post(() =>
         {
-            if (ListsSelf(group) && group.Core.Status.Leader != 0)
+            if (read.IsGranted && ListsSelf(group))
             {
-                return true;
+                standing.Readmit();
             }
-        }
-
-        return false;
+        });
     }
 
     /// <summary>The groups take turns, because the receiver may not have all of them.</summary>
@@ -185,7 +190,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
     private void OnReplaced(GroupRuntime group, ulong epoch)
     {
         uint self = _shard.Replica;
-        if (epoch > group.Configuration.Epoch && !HearsLeader())
+        if (epoch > group.Configuration.Epoch)
         {
             standing.Exclude(
                 "this data directory is not a member, because another one has replaced it. To take it back with the "
@@ -204,7 +209,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
         }
 
         _strangers[sender] = _shard.Now;
-        if (2 * _strangers.Count(it => _shard.Now - it.Value < LifetimeNs) > members.Members.Length && !HearsLeader())
+        if (2 * _strangers.Count(it => _shard.Now - it.Value < LifetimeNs) > members.Members.Length)
         {
             standing.Exclude(
                 "this replica is not a member: most of its peers were restored, recovered or formed a new cluster "

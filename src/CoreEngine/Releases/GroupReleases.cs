@@ -142,6 +142,14 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     public ReadOnlySpan<byte> Take(ReadOnlySpan<byte> records, bool arePlain, scoped ref int count)
     {
         Rise = null;
+        if (_applier.Store is { HasOutlivedLog: true })
+        {
+            _ = Rebuild(_applier.ResumeIndex, "because its database is from an earlier data directory");
+            WakeUp();
+            count = 0;
+            return default;
+        }
+
         if (arePlain)
         {
             _comparison.Count(count);
@@ -299,11 +307,11 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
 
     /// <summary>Pauses until a peer's snapshot has replaced the state. Returns the lowest index that will do.</summary>
     /// <param name="committed">No later entry has reached the state machine.</param>
-    internal ulong Rebuild(ulong committed)
+    internal ulong Rebuild(ulong committed, string reason = "as requested")
     {
         ulong index = ulong.Max(committed + 1, _group.Pause?.SnapshotIndexMin ?? 0);
         _group.Pause = new ApplyPause(index, index) { IsRequested = true };
-        _group.SetProblem(LogEvent.ReplicaPaused, "this replica has paused to be rebuilt from a peer, as requested");
+        _group.SetProblem(LogEvent.ReplicaPaused, $"this replica has paused to be rebuilt from a peer, {reason}");
         return index;
     }
 

@@ -135,6 +135,21 @@ public sealed class SpecialConformance
         await site.AuditAsync();
     }
 
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task An_empty_server_forms_no_cluster_beside_its_backup()
+    {
+        var servers = new ServerDeployment();
+        await using var site = new Site(servers);
+        await new Operator(site, new(1)).FormAsync(1);
+        string backup = $"{servers.DirectoryOf(1)}.backup";
+        await servers.BackUpAsync(1, backup);
+        await site.WipeAsync([1]);
+
+        Exception refusal = await Assert.ThrowsAsync<Cluster.ClusterException>(() => site.StartAsync(1));
+        Assert.Matches("coreengine restore .*replica-1.backup", refusal.Message);
+    }
+
     private static async Task StopAndRestartAsync(Site site, HostedDeployment hosts, string name)
     {
         Shards.EngineHost host = hosts.Get<Engine>(1).Host;

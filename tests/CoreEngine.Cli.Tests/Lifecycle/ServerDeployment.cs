@@ -46,7 +46,7 @@ internal sealed class ServerDeployment : IDeployment
             {
               "cluster": "shop", "replica": {{machine.Id}}, "replicas": {{machine.Replicas}},
               "address": "{{machine.Address}}", "listen": "{{machine.Listen}}", "client": "{{server.Client}}",
-              "directory": "replica-{id}", "segmentBytes": 4194304,
+              "directory": "replica-{id}", "segmentBytes": 4194304, "backupDirectory": ".",
               {{(machine.Zone is null ? "" : $"\"zone\": \"{machine.Zone}\"")}}
             }
             """);

@@ -18,7 +18,7 @@ internal sealed class Site : IAsyncDisposable
 {
     internal const int MachinesMax = 5;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(45);
     private static readonly TimeSpan WritePause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>An operator acts on advice only once it has stood for this long.</summary>
@@ -120,7 +120,12 @@ internal sealed class Site : IAsyncDisposable
     {
         for (var watch = Stopwatch.StartNew(); await find() is { } left; await Task.Delay(50))
         {
-            Require(watch.Elapsed < Timeout, left);
+            if (watch.Elapsed > Timeout)
+            {
+                string detail = Deployment is ServerDeployment ? "documents" : "members";
+                _ = await Task.WhenAll(Running.Select(id => AdminAsync(id, detail)));
+                Require(false, left);
+            }
         }
     }
 
@@ -158,6 +163,8 @@ internal sealed class Site : IAsyncDisposable
     /// <summary>All end Healthy, take writes, have every acknowledged one, and run one job between them.</summary>
     internal async Task AuditAsync()
     {
+        // The replica that is not ready has the remedy for what degrades the others.
+        await ReachAsync(HealthStatus.Degraded);
         await ReachAsync(HealthStatus.Healthy);
         await Task.WhenAll(Running.SelectMany(_ => Clients.Kinds, WriteAsync));
         await AuditWritesAsync();

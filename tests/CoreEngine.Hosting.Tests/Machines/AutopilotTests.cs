@@ -2,7 +2,9 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Tests.Releases;
 using CoreEngine.Model;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
 
@@ -32,7 +34,7 @@ public sealed class AutopilotTests
         await cluster.StopAsync(4);
         await cluster.StartAsync(4);
         await ExpectAsync(cluster, 4, [1, 2, 3]);
-        await UntilSaysAsync(cluster, 4, "not a member");
+        await UntilSaysAsync(cluster, 4, "no longer a member");
     }
 
     [Fact]
@@ -168,9 +170,10 @@ public sealed class AutopilotTests
         Assert.False(Directory.Exists(cluster.DirectoryOf(2)));
     }
 
-    private static HostCluster Create(int replicas)
+    private static HostCluster Create(int replicas, Action<CoreEngineBuilder>? add = null)
     {
-        var cluster = new HostCluster(5, static engine => engine.AddGroup<Tally>("a").AddDocument("d")) { Peers = [] };
+        add ??= static engine => engine.AddGroup<Tally>("a").AddDocument("d");
+        var cluster = new HostCluster(5, add) { Peers = [] };
         cluster.Settings["Replicas"] = $"{replicas}";
         cluster.Settings["Address"] = $"127.0.0.{{id}}:{((System.Net.IPEndPoint)cluster.PeerOf(1).EndPoint).Port}";
         cluster.Settings["FormatIfEmpty"] = null;
@@ -219,6 +222,64 @@ public sealed class AutopilotTests
         await cluster.StartAsync(3);
         await UntilSaysAsync(cluster, 2, "the Zone of replica 3 is not the one", HealthStatus.Degraded);
         await UntilSaysAsync(cluster, 2, "does not survive the loss of a", HealthStatus.Degraded);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_new_disk_that_votes_is_not_ready_until_its_whole_change_is_done()
+    {
+        await using HostCluster cluster = Create(3);
+        await StartAsync(cluster, 1, 2, 3);
+        await ExpectAsync(cluster, 1, [1, 2, 3]);
+        using IDisposable first = cluster.Engine(1).Register(new ReplicaChangeTests.StuckOwner());
+        using IDisposable second = cluster.Engine(2).Register(new ReplicaChangeTests.StuckOwner());
+        await cluster.StopAsync([3], losesDisks: true);
+        await StartAsync(cluster, 3);
+        await Polling.UntilAsync(() => Enumerable.Range(1, 2).Any(id =>
+            cluster.Engine(id).PendingReplicaChange?.Status.Contains("stuck", StringComparison.Ordinal) == true));
+
+        Assert.Equal(HealthStatus.Unhealthy, (await cluster.CheckAsync(3, "ready")).Status);
+        await UntilSaysAsync(cluster, 3, "stuck");
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Replicas_can_be_corrected_before_the_cluster_has_formed()
+    {
+        await using HostCluster cluster = Create(5);
+        await StartAsync(cluster, 1, 2, 3);
+        await UntilSaysAsync(cluster, 1, "waits for replica 4");
+        await cluster.StopAsync([1, 2, 3]);
+        cluster.Settings["Replicas"] = "3";
+        await StartAsync(cluster, 1, 2, 3);
+        await ExpectAsync(cluster, 1, [1, 2, 3]);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_database_that_outlives_its_directory_is_rebuilt()
+    {
+        using var volume = new ScratchDirectory();
+        await using HostCluster cluster = Create(3, engine =>
+        {
+            engine.Services.AddKeyedSingleton("account", (services, _) => new SqlAccount<Change>(
+                new(), volume.Sub($"{services.GetRequiredService<EngineOptions>().Replica}.db")));
+            engine.AddGroup<SqlAccount<Change>>("account").AddGroup<Tally>("a");
+        });
+        await StartAsync(cluster, 1, 2, 3);
+        await ExpectAsync(cluster, 1, [1, 2, 3]);
+        IGroup<SqlAccount<Change>> account = cluster.Group<SqlAccount<Change>>(3);
+        for (int i = 0; i < 3; i++)
+        {
+            _ = await HostCluster.CommitAsync<Change, string>(account, new Deposit(1));
+            _ = await account.Group.SnapshotAsync();
+        }
+
+        await cluster.StopAsync([3], losesDisks: true);
+        await StartAsync(cluster, 3);
+        await ExpectAsync(cluster, 2, [1, 2, 3]);
+        Assert.Contains(cluster.Log, static it => it.Contains("earlier data directory", StringComparison.Ordinal));
+        Assert.Equal(3, (await cluster.Group<SqlAccount<Change>>(3).QueryAsync(static it => it.Balance)).Value);
     }
 
     private static Task UntilSaysAsync(

@@ -385,7 +385,7 @@ public sealed class ReplicaChangeTests
         Assert.InRange(loads.Max() - loads.Min(), 0, 1);
     }
 
-    private sealed class StuckOwner : IGroupOwner
+    internal sealed class StuckOwner : IGroupOwner
     {
         public string Name => "stuck";
 

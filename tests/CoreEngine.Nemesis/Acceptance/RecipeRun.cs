@@ -111,7 +111,7 @@ internal sealed class RecipeRun(RecipeCluster cluster, OrdersLoad load, Acceptan
         {
             await AwaitVotersAsync();
             await RestartAsync(replica);
-            await AwaitUnreadyAsync([replica], "not a member");
+            await AwaitUnreadyAsync([replica], "no longer a member");
         }
 
         await AwaitVotersAsync();

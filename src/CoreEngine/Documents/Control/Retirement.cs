@@ -49,8 +49,15 @@ internal static class Retirement
     internal static async Task AwaitVerdictAsync(Group control, IEngineHost host)
     {
         long startNs = MonotonicClock.Now();
-        while (control is { Status.Leader: 0, HasLeft: false, Fault: null } && !host.Standing.IsExcluded)
+        while (control is { HasLeft: false, Fault: null } && !host.Standing.IsExcluded)
         {
+            // A leader's heartbeats also reach a replaced directory.
+            Read read = Read.Linearizable.Within(host.Options.ElectionMax);
+            if (control.Status.Leader != 0 && (await control.ReadAsync(read).ConfigureAwait(false)).IsGranted)
+            {
+                return;
+            }
+
             // A member that rejects this directory asks the others about it, and only then lets it connect.
             bool isRejected = host.Loop.Peers.KnownBy != 0
                 || host.Loop.Peers.Seen.Any(id => host.Loop.PeerMonitor?.StatusOf(id).IsReachable == false);

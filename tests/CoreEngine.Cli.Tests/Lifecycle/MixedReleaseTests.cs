@@ -1,0 +1,44 @@
+using System;
+using System.Linq;
+using System.Threading.Tasks;
+using Xunit;
+
+namespace CoreEngine.Cli.Tests.Lifecycle;
+
+/// <summary>"./build.sh upgrade" runs these with the tool of the latest release.</summary>
+[Trait("Category", "Long")]
+[Trait("Category", "Upgrade")]
+public sealed class MixedReleaseTests
+{
+    private static string? ReleasedTool => Environment.GetEnvironmentVariable("COREENGINE_RELEASED_TOOL");
+
+    [ReleaseTheory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Every_replica_heals_during_a_rolling_upgrade(int upgraded)
+    {
+        var servers = new ServerDeployment();
+        await using var site = new Site(servers);
+        Array.ForEach(site.Wanted, id => servers.Servers[id].Tool = ReleasedTool);
+        await new Operator(site, new(1)).FormAsync();
+        foreach (int id in site.Wanted.Take(upgraded))
+        {
+            await site.KillAsync(id);
+            servers.Servers[id].Tool = null;
+            await site.StartAsync(id);
+            await site.AuditAsync();
+        }
+
+        foreach (int id in site.Wanted)
+        {
+            await site.WipeAsync([id]);
+            await site.StartAsync(id);
+            await site.AuditAsync();
+        }
+    }
+
+    private sealed class ReleaseTheoryAttribute : TheoryAttribute
+    {
+        public override string? Skip => ReleasedTool is null ? "run ./build.sh upgrade" : null;
+    }
+}

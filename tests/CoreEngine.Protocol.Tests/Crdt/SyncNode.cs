@@ -211,12 +211,12 @@ internal sealed class SyncNode(SyncWorld world, uint id) : ISyncPort
     }
 
     /// <summary>The control group has said where an actor ends.</summary>
-    internal void Retire(int actor, ulong last)
+    internal void Retire(int actor, ulong last, ulong? seen = null)
     {
         var command = new ByteBuffer();
         command.Byte((byte)DocumentCommand.News);
-        command.Varint(State.Seen);
-        command.Varint(State.Seen + 1);
+        command.Varint(seen ?? State.Seen);
+        command.Varint((seen ?? State.Seen) + 1);
         command.Varint(State.Vector[0]);
         command.Varint((ulong)Protocol.Crdt.Control.UpdateKind.Final);
         command.Varint((ulong)actor);

@@ -286,6 +286,36 @@ public sealed class SyncScenarioTests
         Assert.Contains((RejectReason.Fenced, actor), world[2].Refusals);
     }
 
+    [Theory]
+    [InlineData(false, 150)]
+    [InlineData(true, 30)]
+    public void EventsThatTheLogRefused_ArePulledAgainAmidLocalWrites(bool seesFence, int writes)
+    {
+        var world = new SyncWorld(47, 2);
+        world[1].Do((ObjectKind.Set, "s", OperationCode.Add, "before"));
+        world.Settle();
+        int actor = world[1].Actor;
+        world[2].IsMediumStuck = true;
+        world[2].Retire(actor, world[2].State.Vector[actor]);
+        world[1].Do((ObjectKind.Set, "s", OperationCode.Add, "after"));
+        world.Run(100 * Ms);
+        if (seesFence)
+        {
+            world[2].FreeMedium();
+        }
+
+        world[2].Retire(actor, world[1].State.Vector[actor], seen: 1);
+        world[2].FreeMedium();
+        Assert.False(Has(world[2], "after"));
+        for (int i = 0; i < writes; i++)
+        {
+            world[2].Do((ObjectKind.Counter, "c", OperationCode.Increment, "x"));
+            world.Run(100 * Ms);
+        }
+
+        Assert.True(Has(world[2], "after"));
+    }
+
     internal static bool Has(SyncNode node, string element)
     {
         DotStore store = node.State.Store;

@@ -11,23 +11,54 @@ internal static class Applying
             sync.Applied.CopyFrom(vector);
             sync.Proposed.Join(vector);
             sync.Changes++;
-            sync.LostAtNs = sync.NowNs + sync.Options.ApplyNs;
         }
     }
 
-    /// <summary>Forgets proposals that were not applied in time, so that their events are pulled again.</summary>
+    /// <summary>Forgets proposals that the log has refused or not applied in time, so that they are pulled again.
+    /// </summary>
+    /// <remarks>The timeout watches one actor after another, so that the writes of others cannot postpone it.</remarks>
     internal static void Watch(SyncState sync)
     {
-        if (sync.Document.Vector.Includes(sync.Proposed))
+        VersionVector vector = sync.Document.Vector;
+        if (vector.Includes(sync.Proposed))
         {
             sync.LostAtNs = long.MaxValue;
+            return;
         }
-        else if (sync.NowNs >= sync.LostAtNs)
+
+        (int actor, ulong applied) = sync.Watched;
+        if (sync.LostAtNs == long.MaxValue || vector[actor] != applied)
         {
-            sync.Proposed.CopyFrom(sync.Document.Vector);
+            do
+            {
+                actor = (actor + 1) % sync.Proposed.Length;
+            }
+            while (sync.Proposed[actor] <= vector[actor]);
+            sync.Watched = (actor, vector[actor]);
+            sync.LostAtNs = sync.NowNs + sync.Options.ApplyNs;
+        }
+
+        if (sync.NowNs >= sync.LostAtNs || IsOvertakenByFence(sync))
+        {
+            sync.Proposed.CopyFrom(vector);
             sync.LostAtNs = long.MaxValue;
         }
 
         sync.Wake(sync.LostAtNs);
+    }
+
+    /// <summary>An actor's retirement reached the log before some of its events, which the log then refuses with all
+    /// that depends on them.</summary>
+    private static bool IsOvertakenByFence(SyncState sync)
+    {
+        for (int actor = 1; actor < sync.Proposed.Length; actor++)
+        {
+            if (sync.Proposed[actor] > sync.Document.Vector[actor] && sync.Proposed[actor] > sync.EndOf(actor))
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 }

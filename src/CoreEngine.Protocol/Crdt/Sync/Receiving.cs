@@ -136,7 +136,6 @@ internal static class Receiving
 
         sync.Taken++;
         sync.Proposed[interval.Actor] = last;
-        sync.LostAtNs = sync.NowNs + sync.Options.ApplyNs;
         return count == interval.Count || last == sync.EndOf(interval.Actor);
     }
 

@@ -50,6 +50,9 @@ internal sealed class SyncState
     /// <summary>When unapplied proposals count as lost.</summary>
     internal long LostAtNs { get; set; } = long.MaxValue;
 
+    /// <summary>The actor that must have advanced from this sequence by <see cref="LostAtNs"/>.</summary>
+    internal (int Actor, ulong Applied) Watched { get; set; }
+
     /// <summary>Rises whenever the document is seen to have changed.</summary>
     internal ulong Changes { get; set; }
 

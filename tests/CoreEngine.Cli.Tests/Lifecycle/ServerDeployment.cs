@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
@@ -89,17 +90,23 @@ internal sealed class ServerDeployment : IDeployment
     {
         using RespConnection client = await RespConnection.ConnectAsync(Servers[id].Client, Timeout, token);
         List<int> found = [];
-        foreach (int number in numbers)
+        foreach (int[] chunk in numbers.Chunk(256))
         {
-            RespReply reply = await client.CallAsync(part == Parts.Group ? "GET" : "C.READ", $"{number}");
-            if (reply.Type == RespReplyType.Error)
+            string command = part == Parts.Group ? "GET" : "C.READ";
+            client.AddEncoded(Encoding.ASCII.GetBytes(string.Concat(chunk.Select(it => $"{command} {it}\r\n"))));
+            await client.FlushAsync();
+            foreach (int number in chunk)
             {
-                throw new IOException(reply.String);
-            }
+                RespReply reply = await client.ReadAsync();
+                if (reply.Type == RespReplyType.Error)
+                {
+                    throw new IOException(reply.String);
+                }
 
-            if (reply.String == "1")
-            {
-                found.Add(number);
+                if (reply.String == "1")
+                {
+                    found.Add(number);
+                }
             }
         }
 

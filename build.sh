@@ -22,6 +22,8 @@
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
+#   ./build.sh operator [MINUTES [SEED]]
+#                               wipes, resizes, recovers and restores real clusters, in steps drawn from seeds
 #   ./build.sh acceptance [orders] [kubernetes] [systemd] [machines]
 #                               orders: takes the sample through releases, rollbacks, crashes and a restore; needs root
 #                               kubernetes, systemd: wipes and resizes it with that recipe's settings; need root
@@ -242,6 +244,9 @@ upgrade() {
         git -C "$root" archive "$commit" | tar -x -C "$tree"
         build_project "$tree/src/CoreEngine.Cli"
     fi
+    if [ "$1" = "${releases[-1]}" ]; then
+        COREENGINE_RELEASED_TOOL=$tool test_command --project Cli --filter Category=Upgrade
+    fi
     run_nemesis upgrade "$tool"
 }
 
@@ -296,9 +301,9 @@ main() {
             # A simulator seed must give the same run in a Debug build.
             configuration=Debug build_project src/CoreEngine.Cli
             export COREENGINE_DEBUG_TOOL=$root/src/CoreEngine.Cli/bin/Debug/$framework/CoreEngine.Cli.dll
-            # The "postgres" command runs the tests that need a database server.
-            run_all_tests "$@" \
-                --filter 'Category=Long&Category!=Postgres&Category!=MariaDB&FullyQualifiedName!~Hosting.Tests.Monitoring'
+            # The "postgres" and "upgrade" commands run the tests that need their set-up.
+            local others='Category!=Postgres&Category!=MariaDB&Category!=Upgrade'
+            run_all_tests --filter "Category=Long&$others&FullyQualifiedName!~Hosting.Tests.Monitoring" "$@"
             test_monitoring
             ;;
         test-monitoring)
@@ -337,6 +342,7 @@ main() {
             build_project src/CoreEngine.Cli
             exec "$root/tests/rdma/run.sh"
             ;;
+        operator) test_operator "$@" ;;
         postgres) test_postgres "$@" ;;
         upgrade)
             [ $# != 0 ] || set -- "${releases[@]}"

@@ -215,6 +215,13 @@ test_command() {
     fi
 }
 
+# Arguments: how many minutes to begin new seeds, and the first seed.
+test_operator() {
+    [[ $# -le 2 && "$*" =~ ^[0-9\ ]*$ ]] || stop "usage: ./build.sh operator [MINUTES [SEED]]"
+    COREENGINE_OPERATOR_MINUTES=${1:-5} COREENGINE_OPERATOR_SEED=${2:-} hang_timeout=$((${1:-5} + 12))m \
+        test_command --project Cli --filter SeededOperatorTests
+}
+
 test_postgres() {
     local tests=CoreEngine.Recipes.Tests
     need_postgres

@@ -1,5 +1,6 @@
 using System;
 using System.Diagnostics;
+using System.IO;
 using System.Threading.Tasks;
 using Xunit;
 using Xunit.Abstractions;
@@ -16,7 +17,8 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
     [Trait("Category", "Long")]
     public async Task FreshSeeds_LoseNothing_AndEndHealthy()
     {
-        int next = Setting("SEED") ?? Random.Shared.Next(1 << 30);
+        int first = Setting("SEED") ?? Random.Shared.Next(1 << 30);
+        int next = first;
         TimeSpan duration = TimeSpan.FromMinutes(Setting("MINUTES") ?? 0);
         var watch = Stopwatch.StartNew();
         do
@@ -25,6 +27,8 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
             await RunAsync(next++);
         }
         while (watch.Elapsed < duration);
+        await File.WriteAllTextAsync(
+            Path.Combine(AppContext.BaseDirectory, "report.txt"), $"operator: seeds {first} to {next - 1} passed\n");
     }
 
     private static int? Setting(string name) =>

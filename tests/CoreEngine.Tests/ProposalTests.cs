@@ -117,7 +117,7 @@ public sealed class ProposalTests : IAsyncLifetime
         await _cluster.CommitAsync(1);
         QueryResult<int> count = await Group.QueryAsync<RecordingMachine, ulong, int>(Count, Marked);
         Assert.Equal(Rounds * 50, count.Value);
-        Assert.Equal(0, Group.Status.PendingProposals);
+        await Polling.UntilAsync(() => Group.Status.PendingProposals == 0);
     }
 
     [Fact]

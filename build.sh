@@ -70,8 +70,8 @@ source "$root/tools/packages.sh"
 # shellcheck source=tools/tests.sh
 source "$root/tools/tests.sh"
 
-# What makes short runs of the compiler shorter: no profiling of its own code, and fewer collections.
-compiler_settings=(DOTNET_TieredPGO=0 DOTNET_GCgen0size=0x8000000)
+# What makes short runs of the compiler shorter: no profiling of its own code, fewer collections, a faster JIT.
+compiler_settings=(DOTNET_TieredPGO=0 DOTNET_GCgen0size=0x8000000 DOTNET_EnableWriteXorExecute=0)
 
 report_built() {
     local project arrow

@@ -7,7 +7,7 @@ simulated_time=(CoreEngine.Simulation.Tests CoreEngine.Mutants.Tests CoreEngine.
     CoreEngine.Tidy CoreEngine.Crypto.Tests CoreEngine.Model.Tests)
 
 # The projects whose tests are all of category Slow. The default run does not build them.
-slow_projects=(CoreEngine.Mutants.Tests CoreEngine.Nemesis CoreEngine.Package.Tests)
+slow_projects=(CoreEngine.Mutants.Tests CoreEngine.Nemesis CoreEngine.Package.Tests CoreEngine.Tidy)
 
 # Gives the tests that start many replicas the tool that users get, which spends far less time in the JIT.
 use_precompiled_tool() {
@@ -60,8 +60,9 @@ run_project() {
     [ "$name" != "${unbuilt:-}" ] || compile "tests/$name" || return 1
     set +e
     # Gives the processes that tests start the settings that Directory.Build.props gives the tests.
+    # Most of their time goes to the JIT, which is faster if it need not remap its pages.
     time (cd "$root" && env DOTNET_TieredPGO=0 DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0 \
-        dotnet test "$built/$name.dll" --nologo \
+        DOTNET_EnableWriteXorExecute=0 dotnet test "$built/$name.dll" --nologo \
         --logger "trx;LogFileName=$name.trx" \
         --blame-hang-timeout "${hang_timeout:-12m}" --blame-hang-dump-type none \
         --results-directory "$root/out/test-results" "$@") 2>&1 \

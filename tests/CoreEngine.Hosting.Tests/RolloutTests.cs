@@ -185,6 +185,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Calls_to_a_store_that_has_not_formed_name_the_missing_replica()
     {
         await using var cluster = new HostCluster(

@@ -15,6 +15,7 @@ namespace CoreEngine.Hosting.Tests;
 public sealed class ShardedStoreHostingTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Keys_move_to_a_machine_that_was_added_later_and_never_asks_for_the_store()
     {
         var options = new ShardedStoreOptions { Timeout = TimeSpan.FromMinutes(1) };

@@ -46,6 +46,7 @@ public class SafetyTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Bft_S03_A_sample_of_the_Twins_scenarios_has_no_fork()
     {
         const int Stride = 1009;

@@ -61,6 +61,7 @@ public sealed class ReleasedDataTests : IDisposable
     });
 
     [FakeTimeTheory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Archives), "typed documents recipes versions transactions raised-shards")]
     public Task A_backup_restores_to_the_same_state(string archive) => CheckAsync(archive, DeleteData);
 

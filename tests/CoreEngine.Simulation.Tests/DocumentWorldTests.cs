@@ -78,6 +78,7 @@ public sealed class DocumentWorldTests
     public static TheoryData<int> Seeds => [.. Enumerable.Range(3, 23)];
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(1)]
     [InlineData(2)]
     public void TheFirstDrawnWorlds_BreakNoRule(int seed) => DrawnWorlds_BreakNoRule(seed);

@@ -32,6 +32,7 @@ public sealed class FaultKindTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Kinds))]
     public void EveryKind_CanBePlanned_AndTheRestGoesOn(int kind)
     {

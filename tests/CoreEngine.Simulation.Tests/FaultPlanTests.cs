@@ -59,6 +59,7 @@ public sealed class FaultPlanTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void AMachineThatForgets_ShrinksToAFewOperations()
     {
         SimulatorOptions options = AForgettingMachine();
@@ -69,6 +70,7 @@ public sealed class FaultPlanTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void DisksThatLie_ShrinkToOnePowerCut()
     {
         var options = new SimulatorOptions

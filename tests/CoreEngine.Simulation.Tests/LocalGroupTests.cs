@@ -50,6 +50,7 @@ public sealed class LocalGroupTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]

@@ -156,6 +156,7 @@ public sealed class SituationTests(ITestOutputHelper output)
         FollowerRestarts);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void ADocumentsEventsThatWaitForAStalledWriter_AreSentOnce()
     {
         using var cluster = new RealCluster(Document with { Replicas = 5, RoundTripsMs = [150] });
@@ -174,6 +175,7 @@ public sealed class SituationTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void ADrawnSeed_IsOneRun()
     {
         foreach (ulong seed in (ulong[])[1, 2, 3, 4])

@@ -40,6 +40,7 @@ public sealed class SlowPathTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
     public void ASnapshot_FillsALongLink(bool isHotStuff)

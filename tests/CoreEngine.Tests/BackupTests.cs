@@ -17,6 +17,7 @@ public sealed class BackupTests
     private static readonly IdempotencyKey Key = new(1, 7, TimeSpan.FromHours(1));
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Restore_IntoMoreReplicas_KeepsStateSessionsAndKeys_AndServesALaterMember()
     {
         static EngineOptions Sharded(EngineOptions options) => QuickClose(options) with { Shards = 2 };

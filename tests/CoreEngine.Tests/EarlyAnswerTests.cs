@@ -16,6 +16,7 @@ public sealed class EarlyAnswerTests
     private const int Callers = 3;
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(Durability.LocalDurable, 2_000)]
     [InlineData(Durability.Memory, 10_000)]
     public async Task The_commit_of_one_proposal_never_answers_the_next_one(Durability level, int proposals)

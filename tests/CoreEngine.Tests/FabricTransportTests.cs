@@ -11,6 +11,7 @@ namespace CoreEngine.Tests;
 public sealed class FabricTransportTests
 {
     [SharedMemoryFact]
+    [Trait("Category", "Slow")]
     public async Task Replicas_over_shared_memory_commit_and_go_on_after_restarts()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, Fabric);

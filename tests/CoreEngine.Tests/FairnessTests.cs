@@ -41,6 +41,7 @@ public sealed class FairnessTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_peer_that_stands_still_stops_no_group_and_its_queues_stay_bounded()
     {
         using var gate = new ManualResetEventSlim();

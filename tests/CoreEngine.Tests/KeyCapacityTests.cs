@@ -15,6 +15,7 @@ namespace CoreEngine.Tests;
 public class KeyCapacityTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public Task Replicas_with_different_settings_agree_on_the_capacity() => FillAsync(20_000, 32_768);
 
     [Fact]

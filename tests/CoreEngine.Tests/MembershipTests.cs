@@ -54,6 +54,7 @@ public class MembershipTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_replaced_disk_comes_back_under_its_number_only_when_added()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -74,6 +75,7 @@ public class MembershipTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Who_has_left_is_reached_no_more_and_who_has_come_is_after_a_restart_too()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -151,6 +153,7 @@ public class MembershipTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Forced_recovery_goes_on_with_the_survivor_and_says_so()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);

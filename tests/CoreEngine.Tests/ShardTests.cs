@@ -32,6 +32,7 @@ public sealed class ShardTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Groups_in_two_shards_commit_and_are_where_they_were_after_a_restart()
     {
         await using Cluster cluster = await Cluster.OpenAsync(
@@ -147,6 +148,7 @@ public sealed class ShardTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_shard_whose_disk_fails_stops_alone_and_the_other_serves_on()
     {
         FaultingRing? disk = null;

@@ -22,6 +22,7 @@ public sealed class TransportSecurityTests : IDisposable
     public void Dispose() => _trial.Dispose();
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Authority_is_replaced_while_every_proposal_commits()
     {
         await using Cluster cluster = await OpenAsync(3);

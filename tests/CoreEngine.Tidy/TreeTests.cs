@@ -9,6 +9,8 @@ using System.Linq;
 using Mono.Cecil;
 using Xunit;
 
+[assembly: AssemblyTrait("Category", "Slow")]
+
 namespace CoreEngine.Tidy;
 
 public class TreeTests

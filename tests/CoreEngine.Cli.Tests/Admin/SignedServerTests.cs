@@ -127,6 +127,7 @@ public sealed class SignedServerTests : IDisposable
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_client_proves_its_own_write_after_a_key_rotation(bool hotStuff)

@@ -154,6 +154,7 @@ public sealed class RespServerTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData("NOSUCH a b", "-ERR unknown command 'NOSUCH', with args beginning with: 'a' 'b' ")]
     [InlineData("GET", "-ERR wrong number of arguments for 'get' command")]
     [InlineData("GET a b", "-ERR wrong number of arguments for 'get' command")]

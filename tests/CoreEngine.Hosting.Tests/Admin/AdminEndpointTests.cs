@@ -268,6 +268,7 @@ public sealed class AdminEndpointTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task After_a_rebuild_the_injected_group_serves_and_its_outbox_delivers()
     {
         var sink = new RecordingSink();

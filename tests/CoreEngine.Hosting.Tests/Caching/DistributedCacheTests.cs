@@ -144,6 +144,7 @@ public class DistributedCacheTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Calls_survive_the_leader_and_name_the_cause_without_a_quorum()
     {
         await using var cluster = new HostCluster(3, static engine => engine

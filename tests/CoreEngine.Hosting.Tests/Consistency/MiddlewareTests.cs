@@ -46,6 +46,7 @@ public sealed class MiddlewareTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_cut_off_instance_is_stale_without_the_header_and_never_with_it()
     {
         await using var memory = await InMemoryCluster.StartAsync(

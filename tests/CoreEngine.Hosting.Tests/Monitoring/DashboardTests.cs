@@ -98,6 +98,7 @@ public sealed class DashboardTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_data_lists_documents_tolerates_bad_queries_and_explains_a_blocked_shard()
     {
         await using var cluster = new MonitoredCluster(1);
@@ -118,6 +119,7 @@ public sealed class DashboardTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_overview_shows_a_lost_peer_and_a_fault_in_one_sentence()
     {
         await using var cluster = new MonitoredCluster(3, shards: 2) { Error = "Attempted to divide by zero." };

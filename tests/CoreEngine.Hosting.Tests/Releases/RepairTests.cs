@@ -39,6 +39,7 @@ public class RepairTests
         Assert.Matches("Nothing was changed: replica 2 did not", await AddToDifferingAsync(secondReports: false));
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_lagging_replicas_copy_outvotes_nobody_until_it_is_confirmed()
     {
         await using Deployment service =
@@ -149,6 +150,7 @@ public class RepairTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task The_last_replica_that_serves_is_not_retired()
     {
         await using Deployment service = await StartAsync(StateKind.Memory, new(Version: 1));
@@ -189,6 +191,7 @@ public class RepairTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_replica_that_ran_on_during_a_restore_can_be_restored_later()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("tally"));

@@ -14,6 +14,7 @@ public class LogCrashTests
     private static readonly LogOptions Eager = LogHarness.Options with { SubmitBytesMin = 1 };
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(3)]

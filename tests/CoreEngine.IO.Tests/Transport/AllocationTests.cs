@@ -43,6 +43,7 @@ public sealed class AllocationTests
 
     /// <summary>Encrypted too: the stream's calls end at once, and its buffers are rented.</summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public void Io_Tls_FramesAllocateNothing()
     {
         using TrialCluster trial = new();

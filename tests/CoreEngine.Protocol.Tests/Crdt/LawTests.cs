@@ -15,6 +15,7 @@ public sealed class LawTests
     public static TheoryData<byte> Kinds => new(CrdtChange.Kinds.Select(static kind => (byte)kind));
 
     [Theory]
+    [Trait("Category", "Slow")]
     [MemberData(nameof(Kinds))]
     public void Folding_OnSomeReplicasBeforeOthers_ChangesNoValueAndBringsNothingBack(byte kind)
     {

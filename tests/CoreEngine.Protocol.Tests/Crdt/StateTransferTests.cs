@@ -182,9 +182,11 @@ public sealed class StateTransferTests(ITestOutputHelper output)
         Differ(isAdded ? 1 : 0, isAdded ? 0 : 1, bytesMax: 2048, roundTrips: 2);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Crdt_S51_HundredDifferences_CostEightKilobytes() => Differ(50, 50, bytesMax: 8192, roundTrips: 3);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Crdt_S51_HundredRemovals_CostEightKilobytes() => Differ(0, 100, bytesMax: 8192, roundTrips: 3);
 
     /// <summary>Entries are lost without any event, as by a fault of the memory: the next digests tell, and only what

@@ -15,6 +15,7 @@ public sealed class RandomTests
     // loss, repetition,
     // reordering, crashes at any write and restarts. Method: a seed makes the schedule; a failure names it.
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(3, 1, 150)]
     [InlineData(3, 151, 300)]
     [InlineData(5, 301, 400)]

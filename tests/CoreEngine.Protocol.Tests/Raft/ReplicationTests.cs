@@ -197,6 +197,7 @@ public sealed class ReplicationTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Raft_S44_SlowFollowerDelaysNobodyAndCostsBoundedMemory()
     {
         var cluster = new Cluster(3, chunkBytes: 4096, capacityBytes: 64 * 1024);

@@ -51,6 +51,7 @@ public class SessionSectionTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
     public void Tables_whose_older_replies_differ_agree_also_after_a_restore(bool isSigned)

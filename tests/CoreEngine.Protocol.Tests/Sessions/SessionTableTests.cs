@@ -181,6 +181,7 @@ public sealed class SessionTableTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void However_the_log_is_cut_and_wherever_it_is_restored_the_table_is_the_same()
     {
         for (ulong seed = 1; seed <= 60; seed++)

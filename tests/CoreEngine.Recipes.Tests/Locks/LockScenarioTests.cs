@@ -78,6 +78,7 @@ public sealed class LockScenarioTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Compose_LK04_A_thousand_waiters_are_served_in_order()
     {
         const int Waiters = 1000;

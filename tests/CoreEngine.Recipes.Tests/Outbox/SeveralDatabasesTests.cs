@@ -25,6 +25,7 @@ public sealed class SeveralDatabasesTests : IDisposable
     private int Pins => _log.Backlog.Read((_, history) => history.Pins.Count);
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(1, 10_000, false)]
     [InlineData(16, 10_000, false)]
     [InlineData(1, 1, false)]

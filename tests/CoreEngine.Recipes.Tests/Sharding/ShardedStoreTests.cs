@@ -75,6 +75,7 @@ public sealed class ShardedStoreTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_move_finishes_after_the_operator_and_the_leader_of_the_map_have_stopped()
     {
         await using StoreCluster cluster = await StartAsync(3, new() { SliceBytes = 1024 });

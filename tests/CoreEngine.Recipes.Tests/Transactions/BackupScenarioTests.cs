@@ -21,6 +21,7 @@ public sealed class BackupScenarioTests
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void A_backup_during_transfers_and_moves_is_one_consistent_cut() => AssertConsistent(0, 12);
 
     [Fact]

@@ -79,6 +79,7 @@ public sealed class SequentialConsistencyCheckerTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void SerialExecutions_AreAccepted()
     {
         for (ulong seed = 0; seed < 2_000; seed++)

@@ -13,6 +13,7 @@ namespace CoreEngine.Simulation.Tests.Hosting;
 public sealed class MachineSimulationTests
 {
     [Fact]
+    [Trait("Category", "Slow")]
     public void ASoundMachine_IsFoundSound_AndSeesItsOwnCommandsOnly()
     {
         SimulationReport report = Simulation(static () => new Ledger()).Run();

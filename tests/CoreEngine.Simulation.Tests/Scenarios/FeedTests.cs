@@ -107,6 +107,7 @@ public sealed class FeedTests
         });
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task Compose_CF06_An_entry_that_is_not_committed_is_never_shown() =>
         RunAsync(Manual, static script =>
         {

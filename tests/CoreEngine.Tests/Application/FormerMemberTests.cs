@@ -36,6 +36,7 @@ public sealed class FormerMemberTests
 
     /// <summary>Member 4 announces its current start as 0.3.0 would, and is then replaced.</summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task HotStuff_members_speak_for_an_older_engine_only_once_it_is_removed()
     {
         await using var cluster = new SignedCluster { Machine = () => new Level() };

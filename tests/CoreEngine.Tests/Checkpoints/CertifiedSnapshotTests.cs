@@ -31,6 +31,7 @@ public sealed class CertifiedSnapshotTests
         CatchUpAsync(MessageType.SnapshotChunk, body => Zeros(body, SnapshotFormat.ChunkBytesMax), "certified size");
 
     [Fact]
+    [Trait("Category", "Slow")]
     public Task Bft_R02_A_corrupt_chunk_moves_the_transfer_to_the_next_peer() =>
         CatchUpAsync(MessageType.SnapshotChunk, body => body[..^8], "corrupt");
 

@@ -106,6 +106,7 @@ public sealed class ProofTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Keys_can_be_given_to_a_running_Raft_group_and_rotated()
     {
         await using SignedCluster cluster = Create(isByzantine: false);
@@ -150,6 +151,7 @@ public sealed class ProofTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_Raft_replica_with_a_rewritten_command_stops_although_its_digest_matches()
     {
         await using var cluster = new SignedCluster

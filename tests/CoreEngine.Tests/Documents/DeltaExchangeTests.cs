@@ -43,6 +43,7 @@ public sealed class DeltaExchangeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Without_a_majority_counting_must_be_asked_for()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, DocumentSteps.QuickClose);

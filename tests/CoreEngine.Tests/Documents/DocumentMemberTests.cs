@@ -80,6 +80,7 @@ public sealed class DocumentMemberTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Crdt_S12_ADirectoryFromAnOldCopy_GetsAnotherNumber_AndSumsAreRight()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);
@@ -119,6 +120,7 @@ public sealed class DocumentMemberTests
     /// <summary>The second replica was away, and lacks what the first has of the third: it would take the other changes
     /// that an older copy of the third writes under the same number, and the two would stay apart.</summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Crdt_S12_AnOldCopy_IsFoundOutBeforeItWrites()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);

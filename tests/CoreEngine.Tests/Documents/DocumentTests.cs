@@ -119,6 +119,7 @@ public sealed class DocumentTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_watcher_hears_what_changes_elsewhere_in_its_object_and_nothing_else()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);

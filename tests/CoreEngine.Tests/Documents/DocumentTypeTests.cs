@@ -245,6 +245,7 @@ public sealed class DocumentTypeTests
 
     /// <summary>A value of the greatest length reaches the others, and comes back from a snapshot.</summary>
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Values_of_the_greatest_length_replicate_and_survive_snapshots()
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);

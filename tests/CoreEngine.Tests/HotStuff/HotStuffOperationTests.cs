@@ -97,6 +97,7 @@ public class HotStuffOperationTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_new_key_adds_its_replica_to_no_group_and_an_unknown_replica_is_named()
     {
         await using var cluster = new SignedCluster();

@@ -26,6 +26,7 @@ public sealed class WaitEndTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(Ending.Removal, RefusalCode.Removed)]
     [InlineData(Ending.Fault, RefusalCode.GroupFaulted)]
     [InlineData(Ending.GroupClosing, RefusalCode.Closing)]
@@ -56,6 +57,7 @@ public sealed class WaitEndTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_removed_replica_delivers_what_it_has_and_waits_again_once_it_is_added()
     {
         await using var cluster = await InMemoryCluster.StartAsync();

@@ -74,6 +74,7 @@ public class ResumeTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Database_ahead_of_the_log_serves_nothing_until_the_log_catches_up()
     {
         await using var cluster = new SqliteCluster(3);

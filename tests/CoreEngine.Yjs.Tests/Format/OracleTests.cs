@@ -25,6 +25,7 @@ public sealed class OracleTests(ITestOutputHelper output)
     public Task Many_random_histories_merge_and_answer_as_in_Yjs() => CheckHistoriesAsync(1000, 500);
 
     [InstalledFact("node", "npm", Packages = "nodejs npm")]
+    [Trait("Category", "Slow")]
     public Task Damaged_updates_that_pass_validation_load_in_Yjs() => CheckDamageAsync(1, 2);
 
     [InstalledFact("node", "npm", Packages = "nodejs npm")]

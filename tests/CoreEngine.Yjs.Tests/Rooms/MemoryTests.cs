@@ -12,6 +12,7 @@ namespace CoreEngine.Yjs.Tests.Rooms;
 public sealed class MemoryTests
 {
     [Theory]
+    [Trait("Category", "Slow")]
     [InlineData(1, 300_000)]
     [InlineData(3000, 1)]
     public async Task A_room_that_cannot_be_encoded_or_decoded_is_refused_until_memory_is_free(int clients, int length)

@@ -94,6 +94,7 @@ public sealed class ClientHistoryTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void WithRestoresAtRandomPoints_EveryPendingChangeCountsOnceAndRemovesOnlyItsTarget()
     {
         for (ulong seed = 1; seed <= 150; seed++)

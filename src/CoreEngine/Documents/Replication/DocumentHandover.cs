@@ -6,7 +6,8 @@ using CoreEngine.Protocol.Crdt;
 namespace CoreEngine.Documents;
 
 /// <summary>Keeps a replica that is being retired from taking the only copy of a change with it.</summary>
-/// <remarks>Behind the <see cref="Lifecycle.RetirementFence"/>, what a shard's documents hold is all that they owe.</remarks>
+/// <remarks>Behind the <see cref="Lifecycle.RetirementFence"/>, what a shard's documents hold is all that they owe.
+/// </remarks>
 internal sealed class DocumentHandover(EngineLoop loop)
 {
     private volatile Attempt? _attempt;

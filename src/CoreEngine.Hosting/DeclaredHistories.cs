@@ -60,6 +60,6 @@ internal static class DeclaredHistories
     {
         Declaration = declaration,
         HoldsData = group.Name != LeaderServices.DefaultGroup,
-        Problems = ProblemsOf(group, services),
+        ServiceProblems = ProblemsOf(group, services),
     };
 }

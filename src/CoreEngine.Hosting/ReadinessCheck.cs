@@ -71,7 +71,8 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
             .Any();
         for (int i = 0; i < findings.Length; i++)
         {
-            findings[i] = findings[i] with { Cause = HistoryList.Describe(histories[i], findings[i].Cause) };
+            string? cause = HistoryList.Describe(histories[i], [findings[i].Cause, .. histories[i].ServiceProblems]);
+            findings[i] = findings[i] with { Cause = cause };
             if (mayExcuse && findings[i] is { Serves: false, NeedsPeers: true } && histories[i].Declaration is { } name
                 && (await asking.ConfigureAwait(false)).Excuse(name) is { } excuse)
             {

@@ -22,7 +22,9 @@ internal sealed class GroupHistory(Group group) : IHistory
 
     public EngineFault? Fault => group.Fault;
 
-    public IEnumerable<string> Problems { get; init; } = group.Problems;
+    public IEnumerable<string> Problems => group.Problems;
+
+    public IEnumerable<string> ServiceProblems { get; init; } = [];
 
     /// <summary>A read proves at once that there is a leader with a quorum and that this replica has caught up.
     /// </summary>

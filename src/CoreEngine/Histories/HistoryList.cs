@@ -39,9 +39,9 @@ internal sealed class HistoryList(IEngineHost host, DocumentOpenings documents)
         .OfType<string>();
 
     /// <returns>Null if there is neither a cause nor a problem.</returns>
-    internal static string? Describe(IHistory history, string? cause)
+    internal static string? Describe(IHistory history, params IEnumerable<string?> causes)
     {
-        string text = string.Join("; ", history.Problems.Prepend(cause).OfType<string>().Distinct());
+        string text = string.Join("; ", causes.Concat(history.Problems).OfType<string>().Distinct());
         return text.Length == 0 ? null : $"{history.Name}: {text}";
     }
 }

@@ -25,6 +25,9 @@ internal interface IHistory
     /// <summary>What needs attention, but need not keep it from serving.</summary>
     IEnumerable<string> Problems { get; }
 
+    /// <summary>The same of the services that are built on it, such as an outbox. Liveness leaves them out.</summary>
+    IEnumerable<string> ServiceProblems => [];
+
     /// <summary>Finds out whether this replica holds what it should and serves it.</summary>
     /// <param name="timeout">Ends the probe with a finding, and not with an exception.</param>
     Task<Finding> ProbeAsync(CancellationToken timeout);

@@ -28,6 +28,10 @@ internal sealed class DocumentOpenings
     /// resumes them.</summary>
     private readonly Dictionary<uint, DocumentOpening> _abandoned = [];
 
+    /// <summary>Documents that the engine has opened to restore their copy. Each stays open until the application
+    /// opens it with its own options.</summary>
+    private readonly Dictionary<uint, DocumentOpening> _borrowed = [];
+
     /// <summary>Counts first openings: while they complete, the others are queued rather than stalled.</summary>
     private long _created;
     private Task<ControlGroup>? _control;
@@ -47,7 +51,7 @@ internal sealed class DocumentOpenings
         {
             lock (_gate)
             {
-                return [.. _claimed.Values, .. _abandoned.Values, .. Catalog.Partitions];
+                return [.. _claimed.Values, .. _abandoned.Values, .. _borrowed.Values, .. Catalog.Partitions];
             }
         }
     }
@@ -91,6 +95,7 @@ internal sealed class DocumentOpenings
         bool isOpen = false;
         try
         {
+            await CloseBorrowedAsync(options, cancellationToken).ConfigureAwait(false);
             if (!_placement.Contains(options.Number))
             {
                 // Register first: the local log would keep a refused name for good.
@@ -112,6 +117,35 @@ internal sealed class DocumentOpenings
             {
                 Release(opening);
             }
+        }
+    }
+
+    /// <summary>Opens a registered, numbered document unless it is open. Returns whether it did.</summary>
+    internal bool TryBorrow(uint id)
+    {
+        if (_control is not { IsCompletedSuccessfully: true } control)
+        {
+            return false;
+        }
+
+        var machine = (ControlMachine)control.Result.Group.Runtime.Machine;
+        string? name;
+        lock (machine.Gate)
+        {
+            name = machine.State.Find(id)?.Name;
+        }
+
+        lock (_gate)
+        {
+            if (name is null || DocumentPartitions.IsPartition(id, name)
+                || _claimed.ContainsKey(id) || _abandoned.ContainsKey(id) || _borrowed.ContainsKey(id))
+            {
+                return false;
+            }
+
+            _borrowed[id] = new DocumentOpening(_host, control.Result, name, new() { Number = id });
+            _ = _borrowed[id].StartAsync();
+            return true;
         }
     }
 
@@ -151,6 +185,28 @@ internal sealed class DocumentOpenings
             turns.Feed!.PartitionsRegistered = () => _ = Catalog.StartAsync();
         });
         return control;
+    }
+
+    /// <summary>The caller has claimed the document.</summary>
+    private async Task CloseBorrowedAsync(DocumentOptions options, CancellationToken cancellationToken)
+    {
+        DocumentOpening? borrowed;
+        lock (_gate)
+        {
+            if (!_borrowed.TryGetValue(options.Number, out borrowed))
+            {
+                return;
+            }
+        }
+
+        // It may have failed for lack of the application's options.
+        Task ended = Task.WhenAny(borrowed.StartAsync());
+        await WaitAsync(borrowed, ended.WaitAsync, options, cancellationToken).ConfigureAwait(false);
+        await _host.Shards[0].CloseDocumentAsync(options.Number).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        lock (_gate)
+        {
+            _ = _borrowed.Remove(options.Number);
+        }
     }
 
     private async Task CloseAsync(Document document)

@@ -42,6 +42,9 @@ internal interface IEngineHost
     IEnumerable<GroupRuntime> ReplicatedGroups() => Shards.ToArray().SelectMany(static shard => shard.ObservedGroups)
         .Where(static it => !it.Options.IsLocal && it.Fault is not { IsOrderly: true });
 
+    /// <summary>By ID, the names under which a host declares its histories. Empty until it has started.</summary>
+    Dictionary<uint, string> ListDeclared() => [];
+
     /// <summary>How many groups have changed shards; null while one is listed by none.</summary>
     int? CountMoves() => 0;
 }

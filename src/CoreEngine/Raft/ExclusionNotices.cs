@@ -183,7 +183,10 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
         }
         else
         {
-            standing.Exclude($"{cause}. {Export}", distrustsLeader: true);
+            standing.Exclude(
+                $"{cause}. It may have the only copy of a store's range or of a group on some replicas, so keep it "
+                + $"running until those have moved to added replicas. {Export}",
+                distrustsLeader: true);
         }
     }
 

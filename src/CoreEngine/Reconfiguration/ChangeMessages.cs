@@ -67,6 +67,10 @@ internal sealed record ChangeRequest(
     /// <summary>By document, how many members serve it, apart from the newcomers.</summary>
     public Dictionary<uint, int>? Holders { get; init; }
 
+    /// <summary>The groups that the newcomer's release lacks. It becomes their learner, and nothing waits for more.
+    /// </summary>
+    public uint[]? Omitted { get; init; }
+
     /// <summary>Every running member knows <see cref="IGroupOwner.HealsInPlace"/>, which 0.4.0 does not.</summary>
     public bool HealsInPlace { get; init; }
 
@@ -105,6 +109,12 @@ internal sealed record ChangeReply(
 
     /// <summary>Survey: the <see cref="Documents"/> that are open and have not stopped.</summary>
     public uint[]? Served { get; init; }
+
+    /// <inheritdoc cref="Lifecycle.IEngineHost.ListDeclared"/>
+    public Dictionary<uint, string>? Declared { get; init; }
+
+    /// <summary>Check before a lost disk is replaced automatically: what is stored here, but not open.</summary>
+    public GroupJoin[]? ClosedCopies { get; init; }
 
     /// <summary>Survey before a forced recovery: each group of which it is a member.</summary>
     public RecoveryView[]? Recoveries { get; init; }

@@ -26,7 +26,9 @@ internal sealed class ChangeRun(
     private uint[] _members = [];
     private uint[] _running = [];
     private string _dropped = "";
+    private string? _lastCopy;
     private HashSet<uint> _degraded = [];
+    private Dictionary<uint, string> _omitted = [];
     private Dictionary<uint, ChangeReply> _surveys = [];
 
     private bool HasBegun { get; set; } = plan.IsResumed;
@@ -98,6 +100,7 @@ internal sealed class ChangeRun(
         }
 
         RecordZones();
+        _omitted = FindOmitted();
 
         // A replica that lost its disk considers itself an initial member.
         bool isEmpty = plan.Groups is []
@@ -110,6 +113,7 @@ internal sealed class ChangeRun(
         ChangeReply[] replies = await RequestAsync(ChangeStage.Check).ConfigureAwait(false);
         _degraded = [.. replies.SelectMany(static reply => reply.Groups)];
         _dropped = string.Join("', '", replies.SelectMany(static reply => reply.Dropped ?? []).Distinct().Order());
+        _lastCopy = FindLastCopy(replies);
         string? obstacle = ObstacleIn(replies) ?? FindUnopened([.. replies.SelectMany(static reply => reply.Joins)]);
         return obstacle ?? FindClosed(replies) ?? await CheckGroupsAsync(hasBegun).ConfigureAwait(false);
     }
@@ -119,6 +123,7 @@ internal sealed class ChangeRun(
         ObstacleIn(await RequestAsync(ChangeStage.Purge).ConfigureAwait(false))
         ?? ObstacleIn(await RequestAsync(ChangeStage.Add).ConfigureAwait(false))
         ?? await CallOwnersAsync(isCheck: false).ConfigureAwait(false)
+        ?? _lastCopy
 
         // A group that has stopped on a newcomer since the check reports nothing left to add.
         ?? (plan is { Add: [_, ..], Remove: [_, ..] } ? await CheckAsync(hasBegun: true).ConfigureAwait(false) : null)
@@ -140,7 +145,7 @@ internal sealed class ChangeRun(
             return ([], "replicas are starting or stopping");
         }
 
-        if ((Conflict = FindLeader() ?? FindRival()) is not null)
+        if ((Conflict = FindCluster() ?? FindLeader() ?? FindRival()) is not null)
         {
             return ([], Conflict);
         }
@@ -173,6 +178,12 @@ internal sealed class ChangeRun(
 
         return new ServingCheck(plan, surveys).FindLastServing(group);
     }
+
+    /// <summary>Members answer no survey of a directory that is outside, so they would pass for lost.</summary>
+    private string? FindCluster() => host.Loop.Peers.Seen
+        .Where(id => host.Standing.IsExcluded && host.Loop.PeerMonitor!.StatusOf(id).IsReachable)
+        .Select(id => $"replica {_self} is not a member, and replica {id} runs. Recover a member, or stop all others")
+        .FirstOrDefault();
 
     private string? FindLeader() => _surveys.Values.SelectMany(static it => it.Recoveries ?? [])
         .Where(static it => it.Leader != 0)
@@ -262,7 +273,7 @@ internal sealed class ChangeRun(
         IEnumerable<(uint Replica, uint Group)> unopened =
             from replica in Target.Intersect(_running)
             from id in plan.Groups.Concat(joins.Where(it => it.Replica == replica).Select(static it => it.Group))
-                .Except(_surveys[replica].Groups)
+                .Except(_surveys[replica].Groups).Except(_omitted.Keys)
             select (replica, id);
         if (unopened.FirstOrDefault() is not (not 0 and var at, var missing))
         {
@@ -282,6 +293,29 @@ internal sealed class ChangeRun(
             + $"replica has open. Open or delete that first. To give up replica {it.Replica}'s copy, stop the replica")
         .FirstOrDefault();
 
+    /// <summary>What runs nowhere cannot heal, so the newcomer's readiness must not permit the loss of its last copy.
+    /// </summary>
+    private string? FindLastCopy(ChangeReply[] replies) => replies.SelectMany(static reply => reply.ClosedCopies ?? [])
+        .GroupBy(static it => it.Group)
+        .ExceptBy(_surveys.Values.SelectMany(static it => it.Groups.Concat(it.Served ?? [])), static it => it.Key)
+        .Where(static copies => copies.Count() == 1).Select(static copies => copies.First())
+        .Select(static it => $"replica {it.Replica} has the last copy of '{it.Name}', which no replica has open. Keep "
+            + "that disk, and open or delete it there")
+        .FirstOrDefault();
+
+    /// <summary>The groups that members declare and the newcomer does not, as during a release that drops them.
+    /// </summary>
+    private Dictionary<uint, string> FindOmitted()
+    {
+        if (plan.Add is not [var only] || _surveys.GetValueOrDefault(only.Replica)?.Declared is not { Count: > 0 } own)
+        {
+            return [];
+        }
+
+        return _surveys.Values.SelectMany(static it => it.Declared ?? []).Where(it => !own.ContainsValue(it.Value))
+            .DistinctBy(static it => it.Key).ToDictionary();
+    }
+
     private async Task<string?> CheckGroupsAsync(bool hasBegun)
     {
         var serving = new ServingCheck(plan, _surveys.Where(it => Counts(it.Key)).ToDictionary());
@@ -300,7 +334,7 @@ internal sealed class ChangeRun(
 
     private async Task<string?> CallOwnersAsync(bool isCheck)
     {
-        foreach (IGroupOwner owner in host.Owners.All)
+        foreach (IGroupOwner owner in host.Owners.All.Where(it => !_omitted.Values.Any(it.Owns)))
         {
             if (await owner.MoveGroupsAsync(plan.ToChange(), Target, _degraded, isCheck, cancellationToken)
                 .ConfigureAwait(false) is { } left)
@@ -358,6 +392,7 @@ internal sealed class ChangeRun(
                 .ToDictionary(static it => it.Key, static it => it.Value.Incarnation),
             Holders = stage != ChangeStage.Add ? null
                 : members.SelectMany(static it => it.Served ?? it.Documents ?? []).CountBy(id => id).ToDictionary(),
+            Omitted = [.. _omitted.Keys],
             HealsInPlace = members.All(static it => it.Incarnation != 0),
             SurveyedNs = stage == ChangeStage.Remove && DocumentSteps.RequestOf(host, plan, []) is not null
                 ? _surveys.ToDictionary(static it => it.Key, static it => it.Value.NowNs)

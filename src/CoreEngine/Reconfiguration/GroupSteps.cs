@@ -74,6 +74,7 @@ internal sealed class GroupSteps(
             Zone = host.Options.Zone,
             NowNs = host.Loop.Shard.FreshNow(),
             Incarnation = host.Incarnation,
+            Declared = _plan.IsAutomatic ? host.ListDeclared() : null,
             Served = [.. from it in documents.All where new DocumentHistory(it).IsOpen select it.Identity.Id],
             Recoveries = _plan is { Add: [], Remove: [] } ? await Recovery.SurveyAsync().ConfigureAwait(false) : null,
         };
@@ -100,17 +101,22 @@ internal sealed class GroupSteps(
             host.Standing.RecordAddition(isComplete: request.Stage == ChangeStage.Remove);
         }
 
-        string?[] steps = await Task.WhenAll(groups.Where(it => !IsFixed(it)).Select(StepAsync)).ConfigureAwait(false);
-        string[] left = [.. steps.OfType<string>()];
+        Group[] changing = Array.FindAll(groups, it => !IsFixed(it));
+        string?[] steps = await Task.WhenAll(changing.Select(StepAsync)).ConfigureAwait(false);
+        string[] left =
+            [.. steps.Where((_, i) => request.Omitted?.Contains(changing[i].Number) != true).OfType<string>()];
         if (request.Stage == ChangeStage.Add && _plan.Adds(_self))
         {
-            left = [.. left, .. await FindLacksAsync().ConfigureAwait(false)];
+            string[] lacks = await FindLacksAsync().ConfigureAwait(false);
+
+            // The coordinator reports the longest obstacle, and at first the leaders know more.
+            left = groups is [] && lacks is not [] ? [$"replica {_self} is empty"] : [.. left, .. lacks];
         }
 
         return new(left is [_, _, ..] ? $"{left[0]} (and {left.Length - 1} more)" : left.FirstOrDefault(), [], []);
     }
 
-    private async Task<IEnumerable<string>> FindLacksAsync()
+    private async Task<string[]> FindLacksAsync()
     {
         Dictionary<uint, int> holders = request.Holders ?? [];
         if (holders.ContainsKey(DocumentPartitions.IdOf(0)))
@@ -118,10 +124,25 @@ internal sealed class GroupSteps(
             _ = await documents.Catalog.StartAsync().ConfigureAwait(false);
         }
 
-        return from history in new HistoryList(host, documents).ToArray()
+        List<string> lacks =
+        [
+            .. from history in new HistoryList(host, documents).ToArray()
                let lack = history.FindLack(holders)
                where lack is not null
-               select $"group '{history.Name}': replica {_self} {lack}";
+               select $"group '{history.Name}': replica {_self} {lack}",
+        ];
+
+        // An application that opens documents on demand gets no demand until the replica is ready.
+        foreach (uint id in holders.Keys)
+        {
+            bool isOwed = _plan.IsAutomatic || (_plan.Remove.Contains(_self) && !documents.IsStored(id));
+            if (isOwed && documents.TryBorrow(id))
+            {
+                lacks.Add($"replica {_self} is opening document {id}");
+            }
+        }
+
+        return [.. lacks];
     }
 
     private async Task<ChangeReply> CheckAsync(uint caller, Group[] groups)
@@ -129,6 +150,12 @@ internal sealed class GroupSteps(
         UnopenedGroup[][] shards = await Task.WhenAll(host.Shards.ToArray()
             .Select(shard => shard.ListUnopenedAsync(cancellationToken))).ConfigureAwait(false);
         UnopenedGroup[] unopened = [.. shards.SelectMany(static shard => shard)];
+        GroupJoin[] closed =
+        [
+            .. from it in unopened
+               where !it.IsDropped && host.Owners.Of(it.Name) is null
+               select new GroupJoin(_self, it.Id, it.Label),
+        ];
         return new(
             CheckReplica(caller, groups) ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
             [.. groups.Where(IsDegraded).Select(static group => group.Number)],
@@ -137,12 +164,10 @@ internal sealed class GroupSteps(
                 from newcomer in NewcomersOf(it)
                 select new GroupJoin(newcomer.Replica, it.Number, it.Name)],
             [.. unopened.Where(static it => it.IsDropped).Select(static it => it.Label)],
-            Closed:
-            [
-                .. from it in unopened
-                   where _plan.Retires(_self) && !it.IsDropped && host.Owners.Of(it.Name) is null
-                   select new GroupJoin(_self, it.Id, it.Label),
-            ]);
+            Closed: _plan.Retires(_self) ? closed : [])
+        {
+            ClosedCopies = _plan is { IsAutomatic: true, Add: not [], Remove: not [] } ? closed : null,
+        };
     }
 
     private TypedGroup[] SurveyTyped() =>

@@ -366,6 +366,9 @@ internal sealed class EngineHost : IEngineHost
         return this;
     }
 
+    Dictionary<uint, string> IEngineHost.ListDeclared() => Histories.Declared().Where(static it => it.Id is not null)
+        .DistinctBy(static it => it.Id).ToDictionary(static it => it.Id!.Value, static it => it.Declaration!);
+
     private void RecordProtocol(ShardStorage storage)
     {
         foreach (uint group in storage.Recovery.Groups)

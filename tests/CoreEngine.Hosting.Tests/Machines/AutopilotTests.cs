@@ -81,6 +81,8 @@ public sealed class AutopilotTests
         Directory.Move(old, cluster.DirectoryOf(3));
         await StartAsync(cluster, 3);
         await UntilSaysAsync(cluster, 3, "empty it");
+        await Polling.UntilAsync(() => cluster.Engine(3).Peers.All(static it => it.IsReachable));
+        Assert.Equal(Outcome.Refused, (await cluster.Engine(3).ForceRecoverAsync(acceptDataLoss: true)).Outcome);
     }
 
     [Fact]
@@ -280,6 +282,44 @@ public sealed class AutopilotTests
         await ExpectAsync(cluster, 2, [1, 2, 3]);
         Assert.Contains(cluster.Log, static it => it.Contains("earlier data directory", StringComparison.Ordinal));
         Assert.Equal(3, (await cluster.Group<SqlAccount<Change>>(3).QueryAsync(static it => it.Balance)).Value);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_new_disk_gets_documents_that_are_opened_on_demand_and_guards_a_last_closed_copy()
+    {
+        await using HostCluster cluster = Create(3);
+        await StartAsync(cluster, 1, 2, 3);
+        await ExpectAsync(cluster, 1, [1, 2, 3]);
+        var options = new DocumentOptions { Number = 7, EventBytes = 1 << 20 };
+        Document document = await cluster.Engine(1).OpenDocumentAsync("lazy", options);
+        Assert.Equal(Outcome.Acknowledged, (await document.Counter("n").AddAsync(5)).Outcome);
+        await document.CloseAsync();
+
+        await cluster.StopAsync([3], losesDisks: true);
+        await StartAsync(cluster, 3);
+        await UntilSaysAsync(cluster, 3, "replica 1 has the last copy of 'lazy'");
+        _ = await cluster.Engine(1).OpenDocumentAsync("lazy", options);
+        await ExpectAsync(cluster, 2, [1, 2, 3]);
+
+        await cluster.StopAsync([1], losesDisks: true);
+        document = await cluster.Engine(3).OpenDocumentAsync("lazy", options);
+        Assert.Equal(5, (await document.Counter("n").ReadAsync()).Value);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_new_disk_whose_release_drops_a_group_and_a_store_becomes_ready()
+    {
+        bool drops = false;
+        await using HostCluster cluster = Create(3, engine =>
+            (drops ? engine : engine.AddGroup<Tally>("b").AddShardedStore()).AddGroup<Tally>("a"));
+        await StartAsync(cluster, 1, 2, 3);
+        await ExpectAsync(cluster, 1, [1, 2, 3]);
+        await cluster.StopAsync([3], losesDisks: true);
+        drops = true;
+        await StartAsync(cluster, 3);
+        await cluster.UntilAsync(3, "ready", HealthStatus.Healthy);
     }
 
     private static Task UntilSaysAsync(

@@ -35,6 +35,8 @@ internal static class ForcedRecovery
             return new ChangeResult(0, 0, new Refusal(RefusalCode.QuorumStands, state.Term));
         }
 
+        // Not earlier: a woken follower would miss the heartbeats of its idle leader, and the next call would pass.
+        Quiescence.Touch(state);
         // The first epoch belongs to the initial configuration, so an empty log gets a no-op entry first.
         ulong first = state.LastIndex + 1;
         ulong epoch = ulong.Max(first, Configuration.FirstEpoch + 1);

@@ -253,11 +253,7 @@ internal sealed class RaftCore : IRaftCore
     }
 
     /// <inheritdoc/>
-    public ChangeResult ForceRecovery(Outputs outputs)
-    {
-        Quiescence.Touch(_state);
-        return ForcedRecovery.Force(_state, outputs);
-    }
+    public ChangeResult ForceRecovery(Outputs outputs) => ForcedRecovery.Force(_state, outputs);
 
     /// <inheritdoc/>
     public void Transfer(ulong transferId, uint target, long withinNs, Outputs outputs)

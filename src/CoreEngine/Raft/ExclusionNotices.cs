@@ -61,7 +61,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
 
         if (standing.IsExcluded && _review.IsCompleted && ListsSelf(group) && group.Core.Status.Leader != 0)
         {
-            _review = Task.Run(() => ReviewAsync(group));
+            _review = ReviewAsync(group);
         }
 
         if (!group.Context.HasLeft)
@@ -123,6 +123,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
     /// </summary>
     private async Task ReviewAsync(GroupRuntime group)
     {
+        await Task.Yield();
         ReadResult read = await new Group(group).ReadAsync(ReviewRead).ConfigureAwait(false);
         loop.Post(() =>
         {

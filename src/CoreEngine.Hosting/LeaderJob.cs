@@ -13,7 +13,8 @@ namespace CoreEngine.Hosting;
 /// </summary>
 internal sealed class LeaderJob(IServiceProvider services, Type service, string groupName)
 {
-    private const int FailuresPerHandover = 3;
+    private const int FailuresPerHandoverMin = 3;
+    private const int FailuresPerHandoverMax = 120;
 
     private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(30);
@@ -26,7 +27,9 @@ internal sealed class LeaderJob(IServiceProvider services, Type service, string 
     private readonly Engine _engine = services.GetRequiredService<Engine>();
     private readonly Group _group = services.GetRequiredKeyedService<Group>(groupName);
 
-    /// <summary>It outlasts a term, so that a job that fails everywhere moves the leader ever more rarely.</summary>
+    /// <summary>It outlasts a term, so that a job that fails everywhere interrupts the others ever more rarely.
+    /// </summary>
+    private int _failuresPerHandover = FailuresPerHandoverMin;
     private TimeSpan _pause;
 
     /// <summary>Any thread: why the job is not running as it should, or null.</summary>
@@ -78,6 +81,7 @@ internal sealed class LeaderJob(IServiceProvider services, Type service, string 
             if (error is null || (error is OperationCanceledException && isOver))
             {
                 _pause = default;
+                _failuresPerHandover = FailuresPerHandoverMin;
                 await PauseAsync(Timeout.InfiniteTimeSpan, term.Token).ConfigureAwait(false);
                 return;
             }
@@ -90,8 +94,10 @@ internal sealed class LeaderJob(IServiceProvider services, Type service, string 
             LengthenPause();
             _logger.LeaderServiceFailed(error, service.Name, _pause.TotalSeconds);
             Problem = $"{service.Name} threw {error.GetType().Name}, and will run again";
-            if (failures % FailuresPerHandover == 0)
+            if (failures >= _failuresPerHandover)
             {
+                failures = 0;
+                _failuresPerHandover = int.Min(4 * _failuresPerHandover, FailuresPerHandoverMax);
                 await HandOverAsync(term.Token).ConfigureAwait(false);
             }
 

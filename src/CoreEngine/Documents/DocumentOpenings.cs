@@ -44,6 +44,9 @@ internal sealed class DocumentOpenings
 
     internal DocumentCatalog Catalog { get; }
 
+    /// <summary>Writes to the data directory, and ends soon after the control group.</summary>
+    internal Task Recording { get; private set; } = Task.CompletedTask;
+
     /// <summary>The documents and partitions that are open, opening or stopped.</summary>
     internal DocumentOpening[] All
     {
@@ -177,7 +180,7 @@ internal sealed class DocumentOpenings
         var machine = new ControlMachine { Standing = _host.Standing };
         Group group = await _host.OpenGroupAsync(ControlGroup.Name, machine, options, default).ConfigureAwait(false);
         var control = new ControlGroup(group) { Verdict = Retirement.AwaitVerdictAsync(group, _host) };
-        _ = Retirement.RecordAsync(group, _host.Standing.Fence, _host.Options, options.RemovedAt);
+        Recording = Retirement.RecordAsync(group, _host.Standing.Fence, _host.Options, options.RemovedAt);
         _host.Loop.Post(() =>
         {
             DocumentTurns turns = _host.Loop.Service<DocumentTurns>();

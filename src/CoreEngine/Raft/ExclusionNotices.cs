@@ -15,8 +15,8 @@ namespace CoreEngine.Raft;
 
 /// <summary>Lets a data directory learn that the cluster continues without it, and passes that to its standing.
 /// </summary>
-/// <remarks>Raft notifies a replica of its removal, but exchanges nothing with one that was replaced or left out of a
-/// forced recovery. Either side may be the outdated one, so the receiver decides. Shard's thread only.</remarks>
+/// <remarks>Raft notifies a replica of its removal only if it campaigns, and never one that was replaced or left out of
+/// a forced recovery. Either side may be the outdated one, so the receiver decides. Shard's thread only.</remarks>
 internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing) : IShardService
 {
     private const long PeriodNs = 100_000_000;
@@ -24,6 +24,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
     private const int BodyBytes = 2 * sizeof(ulong);
     private const ushort ForcedFlag = 1;
     private const ushort LeadsFlag = 2;
+    private const ushort RetiredFlag = 4;
     private const string Export = "Emptying its directory lets it rejoin, and loses the writes that only it has. To "
         + "keep a copy, first run 'coreengine backup --allow-stale' at this replica";
 
@@ -103,7 +104,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
         }
         else if (isFellow || (order == 0 && history != 0))
         {
-            OnReplaced(group, BinaryPrimitives.ReadUInt64LittleEndian(body[sizeof(ulong)..]));
+            OnRemoved(group, header.Flags, BinaryPrimitives.ReadUInt64LittleEndian(body[sizeof(ulong)..]));
         }
         else if (group.Core.Status.Leader == 0)
         {
@@ -156,8 +157,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
         foreach (uint peer in loop.Peers.Linked)
         {
             ulong incarnation = loop.Peers.LinkedIncarnation(peer);
-            bool isIgnored = loop.Peers.IsSilenced(peer) || agreed.ForcedEpoch != 0;
-            if (!isIgnored || !_shard.Roster!.Excludes(peer, incarnation)
+            if (!_shard.Roster!.Excludes(peer, incarnation) || agreed.Epoch == 0
                 || MemberIncarnations.HasIncarnation(agreed, peer, incarnation))
             {
                 continue;
@@ -166,6 +166,11 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
             CoreStatus status = group.Core.Status;
             bool leads = status.Role == Role.Leader && agreed.Find(peer) is not null;
             ushort flags = (ushort)((agreed.ForcedEpoch != 0 ? ForcedFlag : 0) | (leads ? LeadsFlag : 0));
+            if (!loop.Peers.IsSilenced(peer))
+            {
+                flags |= RetiredFlag;
+            }
+
             BinaryPrimitives.WriteUInt64LittleEndian(body, incarnation);
             BinaryPrimitives.WriteUInt64LittleEndian(body[sizeof(ulong)..], agreed.Epoch);
             var header = new FrameHeader(
@@ -191,16 +196,19 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
         }
     }
 
-    private void OnReplaced(GroupRuntime group, ulong epoch)
+    private void OnRemoved(GroupRuntime group, ushort flags, ulong epoch)
     {
-        uint self = _shard.Replica;
-        if (epoch > group.Configuration.Epoch)
+        if (epoch <= group.Configuration.Epoch)
         {
-            standing.Exclude(
-                "this data directory is not a member, because another one has replaced it. To take it back with the "
+            return;
+        }
+
+        uint self = _shard.Replica;
+        standing.Exclude((flags & RetiredFlag) != 0
+            ? ReplicaStanding.Retired
+            : "this data directory is not a member, because another one has replaced it. To take it back with the "
                 + $"changes of documents that only it has, run 'coreengine admin replace {self} {self} ADDRESS' "
                 + "against a member. To give those up, empty it");
-        }
     }
 
     /// <summary>Epochs of different histories cannot be compared, but without a majority this one cannot continue.

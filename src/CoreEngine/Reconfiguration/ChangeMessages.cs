@@ -113,7 +113,7 @@ internal sealed record ChangeReply(
     /// <inheritdoc cref="Lifecycle.IEngineHost.ListDeclared"/>
     public Dictionary<uint, string>? Declared { get; init; }
 
-    /// <summary>Check before a lost disk is replaced automatically: what is stored here, but not open.</summary>
+    /// <summary>Check before a lost disk is replaced automatically: what is stored here, and may not be open.</summary>
     public GroupJoin[]? ClosedCopies { get; init; }
 
     /// <summary>Survey before a forced recovery: each group of which it is a member.</summary>

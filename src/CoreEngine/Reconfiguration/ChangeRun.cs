@@ -296,7 +296,7 @@ internal sealed class ChangeRun(
     /// <summary>What runs nowhere cannot heal, so the newcomer's readiness must not permit the loss of its last copy.
     /// </summary>
     private string? FindLastCopy(ChangeReply[] replies) => replies.SelectMany(static reply => reply.ClosedCopies ?? [])
-        .GroupBy(static it => it.Group)
+        .Distinct().GroupBy(static it => it.Group)
         .ExceptBy(_surveys.Values.SelectMany(static it => it.Groups.Concat(it.Served ?? [])), static it => it.Key)
         .Where(static copies => copies.Count() == 1).Select(static copies => copies.First())
         .Select(static it => $"replica {it.Replica} has the last copy of '{it.Name}', which no replica has open. Keep "

@@ -156,6 +156,9 @@ internal sealed class GroupSteps(
                where !it.IsDropped && host.Owners.Of(it.Name) is null
                select new GroupJoin(_self, it.Id, it.Label),
         ];
+        IEnumerable<GroupJoin> opening = from it in documents.All.Except(documents.Catalog.Partitions)
+                                         where it.Started is not null && !_plan.Adds(_self)
+                                         select new GroupJoin(_self, it.Identity.Id, it.Identity.Name);
         return new(
             CheckReplica(caller, groups) ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
             [.. groups.Where(IsDegraded).Select(static group => group.Number)],
@@ -166,7 +169,7 @@ internal sealed class GroupSteps(
             [.. unopened.Where(static it => it.IsDropped).Select(static it => it.Label)],
             Closed: _plan.Retires(_self) ? closed : [])
         {
-            ClosedCopies = _plan is { IsAutomatic: true, Add: not [], Remove: not [] } ? closed : null,
+            ClosedCopies = _plan is { IsAutomatic: true, Add: not [], Remove: not [] } ? [.. closed, .. opening] : null,
         };
     }
 
@@ -335,12 +338,29 @@ internal sealed class GroupSteps(
         ];
         if (learners.Length > 0 || missing is not [var first, ..])
         {
-            return learners is [] ? default : ($"adding replica {learners[0].Replica}", new() { Set = learners });
+            return learners is []
+                ? NextMove(now)
+                : ($"adding replica {learners[0].Replica}", new() { Set = learners });
         }
 
         ulong? match = (await group.GetPeersAsync(cancellationToken).ConfigureAwait(false))
             .FirstOrDefault(peer => peer.Replica == first.Replica)?.MatchIndex;
         return ($"replica {first.Replica} is catching up{(match > 0 ? $", at entry {match}" : "")}", null);
+    }
+
+    /// <summary>Adding a member again stores its new address.</summary>
+    private (string?, MembershipChange?) NextMove(Configuration now)
+    {
+        foreach (Peer peer in _plan.IsAutomatic ? [] : _plan.ToChange().Add)
+        {
+            if (now.Find(peer.Replica) is { } row && Member.Of(row) is var member
+                && !peer.EndPoint.Equals(member.EndPoint))
+            {
+                return ($"moving replica {peer.Replica}", new() { Set = [member with { EndPoint = peer.EndPoint }] });
+            }
+        }
+
+        return default;
     }
 
     private static bool AwaitsPromotion(Configuration now, Newcomer newcomer) =>

@@ -38,6 +38,7 @@ internal sealed class EngineHost : IEngineHost
     private readonly Task _stopped;
     private readonly ulong _seed;
     private readonly FaultModelGuard _faultModel = new();
+    private Task _piloting = Task.CompletedTask;
     private int _disposed;
 
     private EngineHost(
@@ -351,7 +352,7 @@ internal sealed class EngineHost : IEngineHost
 
         // A release that added the first document may have been rolled back before the control group formed.
         bool isControlUnused = storages[0].Recovery.Peek(ControlGroup.Id) is { IsUnused: true };
-        _ = Pilot?.RunAsync(_stopped);
+        _piloting = Pilot?.RunAsync(_shards[0].Stopped) ?? Task.CompletedTask;
         Array.ForEach(_shards, static shard => shard.Start());
         undo.Keep();
         _log.Flush();
@@ -446,6 +447,9 @@ internal sealed class EngineHost : IEngineHost
     private async Task EndAsync()
     {
         await Task.WhenAll(_shards.Select(static shard => shard.Stopped)).ConfigureAwait(false);
+
+        // These write to the directory, which the caller may delete or open again.
+        await Task.WhenAll(Documents.Recording, _piloting).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _credentials?.Dispose();
         _listener?.Dispose();
         _lock?.Dispose();

@@ -322,6 +322,16 @@ public sealed class AutopilotTests
         await cluster.UntilAsync(3, "ready", HealthStatus.Healthy);
     }
 
+    [Fact]
+    public async Task Adding_a_member_again_stores_its_new_address()
+    {
+        await using var cluster = new HostCluster(2, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        var moved = Peer.Parse(2, $"localhost:{((System.Net.IPEndPoint)cluster.PeerOf(2).EndPoint).Port}");
+        Assert.Equal(Outcome.Committed, (await cluster.Engine(1).ChangeReplicasAsync([moved], [])).Outcome);
+        Assert.Equal(moved.EndPoint, cluster.Engine(1).Members[1].EndPoint);
+    }
+
     private static Task UntilSaysAsync(
         HostCluster cluster, int replica, string text, HealthStatus status = HealthStatus.Unhealthy) =>
         Polling.UntilAsync(async () => await cluster.CheckAsync(replica, "ready") is { Description: { } said } entry

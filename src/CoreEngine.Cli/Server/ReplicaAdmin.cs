@@ -114,8 +114,10 @@ internal static class ReplicaAdmin
         }
         catch (OperationCanceledException)
         {
+            string wait = server.Engine.Host.PendingReplicaChange is { } pending ? $" ({pending.Status})" : "";
             return replyOf(
-                Outcome.Unknown, "the change has not finished; see 'admin members', or repeat the command to wait");
+                Outcome.Unknown,
+                $"the change has not finished{wait}; see 'admin members', or repeat the command to wait");
         }
     }
 

@@ -19,10 +19,13 @@ internal sealed class ReplicaStanding
         + "cut off then, it may have changes of documents that no member has: 'coreengine admin add' takes it back "
         + "with them, and emptying its directory gives them up";
 
+    private const string Added = "this replica was empty, and is being added";
+    private const string Incomplete = Added + ". If no member has that change pending, repeat its command";
+    private const string IncompleteFile = "incomplete.txt";
     private const string OutsideFile = "outside.txt";
     private const string SecondClusterFile = "second-cluster.txt";
 
-    /// <summary>A notice or a coordinator's request counts for this long unless it is repeated.</summary>
+    /// <summary>A notice counts for this long unless it is repeated.</summary>
     private const long RepeatNs = 3_000_000_000;
 
     private readonly Lock _gate = new();
@@ -31,14 +34,15 @@ internal sealed class ReplicaStanding
     private readonly bool _mayBeNew;
     private volatile string? _exclusion;
     private long _excludedUntilNs;
-    private long _addedUntilNs;
+    private volatile bool _isIncomplete;
 
     internal ReplicaStanding(IEngineHost host)
     {
         (_host, _options) = (host, host.Options);
         Fence = new RetirementFence(_options, Now);
         _exclusion = File.Exists(PathOf(OutsideFile)) ? File.ReadAllText(PathOf(OutsideFile)!) : null;
-        _mayBeNew = _options.Join || !host.Roster.HasGroups;
+        _isIncomplete = File.Exists(PathOf(IncompleteFile));
+        _mayBeNew = _options.Layout is null && (host.Roster.IsJoining || !host.Roster.HasGroups);
         if (_options.Layout is not null)
         {
             KnowsCluster = LoneStart.IsRemembered(_options);
@@ -73,7 +77,7 @@ internal sealed class ReplicaStanding
         {
             if ((_exclusion ?? (HasLeftAllGroups() ? Retired : null)) is { } exclusion)
             {
-                return new(StandingKind.Outside, exclusion);
+                return new(StandingKind.Outside, DescribeLiveGroup() ?? exclusion);
             }
 
             if (Fence.IsRaised)
@@ -83,7 +87,7 @@ internal sealed class ReplicaStanding
 
             if (IsBeingAdded)
             {
-                return new(StandingKind.Joining, Obstacle ?? "this replica was empty, and is being added");
+                return new(StandingKind.Joining, Obstacle ?? (_isIncomplete ? Incomplete : Added));
             }
 
             if (_host.Roster.HasGroups || _host.ReplicatedGroups().Any(static it => it.Configuration.Epoch != 0))
@@ -100,7 +104,7 @@ internal sealed class ReplicaStanding
     private long Now => _host.Loop.Shard.FreshNow();
 
     private bool IsBeingAdded => !_host.Roster.WasAdded
-        && (Now < Volatile.Read(ref _addedUntilNs) || (Asks && (KnowsCluster || _host.Roster.WasExcluded)));
+        && (_isIncomplete || (Asks && (KnowsCluster || _host.Roster.WasExcluded)));
 
     /// <exception cref="EngineOpenException">The directory has led a second cluster.</exception>
     internal static void RequireNotStopped(EngineOptions options)
@@ -131,13 +135,15 @@ internal sealed class ReplicaStanding
     /// <param name="isComplete">Every history that it should hold is whole here.</param>
     internal void RecordAddition(bool isComplete)
     {
-        if (isComplete)
+        lock (_gate)
         {
-            _host.Roster.WasAdded = true;
-        }
-        else if (_mayBeNew)
-        {
-            Volatile.Write(ref _addedUntilNs, Now + RepeatNs);
+            _host.Roster.WasAdded |= isComplete;
+            bool isIncomplete = !_host.Roster.WasAdded && (_mayBeNew || _isIncomplete);
+            if (isIncomplete != _isIncomplete)
+            {
+                _isIncomplete = isIncomplete;
+                Store(IncompleteFile, isIncomplete ? Incomplete : null);
+            }
         }
     }
 
@@ -213,6 +219,14 @@ internal sealed class ReplicaStanding
             Store(SecondClusterFile, reason);
         }
     }
+
+    /// <summary>A replica that a forced recovery left out can be the survivor of a group on some replicas.</summary>
+    private string? DescribeLiveGroup() => _host.ReplicatedGroups()
+        .Where(it => Now < Volatile.Read(ref _excludedUntilNs) && !Roster.Spans(it.Options)
+            && new Group(it) is { Status.Leader: not 0, HasLeft: false })
+        .Select(static it => "this replica is not a member since a forced recovery, but may have the only copy of "
+            + $"'{it.Name}'. Keep it running until that has moved to added replicas")
+        .FirstOrDefault();
 
     private string? DescribeWaitForCommand()
     {

@@ -122,6 +122,7 @@ internal sealed class ChangeRun(
     private async Task<string?> StepAsync() =>
         ObstacleIn(await RequestAsync(ChangeStage.Purge).ConfigureAwait(false))
         ?? ObstacleIn(await RequestAsync(ChangeStage.Add).ConfigureAwait(false))
+        ?? FindSilentNewcomer()
         ?? await CallOwnersAsync(isCheck: false).ConfigureAwait(false)
         ?? _lastCopy
 
@@ -302,6 +303,11 @@ internal sealed class ChangeRun(
         .Select(static it => $"replica {it.Replica} has the last copy of '{it.Name}', which no replica has open. Keep "
             + "that disk, and open or delete it there")
         .FirstOrDefault();
+
+    /// <summary>Only the newcomer knows what it still lacks.</summary>
+    private string? FindSilentNewcomer() => plan.Add
+        .Where(it => plan.Groups is not [] && !_surveys.ContainsKey(it.Replica))
+        .Select(static it => $"replica {it.Replica} does not answer").FirstOrDefault();
 
     /// <summary>The groups that members declare and the newcomer does not, as during a release that drops them.
     /// </summary>

@@ -150,6 +150,23 @@ public sealed class SpecialConformance
         Assert.Matches("coreengine restore .*replica-1.backup", refusal.Message);
     }
 
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_server_that_is_removed_from_an_idle_cluster_says_so()
+    {
+        await using var site = new Site(new ServerDeployment());
+        await new Operator(site, new(1)).FormAsync();
+        await Task.WhenAll(site.Running.Select(site.Clients.StopAsync));
+        await Task.Delay(3 * EngineOptions.DefaultQuiesceAfter);
+        int follower = await SaysAsync(3, "\"leader\":3") ? 2 : 3;
+
+        Assert.True(await site.AdminAsync(1, "remove", $"{follower}"));
+        await UntilAsync(() => SaysAsync(follower, "\"outside\""));
+
+        async Task<bool> SaysAsync(int id, string text) =>
+            (await site.Deployment.AdminAsync(id, "status")).Reply.Contains(text, StringComparison.Ordinal);
+    }
+
     private static async Task StopAndRestartAsync(Site site, HostedDeployment hosts, string name)
     {
         Shards.EngineHost host = hosts.Get<Engine>(1).Host;

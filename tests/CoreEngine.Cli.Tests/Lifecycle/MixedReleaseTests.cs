@@ -1,4 +1,3 @@
-using System;
 using System.Linq;
 using System.Threading.Tasks;
 using Xunit;
@@ -10,8 +9,6 @@ namespace CoreEngine.Cli.Tests.Lifecycle;
 [Trait("Category", "Upgrade")]
 public sealed class MixedReleaseTests
 {
-    private static string? ReleasedTool => Environment.GetEnvironmentVariable("COREENGINE_RELEASED_TOOL");
-
     [ReleaseTheory]
     [InlineData(1)]
     [InlineData(2)]
@@ -19,7 +16,6 @@ public sealed class MixedReleaseTests
     {
         var servers = new ServerDeployment();
         await using var site = new Site(servers);
-        Array.ForEach(site.Wanted, id => servers.Servers[id].Tool = ReleasedTool);
         await new Operator(site, new(1)).FormAsync();
         foreach (int id in site.Wanted.Take(upgraded))
         {
@@ -39,6 +35,6 @@ public sealed class MixedReleaseTests
 
     private sealed class ReleaseTheoryAttribute : TheoryAttribute
     {
-        public override string? Skip => ReleasedTool is null ? "run ./build.sh upgrade" : null;
+        public override string? Skip => ServerDeployment.ReleasedTool is null ? "run ./build.sh upgrade" : null;
     }
 }

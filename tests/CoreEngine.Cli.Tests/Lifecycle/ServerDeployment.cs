@@ -21,7 +21,11 @@ internal sealed class ServerDeployment : IDeployment
     private readonly ScratchDirectory _directory = new(AppContext.BaseDirectory);
 
     internal ServerDeployment() => Servers = Enumerable.Range(1, Site.MachinesMax).ToDictionary(
-        id => id, id => new ServerProcess(_directory.Path, (uint)id, FreePorts.Addresses(1)[0]));
+        id => id,
+        id => new ServerProcess(_directory.Path, (uint)id, FreePorts.Addresses(1)[0]) { Tool = ReleasedTool });
+
+    /// <summary>If set, the servers begin with that release's tool.</summary>
+    internal static string? ReleasedTool => Environment.GetEnvironmentVariable("COREENGINE_RELEASED_TOOL");
 
     public Parts Parts => Parts.Group | Parts.Named;
 
@@ -47,7 +51,8 @@ internal sealed class ServerDeployment : IDeployment
             {
               "cluster": "shop", "replica": {{machine.Id}}, "replicas": {{machine.Replicas}},
               "address": "{{machine.Address}}", "listen": "{{machine.Listen}}", "client": "{{server.Client}}",
-              "directory": "replica-{id}", "segmentBytes": 4194304, "backupDirectory": ".",
+              "directory": "replica-{id}", "segmentBytes": 4194304,
+              {{(server.Tool is null ? "\"backupDirectory\": \".\"," : "")}}
               {{(machine.Zone is null ? "" : $"\"zone\": \"{machine.Zone}\"")}}
             }
             """);

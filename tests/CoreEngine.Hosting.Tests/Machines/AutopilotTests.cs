@@ -332,6 +332,28 @@ public sealed class AutopilotTests
         Assert.Equal(moved.EndPoint, cluster.Engine(1).Members[1].EndPoint);
     }
 
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_newcomer_of_a_command_stays_unready_across_a_restart_until_its_change_is_done()
+    {
+        await using var cluster = new HostCluster(2, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAsync([1], [1]);
+        _ = await cluster.CountAsync(1, "a");
+        await cluster.StartAsync([2], [1, 2], joins: true);
+        using (cluster.Engine(1).Register(new ReplicaChangeTests.StuckOwner()))
+        {
+            _ = cluster.TryChangeAsync(1, [2], []);
+            await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange?.Status == "stuck");
+            _ = await cluster.Engine(1).AbandonReplicaChangeAsync();
+        }
+
+        await cluster.StopAsync(2);
+        await cluster.StartAsync(2);
+        await UntilSaysAsync(cluster, 2, "repeat its command");
+        _ = await cluster.ChangeAsync(1, [2], []);
+        await cluster.UntilAsync(2, "ready", HealthStatus.Healthy);
+    }
+
     private static Task UntilSaysAsync(
         HostCluster cluster, int replica, string text, HealthStatus status = HealthStatus.Unhealthy) =>
         Polling.UntilAsync(async () => await cluster.CheckAsync(replica, "ready") is { Description: { } said } entry

@@ -37,6 +37,7 @@ internal static class ForcedRecovery
 
         // Not earlier: a woken follower would miss the heartbeats of its idle leader, and the next call would pass.
         Quiescence.Touch(state);
+
         // The first epoch belongs to the initial configuration, so an empty log gets a no-op entry first.
         ulong first = state.LastIndex + 1;
         ulong epoch = ulong.Max(first, Configuration.FirstEpoch + 1);
@@ -98,8 +99,19 @@ internal static class ForcedRecovery
     }
 
     /// <summary>After a forced recovery non-members are ignored, because they may be the lost replicas.</summary>
-    internal static bool IsFenced(RaftState state, uint replica) =>
-        state.Configuration.ForcedEpoch != 0 && state.Quorum.IndexOf(replica) < 0;
+    /// <remarks>A newcomer passes through configurations that list neither it nor its leader. Until one lists it, it
+    /// goes by the sender's history.</remarks>
+    internal static bool IsFenced(RaftState state, uint replica, ulong term)
+    {
+        if (state.Configuration.ForcedEpoch == 0 || state.Quorum.IndexOf(replica) >= 0)
+        {
+            return false;
+        }
+
+        bool isListed = state.Configuration.Find(state.Options.Replica)?.Incarnation == IncarnationOf(state);
+        ulong history = HistoryTerms.IdOf(term);
+        return isListed || history == 0 || history != HistoryTerms.IdOf(state.Term);
+    }
 
     /// <summary>Derives a new, nonzero incarnation for the same data directory.</summary>
     internal static ulong IncarnationAfter(ulong incarnation, ulong epoch) =>

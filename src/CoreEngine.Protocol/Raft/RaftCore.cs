@@ -158,7 +158,7 @@ internal sealed class RaftCore : IRaftCore
             return ReceiveResult.Stranger;
         }
 
-        if (ForcedRecovery.IsFenced(_state, message.Header.From))
+        if (ForcedRecovery.IsFenced(_state, message.Header.From, message.Header.Term))
         {
             return ReceiveResult.Stranger;
         }

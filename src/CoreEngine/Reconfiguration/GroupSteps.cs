@@ -96,7 +96,7 @@ internal sealed class GroupSteps(
             return await CheckAsync(caller, groups).ConfigureAwait(false);
         }
 
-        if (_plan.Adds(_self))
+        if (_plan.Add.Any(it => it.Replica == _self && it.Incarnation == host.Incarnation))
         {
             host.Standing.RecordAddition(isComplete: request.Stage == ChangeStage.Remove);
         }

@@ -128,6 +128,9 @@ internal sealed class Operator(Site site, Random random)
         await site.StartAsync(id);
         await site.ReachAsync(HealthStatus.Degraded);
 
+        // A change that is still pending would take the volume back by itself.
+        await Polling.UntilAsync(
+            async () => !(await Task.WhenAll(site.Running.Select(Deployment.CoordinatesAsync))).Contains(true));
         await site.WipeAsync([id]);
         Directory.Move($"{directory}.volume", directory);
         site.Disks[id] = volume;

@@ -120,12 +120,7 @@ internal sealed class Site : IAsyncDisposable
     {
         for (var watch = Stopwatch.StartNew(); await find() is { } left; await Task.Delay(50))
         {
-            if (watch.Elapsed > Timeout)
-            {
-                string detail = Deployment is ServerDeployment ? "documents" : "members";
-                _ = await Task.WhenAll(Running.Select(id => AdminAsync(id, detail)));
-                Require(false, left);
-            }
+            Require(watch.Elapsed < Timeout, left);
         }
     }
 

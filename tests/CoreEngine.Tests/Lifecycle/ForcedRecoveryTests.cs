@@ -1,3 +1,4 @@
+using System;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using Xunit;
@@ -32,6 +33,40 @@ public sealed class ForcedRecoveryTests
 
         Assert.Equal(Outcome.Committed, (await cluster[2].ForceRecoverAsync(acceptDataLoss: true)).Outcome);
         Assert.Equal(2U, await groups[1].WaitForLeaderAsync());
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_newcomer_catches_up_from_a_leader_that_was_added_after_a_recovery()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(4);
+        Group first = await cluster[1].OpenGroupAsync("g", new StatelessMachine(), new() { InitialMembers = [1, 2] });
+        _ = await cluster[2].OpenGroupAsync("g", new StatelessMachine(), new() { InitialMembers = [1, 2] });
+        _ = await first.WaitForLeaderAsync();
+        await cluster[2].DisposeAsync();
+        await Polling.UntilAsync(async () => (await first.ForceRecoverAsync(true)).Outcome == Outcome.Committed);
+
+        // The recovery and the next configuration must arrive in different appends.
+        for (int i = 0; i < 40; i++)
+        {
+            Assert.Equal(Outcome.Committed, (await first.ProposeAsync(new byte[100_000])).Outcome);
+        }
+
+        await AddAsync(3);
+        await Polling.UntilAsync(async () =>
+            (await first.TransferLeadershipAsync(3, TimeSpan.FromSeconds(5))).IsDone);
+        first = cluster[3].Groups[0];
+        await AddAsync(4);
+
+        async Task AddAsync(uint id)
+        {
+            Group added = await cluster[id].OpenGroupAsync("g", new StatelessMachine(), new() { Join = true });
+            var learner = new Member { Replica = id, Kind = MemberKind.Learner, IsPromoted = true };
+            await Polling.UntilAsync(async () =>
+                (await first.ChangeMembersAsync(new() { Set = [learner] })).Outcome == Outcome.Committed);
+            await Polling.UntilAsync(() => added.Members.Members is [.., { Kind: MemberKind.Voter } last]
+                && last.Replica == id, timeout: TimeSpan.FromSeconds(20));
+        }
     }
 
     private static async Task<Group[]> OpenAsync(InMemoryCluster cluster) =>

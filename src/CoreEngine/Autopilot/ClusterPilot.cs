@@ -71,7 +71,8 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
 
         MembershipPlan plan = MakePlan();
         uint[] wanted = [.. plan.Add.Where(layout.HasAddress), .. plan.Retire];
-        if (IsStuck(changes.Pending) && (wanted is not [] || changes.Pending is { IsAutomatic: true, Add: [] }))
+        bool givesWay = wanted is not [] || changes.Pending is { IsAutomatic: true, Add: [] };
+        if ((IsStuck(changes.Pending) && givesWay) || IsRolledBack(changes.Pending))
         {
             _ = await changes.StopAsync(abandons: true).ConfigureAwait(false);
         }
@@ -113,6 +114,11 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
             || change?.Add.Any(it => _intents.SilenceNsOf(it.Replica) > AbandonNs) == true
             || (change is { IsAutomatic: true } && change.Remove.Any(id => _intents.SilenceNsOf(id) > AbandonNs));
     }
+
+    /// <summary>A newcomer beyond this replica's setting has gone. Its change would prevent its removal, and it asks
+    /// again if it returns.</summary>
+    private bool IsRolledBack(ReplicaChange? change) => change is { IsAutomatic: true, Add: [var newcomer] }
+        && newcomer.Replica > layout.Replicas && _intents.SilenceNsOf(newcomer.Replica) > SlowNs;
 
     /// <summary>A newcomer asks until its whole change is done, so that another coordinator finishes it if this one
     /// is lost. A founder asks only until the cluster has formed.</summary>

@@ -241,15 +241,25 @@ internal sealed class ReplicaStanding
     private string? DescribeMismatch()
     {
         uint[] voters = _host.Roster.Voters;
-        if (_options.Layout is not { Replicas: var count } || voters is []
-            || (voters.Length == count && voters[^1] == count))
+        if (_options.Layout is not { Replicas: var count } || voters is [])
         {
             return null;
         }
 
-        string mismatch = $"Replicas is {count} here, but the voters are [{string.Join(", ", voters)}]. Finish the "
+        uint[] gone =
+        [
+            .. _host.Roster.Rows.Where(static row => row.IsVoter || row.IsPromoted).Select(static row => row.Replica)
+                .Distinct().Where(id => id > count && id != _options.Replica)
+                .Where(id => _host.Loop.PeerMonitor?.StatusOf(id).IsReachable == false),
+        ];
+        if (gone is [] && voters.Length == count && voters[^1] == count)
+        {
+            return null;
+        }
+
+        string listed = string.Join(", ", voters.Union(gone));
+        string mismatch = $"Replicas is {count} here, but the voters are [{listed}]. Finish the "
             + "resizing on every machine: with too low a number, lost disks can start a second cluster";
-        uint[] gone = [.. voters.Where(id => id > count && _host.Loop.PeerMonitor?.StatusOf(id).IsReachable == false)];
         return gone is []
             ? mismatch
             : $"{mismatch}. A voter that is down is never retired. Start it with this Replicas, or run 'coreengine "

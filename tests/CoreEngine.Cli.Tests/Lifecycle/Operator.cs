@@ -205,7 +205,7 @@ internal sealed class Operator(Site site, Random random)
         await ResizeAsync(3);
         site.Replicas = 5;
         await site.StartAsync(4);
-        await site.ReachAsync(HealthStatus.Degraded);
+        await (random.Next(2) == 0 ? Task.Delay(random.Next(2000)) : site.ReachAsync(HealthStatus.Degraded));
         await site.WipeAsync([4]);
         site.Replicas = 3;
     }

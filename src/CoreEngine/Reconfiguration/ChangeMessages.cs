@@ -67,6 +67,9 @@ internal sealed record ChangeRequest(
     /// <summary>By document, how many members serve it, apart from the newcomers.</summary>
     public Dictionary<uint, int>? Holders { get; init; }
 
+    /// <inheritdoc cref="ReplicaChange.HasBegun"/>
+    public bool HasBegun { get; init; }
+
     /// <summary>The groups that the newcomer's release lacks. It becomes their learner, and nothing waits for more.
     /// </summary>
     public uint[]? Omitted { get; init; }

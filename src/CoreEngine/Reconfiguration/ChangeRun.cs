@@ -31,7 +31,7 @@ internal sealed class ChangeRun(
     private Dictionary<uint, string> _omitted = [];
     private Dictionary<uint, ChangeReply> _surveys = [];
 
-    private bool HasBegun { get; set; } = plan.IsResumed;
+    internal bool HasBegun { get; private set; } = plan.IsResumed;
 
     /// <summary>Why repeating a forced recovery would not help, or null.</summary>
     internal string? Conflict { get; private set; }
@@ -398,6 +398,7 @@ internal sealed class ChangeRun(
                 .ToDictionary(static it => it.Key, static it => it.Value.Incarnation),
             Holders = stage != ChangeStage.Add ? null
                 : members.SelectMany(static it => it.Served ?? it.Documents ?? []).CountBy(id => id).ToDictionary(),
+            HasBegun = HasBegun,
             Omitted = [.. _omitted.Keys],
             HealsInPlace = members.All(static it => it.Incarnation != 0),
             SurveyedNs = stage == ChangeStage.Remove && DocumentSteps.RequestOf(host, plan, []) is not null

@@ -202,7 +202,9 @@ internal sealed class GroupSteps(
 
     private string? CheckReplica(uint caller, Group[] groups)
     {
-        if (changes.Pending is { } other && $"{other}" != $"{_plan.ToChange()}")
+        // A change that is still checking will be refused beside one that has begun, and must not hold that up.
+        if (changes.Pending is { } other && (other.HasBegun || !request.HasBegun)
+            && $"{other}" != $"{_plan.ToChange()}")
         {
             return $"replica {_self} {Busy} ({other}). Wait for it, or abandon it there";
         }

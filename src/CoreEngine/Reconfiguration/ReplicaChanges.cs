@@ -33,8 +33,9 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     private volatile Running? _running;
     private volatile bool _isStopped;
 
-    public ReplicaChange? Pending =>
-        _running is { } running ? running.Change with { Status = running.Latest.Text } : null;
+    public ReplicaChange? Pending => _running is { } running
+        ? running.Change with { Status = running.Latest.Text, HasBegun = running.Run?.HasBegun == true }
+        : null;
 
     private string FilePath => Path.Combine(host.Options.Directory, FileName);
 
@@ -180,7 +181,8 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
 
             Running running = _running = new(plan.ToChange());
             Line first = running.Latest;
-            running.Work = Task.Run(() => RunAsync(running, CreateRun(plan, running.Stop.Token)));
+            running.Run = CreateRun(plan, running.Stop.Token);
+            running.Work = Task.Run(() => RunAsync(running, running.Run));
             return (running.Change, first);
         }
     }
@@ -264,6 +266,8 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         internal volatile Line Latest = new("checking the replicas and their groups");
 
         internal CancellationTokenSource Stop { get; } = new();
+
+        internal ChangeRun? Run { get; set; }
 
         internal Task Work { get; set; } = Task.CompletedTask;
     }

@@ -274,7 +274,7 @@ internal sealed class Operator(Site site, Random random)
         await site.StartAsync(down);
     }
 
-    /// <summary>One replica loses its disk. Another is given up, and returns after the recovery.</summary>
+    /// <summary>One replica loses its disk. Another is taken for lost, and returns after the recovery.</summary>
     private async Task LoseMajorityAsync(int[] order)
     {
         await ResizeAsync(3);

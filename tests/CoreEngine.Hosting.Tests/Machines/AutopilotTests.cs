@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
@@ -352,6 +353,24 @@ public sealed class AutopilotTests
         await UntilSaysAsync(cluster, 2, "repeat its command");
         _ = await cluster.ChangeAsync(1, [2], []);
         await cluster.UntilAsync(2, "ready", HealthStatus.Healthy);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_change_that_has_begun_finishes_beside_one_that_is_still_checking()
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAsync([1, 2], [1, 2]);
+        _ = await cluster.CountAsync(1, "a");
+        await cluster.StartAsync([3], [1, 2, 3], joins: true);
+        var owner = new ReplicaChangeTests.StuckOwner();
+        using IDisposable registration = cluster.Engine(1).Register(owner);
+        Task<List<string>> begun = cluster.ChangeAsync(1, [3], []);
+        await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange?.Status == "stuck");
+
+        _ = cluster.TryChangeAsync(2, [4], []);
+        owner.Obstacle = null;
+        Assert.DoesNotContain(await begun, static it => it.Contains("another change", StringComparison.Ordinal));
     }
 
     private static Task UntilSaysAsync(

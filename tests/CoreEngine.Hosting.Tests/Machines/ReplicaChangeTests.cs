@@ -389,7 +389,7 @@ public sealed class ReplicaChangeTests
     {
         public string Name => "stuck";
 
-        internal string? Obstacle { get; init; } = "stuck";
+        internal string? Obstacle { get; set; } = "stuck";
 
         public bool Owns(string group) => false;
 

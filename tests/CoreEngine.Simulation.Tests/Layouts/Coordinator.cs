@@ -23,7 +23,8 @@ internal sealed class Coordinator(Site site, Node self, MembershipMonitor monito
     private Task<string?>? _pass;
     private string? _left;
 
-    public ReplicaChange? Pending => _plan is null ? null : _plan.ToChange() with { Status = _left ?? "" };
+    public ReplicaChange? Pending =>
+        _plan is null ? null : _plan.ToChange() with { Status = _left ?? "", HasBegun = _run!.HasBegun };
 
     public override string ToString() => _plan is null ? "no change" : $"{Pending}: {_left}";
 

@@ -15,6 +15,9 @@ public sealed record ReplicaChange(IReadOnlyList<Peer> Add, IReadOnlyList<uint> 
     /// <summary>No operator has asked for it, so nobody has given up on a retiring replica that is down.</summary>
     internal bool IsAutomatic { get; init; }
 
+    /// <summary>The incarnation that has asked for an automatic addition, or 0.</summary>
+    internal ulong AskedBy { get; init; }
+
     /// <summary>It has passed its checks, and may have taken steps.</summary>
     internal bool HasBegun { get; init; }
 

@@ -160,8 +160,12 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
             && Now - _attempts.GetValueOrDefault(next).EndedNs >= RetryNs)
         {
             var change = new ReplicaChange(
-                plan.Add.Contains(next) ? [layout.PeerOf(next)] : [], host.Roster.Contains(next) ? [next] : []);
-            _running = (next, changes.ChangeAsync(change with { IsAutomatic = true }, null, default));
+                plan.Add.Contains(next) ? [layout.PeerOf(next)] : [], host.Roster.Contains(next) ? [next] : [])
+            {
+                IsAutomatic = true,
+                AskedBy = Array.Find(_intents.Current, it => it.Replica == next && it.Asks)?.Incarnation ?? 0,
+            };
+            _running = (next, changes.ChangeAsync(change, null, default));
         }
     }
 

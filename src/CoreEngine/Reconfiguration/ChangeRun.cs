@@ -19,6 +19,8 @@ internal sealed class ChangeRun(
     internal const string Superseded = "this change has ended, because a replica that it names has been retired or "
         + "replaced since it began. Check the members, and repeat it if it is still needed";
 
+    private const string AskerGone = "the data directory that asked to be added is not connected";
+
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
 
     private readonly uint _self = host.Options.Replica;
@@ -74,7 +76,7 @@ internal sealed class ChangeRun(
         // Replicas that have just started need a moment to connect, and longer if they are first turned away.
         long timeoutNs = ShardContext.Nanoseconds((plan.Add.Length > 0 ? 12 : 2) * host.Options.ElectionMax);
         bool isStopped = cancellationToken.IsCancellationRequested;
-        if (!HasBegun && (isStopped || host.Loop.Shard.FreshNow() - _startedNs > timeoutNs))
+        if (!HasBegun && (isStopped || left == AskerGone || host.Loop.Shard.FreshNow() - _startedNs > timeoutNs))
         {
             return Outcome.Refused;
         }
@@ -219,6 +221,12 @@ internal sealed class ChangeRun(
         (uint id, string address, ulong planned, _) = plan.Add[index];
         ulong linked = id == _self ? host.Incarnation
             : await port.InspectAsync(() => host.Loop.Peers.LinkedIncarnation(id)).ConfigureAwait(false);
+        if (plan.IsAutomatic && !hasBegun && linked != planned)
+        {
+            // A request outlasts its sender by seconds, and must not admit the next directory with that ID.
+            return linked == 0 ? $"replica {id} is not connected" : AskerGone;
+        }
+
         plan.Add[index] = plan.Add[index] with { Incarnation = plan.IsResumed ? planned : linked };
         if (linked == 0
             || !(hasBegun || await port.IsListeningAsync(Peer.Parse(id, address), SurveyTimeout).ConfigureAwait(false)))

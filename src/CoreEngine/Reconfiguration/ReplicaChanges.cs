@@ -43,7 +43,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         GroupSteps.GroupsOf(host).Any(static it => it.Runtime.Options.Protocol.HasKeyedMembers);
 
     internal static ChangePlan PlanOf(IEngineHost host, ReplicaChange change) => new(
-        [.. change.Add.Select(static peer => new Newcomer(peer.Replica, $"{peer.EndPoint}", 0, []))],
+        [.. change.Add.Select(peer => new Newcomer(peer.Replica, $"{peer.EndPoint}", change.AskedBy, []))],
         [.. change.Remove],
         [.. GroupSteps.GroupsOf(host).Where(static it => Roster.Spans(it.Runtime.Options) && it.Members.Epoch != 0)
             .Select(static group => group.Number)],

@@ -234,7 +234,7 @@ internal sealed class LayoutSimulation(Site site, string home, bool hasInSyncSet
     private void ReplaceByCommand()
     {
         if (_members.Find(Leads) is { Changes.Pending: null } leader
-            && _members.Find(it => Says(leader, $"replica {it.Id} keeps coming back")) is { } node)
+            && _members.Find(it => Says(it, $"replica {it.Id} keeps coming back")) is { } node)
         {
             leader.Changes.Submit(new([node.Layout.PeerOf(node.Id)], [node.Id]));
         }

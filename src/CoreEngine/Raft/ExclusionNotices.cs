@@ -34,7 +34,8 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
 
     /// <summary>By member ID, when a replica of an unrelated history last sent a notice.</summary>
     private readonly Dictionary<uint, long> _strangers = [];
-    private Task _review = Task.CompletedTask;
+    private GroupRuntime? _reviewed;
+    private ValueTask<ReadResult> _review;
     private long _nextNs;
     private int _cursor;
 
@@ -49,6 +50,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
     /// <summary>It needs no deadline, because the shard turns at least once a second.</summary>
     public bool Turn()
     {
+        EndReview();
         if (_shard.Now < _nextNs)
         {
             return false;
@@ -60,11 +62,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
             return false;
         }
 
-        if (standing.IsExcluded && _review.IsCompleted && ListsSelf(group) && group.Core.Status.Leader != 0)
-        {
-            _review = ReviewAsync(group);
-        }
-
+        BeginReview(group);
         if (!group.Context.HasLeft)
         {
             NotifyOutsiders(group);
@@ -122,17 +120,27 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
 
     /// <summary>A leader sends heartbeats to any directory with a member's ID, but answers only the member's reads.
     /// </summary>
-    private async Task ReviewAsync(GroupRuntime group)
+    private void BeginReview(GroupRuntime group)
     {
-        await Task.Yield();
-        ReadResult read = await new Group(group).ReadAsync(ReviewRead).ConfigureAwait(false);
-        loop.Post(() =>
+        if (standing.IsExcluded && _reviewed is null && ListsSelf(group) && group.Core.Status.Leader != 0)
         {
-            if (read.IsGranted && ListsSelf(group))
+            _reviewed = group;
+#pragma warning disable CA2012 // EndReview consumes it once.
+            _review = new Group(group).ReadAsync(ReviewRead);
+#pragma warning restore CA2012
+        }
+    }
+
+    private void EndReview()
+    {
+        if (_reviewed is { } group && _review.IsCompleted)
+        {
+            _reviewed = null;
+            if (_review.Result.IsGranted && ListsSelf(group))
             {
                 standing.Readmit();
             }
-        });
+        }
     }
 
     /// <summary>The groups take turns, because the receiver may not have all of them.</summary>

@@ -235,14 +235,16 @@ internal sealed class ChangeRun(
                 + $"{address} with Join, this cluster's ID and shard count, and replica {_self} among its peers";
         }
 
-        bool isReformatted = !hasBegun && !plan.Remove.Contains(id) && GroupSteps.GroupsOf(host).Any(
-            it => it.Runtime.Configuration is var now && now.Find(id) is not null
-                && !Raft.MemberIncarnations.HasIncarnation(now, id, linked));
+        bool isReformatted = !hasBegun && NeedsReplacement(id, linked);
         return plan.IsResumed && linked != planned ? Superseded
             : isReformatted ? $"replica {id} is a member already, with another data directory. If it lost its disk, "
                 + "replace it: remove and add it in one call. Otherwise give the new machine an unused ID"
             : null;
     }
+
+    private bool NeedsReplacement(uint id, ulong incarnation) => !plan.Remove.Contains(id)
+        && GroupSteps.GroupsOf(host).Select(static it => it.Runtime.Configuration)
+            .Any(now => now.Find(id) is not null && !Raft.MemberIncarnations.HasIncarnation(now, id, incarnation));
 
     private async Task<string?> SurveyAsync()
     {

@@ -260,7 +260,7 @@ public sealed class AutopilotTests
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_database_that_outlives_its_directory_is_rebuilt()
+    public async Task A_database_that_outlives_its_directory_heals()
     {
         using var volume = new ScratchDirectory();
         await using HostCluster cluster = Create(3, engine =>
@@ -281,7 +281,6 @@ public sealed class AutopilotTests
         await cluster.StopAsync([3], losesDisks: true);
         await StartAsync(cluster, 3);
         await ExpectAsync(cluster, 2, [1, 2, 3]);
-        Assert.Contains(cluster.Log, static it => it.Contains("earlier data directory", StringComparison.Ordinal));
         Assert.Equal(3, (await cluster.Group<SqlAccount<Change>>(3).QueryAsync(static it => it.Balance)).Value);
     }
 

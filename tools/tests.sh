@@ -126,6 +126,11 @@ run_tests() {
             hang_timeout=40m run_lane "$place" "$simulated" "$@") >"$place/lane-$lane" 2>&1 &
         lanes+=($!)
     done
+    if contains "$timed" CoreEngine.Allocation.Tests && contains "$timed" CoreEngine.ReleasedData.Tests; then
+        # The allocation tests come first and mostly wait for the disk, and these use one core.
+        run_lane "$place" CoreEngine.ReleasedData.Tests "$@" >"$place/lane-3" 2>&1 &
+        lanes+=($!)
+    fi
     run_lane "$place" "$timed" "$@"
     for lane in "${lanes[@]}"; do
         wait "$lane" || say "build.sh: the tests were aborted"

@@ -75,6 +75,7 @@ public sealed class DocumentConformance() : ConformanceTests(Parts.Document | Pa
 
 public sealed class RangeConformance() : ConformanceTests(Parts.Store);
 
+[Trait("Category", "Long")]
 public sealed class ServerConformance() : ConformanceTests(null);
 
 /// <summary>The cases that need more than an operator's commands, or that apply to one kind only.</summary>
@@ -166,6 +167,12 @@ public sealed class SpecialConformance
         async Task<bool> SaysAsync(int id, string text) =>
             (await site.Deployment.AdminAsync(id, "status")).Reply.Contains(text, StringComparison.Ordinal);
     }
+
+    /// <summary>The server's other cases start too many processes for every commit.</summary>
+    [Fact]
+    [Trait("Category", "Slow")]
+    public Task A_server_hands_its_documents_over() =>
+        new ServerConformance().A_retirement_under_writes_loses_nothing();
 
     private static async Task StopAndRestartAsync(Site site, HostedDeployment hosts, string name)
     {

@@ -88,6 +88,8 @@ public sealed class GridTests
         Configuration first = Of("abc", 1).At(Configuration.FirstEpoch);
         var cluster = new Cluster(3, change: options => options with { First = first, Level = FeatureLevels.Zones });
         cluster.Elect(1);
+        cluster.Isolate(3);
+        cluster.TimeOut(3);
         Assert.Equal(default, cluster[3].Force().Refusal);
         Assert.Null(cluster[3].State.Configuration.GridFailures);
         Assert.Equal("c", cluster[3].State.Configuration.Members[0].Zone);

@@ -42,6 +42,10 @@ internal enum MessageType : byte
     /// <summary>The sender's cluster does not list the receiver's data directory.</summary>
     Exclusion = 58,
 
+    /// <summary>See <see cref="Raft.RecoveryFence"/>.</summary>
+    FenceRequest = 59,
+    FenceReply = 60,
+
     /// <summary>An initial member requests the other initial members' incarnations.</summary>
     FoundRequest = 43,
 

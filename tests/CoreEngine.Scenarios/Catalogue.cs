@@ -151,6 +151,7 @@ internal static class Catalogue
         new("Raft_S57", 2, UpgradeScenarios.SilentMemberBlocksTheRise, "SilentMembersSpeakAll"),
         new("Raft_S58", 2, MemberScenarios.ForcedRecovery, "ForcedLifeKept"),
         new("Raft_S58", 3, MemberScenarios.LostOnesComeBackAnew, "NewcomersUnheardAfterForce"),
+        new("Raft_S58", 4, MemberScenarios.MemberMissesItsLeaderAfterForce, "LaterLeaderFenced"),
         new("Raft_S59", 5, DigestScenarios.MinorityStops, "DigestsNotCompared"),
         new("Raft_S59", 5, DigestScenarios.TwoOfFive, "DigestsNotCompared"),
         new("Raft_S59", 5, DigestScenarios.TieStopsNobody),

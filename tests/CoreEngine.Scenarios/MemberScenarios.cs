@@ -306,6 +306,55 @@ internal static class MemberScenarios
         }
     }
 
+    /// <summary>S58, later: a member is down while the next leader is added, under a new ID or a lost one.</summary>
+    internal static void MemberMissesItsLeaderAfterForce(ulong seed)
+    {
+        foreach (uint added in new uint[] { 5, 1 })
+        {
+            using var script = new Script(new WorldOptions { Seed = seed, Replicas = 5, Founders = 3 });
+            script.World.StartAll();
+            script.Elect(3);
+            _ = script.Commit(3);
+            script[1].PowerCut();
+            script[2].PowerCut();
+            script.OnlyCandidate(0);
+            script.Until(() => !script[3].IsLeader, "the survivor does not lead");
+            Task<MembershipOutcome> forced = script[3].ForceRecoverAsync();
+            script.Until(() => forced.IsCompleted, "the operator is answered");
+            Add(3, 2);
+            Add(3, 4);
+            script[3].Kill();
+            script.Elect(2);
+            Add(2, added);
+            Task transfer = script[2].TransferAsync(added, 1000 * Script.Millisecond);
+            script.OnlyCandidate(0);
+            script.Until(() => transfer.IsCompleted && script[added].IsLeader, "the newcomer leads");
+
+            script[3].Start();
+            script.Until(() => script[3].Core.Configuration.Members.Length == 4, "the survivor catches up");
+            script.Holds(script[added].IsLeader, $"the newcomer still leads");
+
+            void Add(uint leader, uint replica)
+            {
+                if (script[replica].IsRunning)
+                {
+                    script[replica].Kill();
+                }
+                else
+                {
+                    script[replica].FormatToJoin();
+                }
+
+                script[replica].Start();
+                var learner = new Member { Replica = replica, Kind = MemberKind.Learner, IsPromoted = true };
+                Demand(script, script.Change(leader, new MembershipChange { Set = [learner] }));
+                script.Until(
+                    () => script[leader].Core.Configuration.Find(replica) is { IsVoter: true }, "the newcomer votes");
+                _ = script.Commit(leader);
+            }
+        }
+    }
+
     private static void LearnerDecidesNothing(Script script)
     {
         script[2].Kill();

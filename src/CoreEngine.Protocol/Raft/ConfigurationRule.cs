@@ -89,6 +89,7 @@ internal static class ConfigurationRule
         or MessageType.InstallSnapshot
         or MessageType.ReadIndexReply
         or MessageType.Removed
+        or MessageType.FenceReply
         or MessageType.FoundRequest
         or MessageType.FoundReply;
 

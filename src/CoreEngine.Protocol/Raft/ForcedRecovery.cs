@@ -98,21 +98,6 @@ internal static class ForcedRecovery
         return state.Configuration.Members[state.Self].Incarnation == bumped ? bumped : state.Options.Incarnation;
     }
 
-    /// <summary>After a forced recovery non-members are ignored, because they may be the lost replicas.</summary>
-    /// <remarks>A newcomer passes through configurations that list neither it nor its leader. Until one lists it, it
-    /// goes by the sender's history.</remarks>
-    internal static bool IsFenced(RaftState state, uint replica, ulong term)
-    {
-        if (state.Configuration.ForcedEpoch == 0 || state.Quorum.IndexOf(replica) >= 0)
-        {
-            return false;
-        }
-
-        bool isListed = state.Configuration.Find(state.Options.Replica)?.Incarnation == IncarnationOf(state);
-        ulong history = HistoryTerms.IdOf(term);
-        return isListed || history == 0 || history != HistoryTerms.IdOf(state.Term);
-    }
-
     /// <summary>Derives a new, nonzero incarnation for the same data directory.</summary>
     internal static ulong IncarnationAfter(ulong incarnation, ulong epoch) =>
         Configuration.SurvivorIncarnation(incarnation, epoch);

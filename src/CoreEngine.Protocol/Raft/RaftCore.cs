@@ -158,7 +158,7 @@ internal sealed class RaftCore : IRaftCore
             return ReceiveResult.Stranger;
         }
 
-        if (ForcedRecovery.IsFenced(_state, message.Header.From, message.Header.Term))
+        if (!RecoveryFence.Admits(_state, message.Header, outputs))
         {
             return ReceiveResult.Stranger;
         }
@@ -203,6 +203,8 @@ internal sealed class RaftCore : IRaftCore
             MessageType.ReadIndexRequest => LeaderReads.OnRequest(_state, member, message, outputs),
             MessageType.ReadIndexReply => FollowerReads.OnReply(_state, message, outputs),
             MessageType.Removed => Removal.OnNotice(_state, message),
+            MessageType.FenceRequest => RecoveryFence.OnRequest(_state, message.Header, outputs),
+            MessageType.FenceReply => RecoveryFence.OnReply(_state, message.Header),
             MessageType.Forgotten => RollbackDetection.OnNotice(_state, message, outputs),
             MessageType.FoundRequest => Bootstrap.OnRequest(_state, message, outputs),
             MessageType.FoundReply => Bootstrap.OnReply(_state, message, outputs),

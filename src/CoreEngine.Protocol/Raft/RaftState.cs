@@ -340,6 +340,10 @@ internal sealed class RaftState
     /// <summary>The epoch of a configuration that excludes this replica, as reported by a member, or 0.</summary>
     internal ulong RemovedAt;
 
+    /// <summary>The non-members that have passed the <see cref="RecoveryFence"/>, each with the recovery's epoch.
+    /// </summary>
+    internal HashSet<(uint Replica, ulong Epoch)>? Unfenced;
+
     internal ulong LastIndex => Log.LastIndex;
 
     internal ulong CommitIndex => Frontiers.Committed;
@@ -388,6 +392,7 @@ internal sealed class RaftState
     {
         Invariant.Holds(peers.Length == quorum.Count);
         Configuration = configuration;
+        Unfenced = null;
         Quorum = quorum;
         Self = quorum.IndexOf(Options.Replica);
         Peers = peers;

@@ -88,14 +88,14 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             if (queriesRefused && loop.Peers.IsLinked(replica))
             {
                 uint led = FindLedGroup(replica, incarnation);
-                Send(MessageType.LifeRequest, 0, led, replica, 0, new IncarnationBody(replica, incarnation));
+                Send(MessageType.LifeRequest, 0, led, replica, null, new IncarnationBody(replica, incarnation));
             }
 
             foreach (uint other in _accepted)
             {
                 if (other != replica)
                 {
-                    Send(MessageType.LifeRequest, 0, 0, other, 0, new IncarnationBody(replica, incarnation));
+                    Send(MessageType.LifeRequest, 0, 0, other, null, new IncarnationBody(replica, incarnation));
                 }
             }
         }
@@ -183,13 +183,15 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             }
 
             Configuration agreed = group.Suffix.Configurations.At(group.Frontiers.Committed);
-            bool isNamed = agreed.Find(body.Replica) is { } row && row.Incarnation == body.Incarnation;
-            if (isNamed && agreed.Epoch != 0 && agreed.ForcedEpoch == 0)
+            bool isNamed = MemberIncarnations.HasIncarnation(agreed, body.Replica, body.Incarnation);
+            bool namesRequester =
+                MemberIncarnations.HasIncarnation(agreed, requester, loop.Peers.LinkedIncarnation(requester));
+
+            // A replica that a forced recovery has left out must go on rejecting the new members.
+            if (isNamed && agreed.Epoch != 0 && (agreed.ForcedEpoch == 0 || namesRequester))
             {
-                bool namesRequester = agreed.Find(requester) is { } own
-                    && own.Incarnation == loop.Peers.LinkedIncarnation(requester);
                 ushort flags = namesRequester ? NamesRequester : (ushort)0;
-                Send(MessageType.LifeReply, flags, group.Id, requester, agreed.Epoch, body);
+                Send(MessageType.LifeReply, flags, group.Id, requester, agreed, body);
                 return ReceiveResult.Accepted;
             }
         }
@@ -213,14 +215,14 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         }
 
         MemberIncarnations known = RaftDriver.Of(group).Incarnations;
-        bool isOverruled = known.IsForced || header.Sequence < known.AgreedEpoch
+        bool isOverruled = header.Correlation < known.ForcedEpoch || header.Sequence < known.AgreedEpoch
             || (group.Core.Status.Leader == body.Replica && loop.Peers.IsLinked(body.Replica));
         if (isOverruled || !loop.Peers.IsRefused(body.Replica, body.Incarnation))
         {
             return ReceiveResult.Stale;
         }
 
-        known.ReportedEpoch = header.Sequence;
+        known.Reported = (header.Sequence, header.Correlation);
         loop.Shard.Options.Report(
             LogEvent.IncarnationAccepted,
             $"replica {body.Replica} is accepted with incarnation {body.Incarnation:x16}: replica {header.From} says "
@@ -240,11 +242,13 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         }
     }
 
-    private void Send(MessageType type, ushort flags, uint group, uint to, ulong epoch, in IncarnationBody content)
+    private void Send(
+        MessageType type, ushort flags, uint group, uint to, Configuration? agreed, in IncarnationBody content)
     {
         Span<byte> body = stackalloc byte[IncarnationBody.Bytes];
         content.Write(body);
-        var frame = new FrameHeader((byte)type, flags, group, loop.Shard.Replica, to, 0, epoch, 0);
+        var frame = new FrameHeader(
+            (byte)type, flags, group, loop.Shard.Replica, to, 0, agreed?.Epoch ?? 0, agreed?.ForcedEpoch ?? 0);
         _ = loop.Shard.TrySend(Lane.Control, frame, body);
     }
 }

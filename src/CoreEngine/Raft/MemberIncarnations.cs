@@ -8,15 +8,15 @@ namespace CoreEngine.Raft;
 /// <summary>Accepts the incarnations that a group's configurations name.</summary>
 internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
 {
-    /// <summary>The epoch of the newest configuration that a peer has reported as committed.</summary>
-    internal ulong ReportedEpoch { get; set; }
+    /// <summary>The newest configuration that a peer has reported as committed.</summary>
+    internal (ulong Epoch, ulong ForcedEpoch) Reported { get; set; }
 
     /// <summary>After a forced recovery, epochs reported by the dropped members belong to another history.</summary>
-    internal bool IsForced => group.Suffix.Configurations.Latest.ForcedEpoch != 0;
+    internal ulong ForcedEpoch => group.Suffix.Configurations.Latest.ForcedEpoch;
 
     /// <summary>The epoch of the newest configuration known to be committed, here or on a peer.</summary>
     internal ulong AgreedEpoch =>
-        IsForced ? group.CommitProof.ConfigEpoch : ulong.Max(group.CommitProof.ConfigEpoch, ReportedEpoch);
+        ulong.Max(group.CommitProof.ConfigEpoch, Reported.ForcedEpoch >= ForcedEpoch ? Reported.Epoch : 0);
 
     /// <summary>Whether a replica is a member with the data directory of this incarnation.</summary>
     internal static bool HasIncarnation(Configuration members, uint replica, ulong incarnation) =>

@@ -270,6 +270,16 @@ public sealed class PartTests
         Assert.Contains(cluster.Nodes, n => n.Id < 3 && n.Role == Role.Leader);
         Assert.Equal(Role.Leader, cluster[3].Role);
         Assert.Equal(term, cluster[3].State.Term);
+
+        // Nor does it help them to have learned the survivor's term.
+        foreach (uint lost in cluster.GivenUp)
+        {
+            cluster[lost].Turn((core, outputs) => Election.AdoptTerm(core.State, term, 0, outputs));
+        }
+
+        cluster.Run(3000);
+        Assert.Contains(cluster.Nodes, n => n.Id < 3 && n.Role == Role.Leader && n.State.Term > term);
+        Assert.Equal(term, cluster[3].State.Term);
         Assert.Equal(RefusalCode.None, cluster[3].Change(Change.Add(4)).Refusal.Code);
         cluster.Run(400);
         Assert.Equal(cluster[3].Commit, cluster[4].Commit);

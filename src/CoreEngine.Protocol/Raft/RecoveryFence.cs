@@ -1,0 +1,71 @@
+using System.Collections.Generic;
+using CoreEngine.Model;
+
+namespace CoreEngine.Protocol.Raft;
+
+/// <summary>Ignores non-members after a <see cref="ForcedRecovery"/>, because they may be the lost replicas.</summary>
+/// <remarks>
+/// A member that was down has missed those that were added meanwhile, and one of them may lead. Its term proves
+/// nothing, since a lost replica can adopt a term. So the member asks it to confirm that its configuration descends
+/// from the same recovery and lists the member. The sequence field has that epoch, and the correlation the incarnation.
+/// </remarks>
+internal static class RecoveryFence
+{
+    internal static bool Admits(RaftState state, in MessageHeader header, Outputs outputs)
+    {
+        ulong epoch = state.Configuration.ForcedEpoch;
+        if (epoch == 0 || state.Quorum.IndexOf(header.From) >= 0
+            || header.Type is MessageType.FenceRequest or MessageType.FenceReply)
+        {
+            return true;
+        }
+
+        ulong history = HistoryTerms.IdOf(header.Term);
+        if (history != HistoryTerms.IdOf(state.Term))
+        {
+            return false;
+        }
+
+        // A newcomer passes through configurations that list neither it nor its leader.
+        bool isNewcomer = history != 0 && !Lists(state, state.Options.Replica, state.Incarnation);
+        if (isNewcomer || state.Unfenced?.Contains((header.From, epoch)) == true)
+        {
+            return true;
+        }
+
+        outputs.Send().Header = state.HeaderTo(MessageType.FenceRequest, header.From, epoch, state.Incarnation);
+        return false;
+    }
+
+    internal static ReceiveResult OnRequest(RaftState state, in MessageHeader header, Outputs outputs)
+    {
+        if (header.Sequence != state.Configuration.ForcedEpoch || !Lists(state, header.From, header.Correlation))
+        {
+            return ReceiveResult.Stranger;
+        }
+
+        outputs.Send().Header =
+            state.HeaderTo(MessageType.FenceReply, header.From, header.Sequence, header.Correlation);
+        return ReceiveResult.Accepted;
+    }
+
+    internal static ReceiveResult OnReply(RaftState state, in MessageHeader header)
+    {
+        if (header.Sequence != state.Configuration.ForcedEpoch || header.Correlation != state.Incarnation)
+        {
+            return ReceiveResult.Stale;
+        }
+
+        HashSet<(uint, ulong)> unfenced = state.Unfenced ??= [];
+        if (unfenced.Count == Limits.ReplicasMax)
+        {
+            unfenced.Clear();
+        }
+
+        _ = unfenced.Add((header.From, header.Sequence));
+        return ReceiveResult.Accepted;
+    }
+
+    private static bool Lists(RaftState state, uint replica, ulong incarnation) =>
+        state.Configuration.Find(replica)?.Incarnation == incarnation;
+}

@@ -26,6 +26,9 @@ internal sealed class DocumentOpening(
 
     internal DocumentIdentity Identity { get; } = new(host.Cluster, options.Number, name);
 
+    /// <summary>The engine opens it, and does not know the application's options.</summary>
+    internal bool IsBorrowed { get; init; }
+
     /// <summary>The document's log is open or being opened.</summary>
     internal bool OwnsLog => _started is { IsCompleted: false } || _log is not null;
 
@@ -213,7 +216,7 @@ internal sealed class DocumentOpening(
         // BeginsAnew that is left set must not discard later writes at every start.
         string markerName = $"discarded-{options.Number}.txt";
         string? marker = host.Options.Memory is null ? Path.Combine(host.Options.Directory, markerName) : null;
-        bool hasBegun = File.Exists(marker);
+        bool hasBegun = !IsBorrowed && File.Exists(marker);
         if (hasBegun && options.BeginsAnew)
         {
             host.Options.Report(LogEvent.OptionIgnored, $"{Identity} was discarded already; remove BeginsAnew");

@@ -123,30 +123,33 @@ internal sealed class DocumentOpenings
         }
     }
 
-    /// <summary>Opens a registered, numbered document unless it is open. Returns whether it did.</summary>
-    internal bool TryBorrow(uint id)
+    /// <summary>The name of a registered, numbered document, or null.</summary>
+    internal string? NameOf(uint id)
     {
         if (_control is not { IsCompletedSuccessfully: true } control)
         {
-            return false;
+            return null;
         }
 
         var machine = (ControlMachine)control.Result.Group.Runtime.Machine;
-        string? name;
         lock (machine.Gate)
         {
-            name = machine.State.Find(id)?.Name;
+            return machine.State.Find(id)?.Name is { } name && !DocumentPartitions.IsPartition(id, name) ? name : null;
         }
+    }
 
+    /// <summary>Opens such a document unless it is open. Returns whether it did.</summary>
+    internal bool TryBorrow(uint id)
+    {
+        string? name = NameOf(id);
         lock (_gate)
         {
-            if (name is null || DocumentPartitions.IsPartition(id, name)
-                || _claimed.ContainsKey(id) || _abandoned.ContainsKey(id) || _borrowed.ContainsKey(id))
+            if (name is null || _claimed.ContainsKey(id) || _abandoned.ContainsKey(id) || _borrowed.ContainsKey(id))
             {
                 return false;
             }
 
-            _borrowed[id] = new DocumentOpening(_host, control.Result, name, new() { Number = id });
+            _borrowed[id] = new(_host, _control!.Result, name, new() { Number = id }) { IsBorrowed = true };
             _ = _borrowed[id].StartAsync();
             return true;
         }

@@ -4,12 +4,13 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Loop;
 using CoreEngine.Maintenance;
+using CoreEngine.Protocol.Membership;
 using CoreEngine.Recovery;
 
 namespace CoreEngine.Lifecycle;
 
 /// <summary>A group or document that is stored, but not open.</summary>
-internal sealed record UnopenedGroup(uint Id, string Name, bool IsDropped)
+internal sealed record UnopenedGroup(uint Id, string Name, bool IsDropped, Configuration Members)
 {
     /// <summary>The name that the application knows.</summary>
     internal string Label => GroupCatalog.StoreOf(Name, Id) ?? Name;
@@ -42,7 +43,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
     [
         .. from id in Unopened
            let name = NameOf(id) ?? $"{id}"
-           select new UnopenedGroup(id, name, Dropped.Contains(id)),
+           select new UnopenedGroup(id, name, Dropped.Contains(id), MembersOf(id)),
     ];
 
     public bool Turn()
@@ -122,6 +123,18 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
         return (_removals[id] = new GroupRemoval(loop, recovery, id)).Done.Task;
     }
 
+    private Configuration MembersOf(uint id)
+    {
+        if (recovery.Closed.Members.TryGetValue(id, out Configuration? members))
+        {
+            return members;
+        }
+
+        RecoveredGroup stored = recovery.Peek(id)!;
+        Configuration latest = stored.Suffix.Configurations.Latest;
+        return latest.Epoch != 0 ? latest : stored.First ?? latest;
+    }
+
     private bool TryClose(uint id, GroupRemoval removal)
     {
         if (loop.Find(id) is not { } group)
@@ -135,6 +148,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
         }
 
         recovery.Closed.Names.Add(id, group.Name);
+        recovery.Closed.Members.Add(id, group.Configuration);
         _ = _knownGroups.Add(id);
         remove(group);
         return true;

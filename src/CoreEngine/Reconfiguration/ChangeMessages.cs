@@ -116,7 +116,7 @@ internal sealed record ChangeReply(
     /// <inheritdoc cref="Lifecycle.IEngineHost.ListDeclared"/>
     public Dictionary<uint, string>? Declared { get; init; }
 
-    /// <summary>Check before a lost disk is replaced automatically: what is stored here, and may not be open.</summary>
+    /// <summary>Check: see <see cref="ClosedState"/>.</summary>
     public GroupJoin[]? ClosedCopies { get; init; }
 
     /// <summary>Survey before a forced recovery: each group of which it is a member.</summary>

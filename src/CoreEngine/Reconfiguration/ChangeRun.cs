@@ -28,7 +28,7 @@ internal sealed class ChangeRun(
     private uint[] _members = [];
     private uint[] _running = [];
     private string _dropped = "";
-    private string? _lastCopy;
+    private string? _unhealed;
     private HashSet<uint> _degraded = [];
     private Dictionary<uint, string> _omitted = [];
     private Dictionary<uint, ChangeReply> _surveys = [];
@@ -43,7 +43,8 @@ internal sealed class ChangeRun(
         [.. _members.Union(plan.Add.Select(static it => it.Replica)).Where(id => !plan.Retires(id)).Order()];
 
     internal string Summary => $"Done. The members are [{string.Join(", ", Target)}]."
-        + (_dropped is "" ? "" : $" Warning: the dropped '{_dropped}' kept its members. Repeat this if it returns.");
+        + (_dropped is "" ? "" : $" Warning: the dropped '{_dropped}' kept its members. Repeat this if it returns.")
+        + (_unhealed is null ? "" : $" Warning: {_unhealed}. Then repeat this.");
 
     /// <summary>Checks the change and takes its next steps. Returns what is left, or null.</summary>
     /// <param name="store">Makes the plan durable before the first step, and is given null at the end.</param>
@@ -115,7 +116,7 @@ internal sealed class ChangeRun(
         ChangeReply[] replies = await RequestAsync(ChangeStage.Check).ConfigureAwait(false);
         _degraded = [.. replies.SelectMany(static reply => reply.Groups)];
         _dropped = string.Join("', '", replies.SelectMany(static reply => reply.Dropped ?? []).Distinct().Order());
-        _lastCopy = FindLastCopy(replies);
+        _unhealed = FindUnhealed(replies);
         string? obstacle = ObstacleIn(replies) ?? FindUnopened([.. replies.SelectMany(static reply => reply.Joins)]);
         return obstacle ?? FindClosed(replies) ?? await CheckGroupsAsync(hasBegun).ConfigureAwait(false);
     }
@@ -126,7 +127,7 @@ internal sealed class ChangeRun(
         ?? ObstacleIn(await RequestAsync(ChangeStage.Add).ConfigureAwait(false))
         ?? FindSilentNewcomer()
         ?? await CallOwnersAsync(isCheck: false).ConfigureAwait(false)
-        ?? _lastCopy
+        ?? (plan.IsAutomatic ? _unhealed : null)
 
         // A group that has stopped on a newcomer since the check reports nothing left to add.
         ?? (plan is { Add: [_, ..], Remove: [_, ..] } ? await CheckAsync(hasBegun: true).ConfigureAwait(false) : null)
@@ -304,14 +305,12 @@ internal sealed class ChangeRun(
             + $"replica has open. Open or delete that first. To give up replica {it.Replica}'s copy, stop the replica")
         .FirstOrDefault();
 
-    /// <summary>What runs nowhere cannot heal, so the newcomer's readiness must not permit the loss of its last copy.
-    /// </summary>
-    private string? FindLastCopy(ChangeReply[] replies) => replies.SelectMany(static reply => reply.ClosedCopies ?? [])
-        .Distinct().GroupBy(static it => it.Group)
-        .ExceptBy(_surveys.Values.SelectMany(static it => it.Groups.Concat(it.Served ?? [])), static it => it.Key)
-        .Where(static copies => copies.Count() == 1).Select(static copies => copies.First())
-        .Select(static it => $"replica {it.Replica} has the last copy of '{it.Name}', which no replica has open. Keep "
-            + "that disk, and open or delete it there")
+    /// <summary>Any leader heals a group, but a document needs every member that stores it.</summary>
+    private string? FindUnhealed(ChangeReply[] replies) => replies.SelectMany(static reply => reply.ClosedCopies ?? [])
+        .Where(it => !_surveys.Values.Any(survey => survey.Groups.Contains(it.Group)))
+        .Where(it => _surveys.GetValueOrDefault(it.Replica)?.Served?.Contains(it.Group) != true)
+        .Select(static it => $"'{it.Name}' cannot heal, because it is not open on replica {it.Replica}. Keep the "
+            + "remaining disks, and open it on every replica, or delete it")
         .FirstOrDefault();
 
     /// <summary>Only the newcomer knows what it still lacks.</summary>

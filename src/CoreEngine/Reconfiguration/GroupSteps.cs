@@ -150,15 +150,7 @@ internal sealed class GroupSteps(
         UnopenedGroup[][] shards = await Task.WhenAll(host.Shards.ToArray()
             .Select(shard => shard.ListUnopenedAsync(cancellationToken))).ConfigureAwait(false);
         UnopenedGroup[] unopened = [.. shards.SelectMany(static shard => shard)];
-        GroupJoin[] closed =
-        [
-            .. from it in unopened
-               where !it.IsDropped && host.Owners.Of(it.Name) is null
-               select new GroupJoin(_self, it.Id, it.Label),
-        ];
-        IEnumerable<GroupJoin> opening = from it in documents.All.Except(documents.Catalog.Partitions)
-                                         where it.Started is not null && !_plan.Adds(_self)
-                                         select new GroupJoin(_self, it.Identity.Id, it.Identity.Name);
+        UnopenedGroup[] closed = Array.FindAll(unopened, it => !it.IsDropped && host.Owners.Of(it.Name) is null);
         return new(
             CheckReplica(caller, groups) ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
             [.. groups.Where(IsDegraded).Select(static group => group.Number)],
@@ -167,9 +159,9 @@ internal sealed class GroupSteps(
                 from newcomer in NewcomersOf(it)
                 select new GroupJoin(newcomer.Replica, it.Number, it.Name)],
             [.. unopened.Where(static it => it.IsDropped).Select(static it => it.Label)],
-            Closed: _plan.Retires(_self) ? closed : [])
+            Closed: _plan.Retires(_self) ? [.. closed.Select(it => new GroupJoin(_self, it.Id, it.Label))] : [])
         {
-            ClosedCopies = _plan is { IsAutomatic: true, Add: not [], Remove: not [] } ? [.. closed, .. opening] : null,
+            ClosedCopies = ClosedState.FindUnhealed(host, documents, request, closed),
         };
     }
 

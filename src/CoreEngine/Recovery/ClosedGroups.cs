@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Recovery;
 
@@ -7,6 +8,8 @@ namespace CoreEngine.Recovery;
 internal sealed class ClosedGroups
 {
     internal Dictionary<uint, string> Names { get; } = [];
+
+    internal Dictionary<uint, Configuration> Members { get; } = [];
 
     /// <summary>The groups for the next replay.</summary>
     internal HashSet<uint> Wanted { get; } = [];
@@ -25,6 +28,7 @@ internal sealed class ClosedGroups
     internal void Remove(uint group)
     {
         _ = Names.Remove(group);
+        _ = Members.Remove(group);
         _ = Wanted.Remove(group);
         _ = Errors.Remove(group);
     }

@@ -286,25 +286,40 @@ public sealed class AutopilotTests
 
     [Fact]
     [Trait("Category", "Slow")]
-    public async Task A_new_disk_gets_documents_that_are_opened_on_demand_and_guards_a_last_closed_copy()
+    public async Task A_new_disk_gets_closed_documents_and_waits_for_its_closed_groups()
     {
         await using HostCluster cluster = Create(3);
         await StartAsync(cluster, 1, 2, 3);
         await ExpectAsync(cluster, 1, [1, 2, 3]);
-        var options = new DocumentOptions { Number = 7, EventBytes = 1 << 20 };
+        var options = new DocumentOptions { Number = 7, EventBytes = 1 << 20, BeginsAnew = true };
         Document document = await cluster.Engine(1).OpenDocumentAsync("lazy", options);
         Assert.Equal(Outcome.Acknowledged, (await document.Counter("n").AddAsync(5)).Outcome);
         await document.CloseAsync();
+        foreach (uint[] members in new uint[][] { [1, 2], [1, 2, 3] })
+        {
+            Group[] groups = await OpenAsync(members);
+            _ = await Task.WhenAll(groups.Select(static async it => await it.WaitForLeaderAsync()));
+            await Task.WhenAll(members.Select(
+                async id => await cluster.Engine((int)id).CloseGroupAsync(groups[0].Number)));
+        }
 
         await cluster.StopAsync([3], losesDisks: true);
         await StartAsync(cluster, 3);
-        await UntilSaysAsync(cluster, 3, "replica 1 has the last copy of 'lazy'");
-        _ = await cluster.Engine(1).OpenDocumentAsync("lazy", options);
+        await UntilSaysAsync(cluster, 3, "'on3' cannot heal");
+        Group[] reopened = await OpenAsync([1, 2, 3]);
         await ExpectAsync(cluster, 2, [1, 2, 3]);
+        Assert.Equal(cluster.Engine(3).Incarnation, reopened[2].Members.Members[2].Incarnation);
+        Assert.Single(Directory.GetFiles(cluster.Root, "discarded-7.txt", SearchOption.AllDirectories));
 
         await cluster.StopAsync([1], losesDisks: true);
-        document = await cluster.Engine(3).OpenDocumentAsync("lazy", options);
+        document = await cluster.Engine(3).OpenDocumentAsync("lazy", options with { BeginsAnew = false });
         Assert.Equal(5, (await document.Counter("n").ReadAsync()).Value);
+
+        Task<Group[]> OpenAsync(uint[] members) => Task.WhenAll(members.Select(async id => await cluster.Engine((int)id)
+            .OpenGroupAsync(
+                $"on{members.Length}",
+                new StatelessMachine(),
+                new() { Group = 10 + members[^1], InitialMembers = members })));
     }
 
     [Fact]

@@ -63,7 +63,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
         using var stage = new Stage();
         await stage.StartAsync(new ClusterShape { AreCallsSeen = true });
         ServerProcess leader = await stage.Cluster.FindLeaderAsync();
-        await FailAsync(stage, leader, "pwritev2:error=EIO:when=5");
+        await FailAsync(stage, leader, "pwritev2,fdatasync:error=EIO:when=5");
         await stage.Cluster.FindLeaderAsync(otherThan: leader);
         await stage.Load.GoesOnAsync();
         await leader.StartAsync();

@@ -158,7 +158,7 @@ public sealed class DiskUseTests : IDisposable
     }
 
     [NeedsFact(Need.Mount)]
-    public void A_volatile_overlay_is_recognized()
+    public void An_overlay_gets_fdatasync_and_a_volatile_one_is_recognized()
     {
         using var layers = new MountedVolume(_scratch.Sub("layers"), "tmpfs", "size=1m");
         string Layer(string name) => $"{name}dir={Directory.CreateDirectory(Path.Combine(layers.Path, name)).FullName}";
@@ -166,6 +166,8 @@ public sealed class DiskUseTests : IDisposable
         using (new MountedVolume(Data, "overlay", options))
         {
             Assert.Equal("tmpfs", DataVolume.Prepare(Data).VolatileKind);
+            WriteWithFdatasync(PortableIoRing.Open(Data));
+            WriteWithFdatasync(DiskRings.OpenBest(Data, out _));
         }
 
         using var overlay = new MountedVolume(Data, "overlay", options + ",volatile");
@@ -244,7 +246,7 @@ public sealed class DiskUseTests : IDisposable
     {
         using var page = new AlignedSlab(LogFormat.PageBytes);
         var faulting = new FaultingRing(PortableIoRing.Open(Directory.CreateDirectory(Data).FullName));
-        using var ring = new RetryingRing(faulting, isCopyOnWrite: true, null) { IsEnabled = true };
+        using var ring = new RetryingRing(faulting, null) { IsEnabled = true };
         var io = new BlockingIo(ring);
         int file = io.Run(new IoOp(IoKind.Open, IoFlags.Create, 0, 0, 0, 0, "file"));
         var write = new IoOp(IoKind.Write, IoFlags.Durable, file, 0, page.Address, page.Length);
@@ -256,6 +258,24 @@ public sealed class DiskUseTests : IDisposable
         Assert.Equal(-Errno.Io, io.Run(write));
         faulting.Fail(IoKind.Sync, 0, Errno.NoSpace);
         Assert.Equal(-Errno.NoSpace, io.Run(new IoOp(IoKind.Sync, IoFlags.None, file, 0, 0, 0)));
+    }
+
+    private static void WriteWithFdatasync(IIoRing opened)
+    {
+        using var page = new AlignedSlab(LogFormat.PageBytes);
+        using IIoRing ring = opened;
+        var io = new BlockingIo(ring);
+        Assert.Contains("+ fdatasync", ring.Description, StringComparison.Ordinal);
+        Assert.Equal(page.Length, WriteTo("file"));
+
+        // This device accepts any write, and refuses fdatasync.
+        Assert.Equal(-Errno.Invalid, WriteTo("/dev/null"));
+
+        int WriteTo(string path)
+        {
+            int file = io.Run(new IoOp(IoKind.Open, IoFlags.Create, 0, 0, 0, 0, path));
+            return io.Run(new IoOp(IoKind.Write, IoFlags.Durable, file, 0, page.Address, page.Length));
+        }
     }
 
     private static Task<Group> OpenAsync(Engine engine, GroupOptions options) =>

@@ -27,7 +27,7 @@ public sealed class DurabilityTests(ITestOutputHelper notes)
             // Two spare segments are prepared in the background after the start; this is longer.
             host.Run(200, 1);
             Assert.Equal("done 200", await host.ReadAcksAsync(acks));
-            string flags = $"-s 40 -e trace={Calls} -e inject=pwritev2:error=EIO:when=5";
+            string flags = $"-s 40 -e trace={Calls} -e inject={host.DurableCall}:error=EIO:when=5";
             using (Strace trace = await Strace.AttachAsync(host.Id, scratch.Sub("trace"), flags, Cluster.Patience))
             {
                 host.Run(100_000, 1);
@@ -66,7 +66,7 @@ public sealed class DurabilityTests(ITestOutputHelper notes)
         int acknowledged = 0;
         foreach (string line in lines)
         {
-            durable += Strace.IsSuccess(line, "pwritev2") ? 1 : 0;
+            durable += IsDurable(line) ? 1 : 0;
             if (Strace.IsStart(line, "write") && line.Contains("\"ack ", StringComparison.Ordinal))
             {
                 // One outstanding: no two of them can share a write.
@@ -84,10 +84,13 @@ public sealed class DurabilityTests(ITestOutputHelper notes)
     {
         const int Count = 4000;
         string[] lines = await TraceAsync(Count, 64);
-        int durable = lines.Count(static line => Strace.IsSuccess(line, "pwritev2"));
+        int durable = lines.Count(IsDurable);
         notes.WriteLine($"{durable} durable writes for {Count} proposals");
         Assert.InRange(durable, 1, Count / 2);
     }
+
+    private static bool IsDurable(string line) =>
+        Strace.IsSuccess(line, "pwritev2") || Strace.IsSuccess(line, "fdatasync");
 
     private async Task<string[]> TraceAsync(int count, int outstanding)
     {
@@ -96,9 +99,8 @@ public sealed class DurabilityTests(ITestOutputHelper notes)
         HostProcess.Format(directory);
         var acks = new Dictionary<ulong, ulong>();
         using HostProcess host = await HostProcess.StartAsync(directory);
-        Assert.Contains("RWF_DSYNC,", host.Backends, StringComparison.Ordinal);
-        const string Flags = "-s 40 -e trace=pwritev2,write";
-        using (Strace trace = await Strace.AttachAsync(host.Id, scratch.Sub("trace"), Flags, Cluster.Patience))
+        string flags = $"-s 40 -e trace={host.DurableCall},write";
+        using (Strace trace = await Strace.AttachAsync(host.Id, scratch.Sub("trace"), flags, Cluster.Patience))
         {
             host.Run(count, outstanding);
             Assert.Equal($"done {count}", await host.ReadAcksAsync(acks));

@@ -124,7 +124,7 @@ case $platform in
     aot)
         replica=("$out/aot/Replica")
         sql
-        cluster plaintext '+ RWF_DSYNC, native library'
+        cluster plaintext '+ [A-Za-z_]*, native library'
         cluster tls 'TLS 1.3'
         ;;
     readytorun | trimmed) sql ;;

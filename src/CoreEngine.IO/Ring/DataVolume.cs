@@ -5,17 +5,16 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>The properties of a data directory's file system that matter for durability and for a full disk.</summary>
+/// <summary>The properties of a data directory's file system that matter for durability.</summary>
 /// <param name="VolatileKind">The kind of file system if its fsync does not reach stable storage; else null.</param>
-/// <param name="IsCopyOnWrite">Whether overwriting a file can need free space.</param>
-internal readonly record struct DataVolume(string? VolatileKind, bool IsCopyOnWrite)
+internal readonly record struct DataVolume(string? VolatileKind)
 {
     private const long Tmpfs = 0x01021994;
     private const long Ramfs = 0x858458F6;
     private const long Overlay = 0x794C7630;
     private const long Btrfs = 0x9123683E;
-    private const long Zfs = 0x2FC12FC1;
-    private const long Bcachefs = 0xCA451A4E;
+    private const long Ext4 = 0xEF53;
+    private const long Xfs = 0x58465342;
     private const string UpperOption = "upperdir=";
 
     /// <summary>Identifies a directory's file system and, on btrfs, turns copy-on-write off for new files.</summary>
@@ -25,8 +24,7 @@ internal readonly record struct DataVolume(string? VolatileKind, bool IsCopyOnWr
         RingDirectory.RequirePlatform();
         if (!OperatingSystem.IsLinux())
         {
-            // APFS and ReFS copy on write, and NTFS does for compressed files.
-            return new DataVolume(null, IsCopyOnWrite: true);
+            return default;
         }
 
         int file = Check(OpenDirectory(directory), "open", directory);
@@ -49,6 +47,12 @@ internal readonly record struct DataVolume(string? VolatileKind, bool IsCopyOnWr
         }
     }
 
+    /// <summary>Whether power cuts have shown RWF_DSYNC to be enough on an open file's file system, or it is in memory.
+    /// </summary>
+    /// <remarks>btrfs completes such a write without recording that an allocated extent now holds data. An overlay
+    /// may hide any file system.</remarks>
+    internal static bool TrustsWriteSync(int file) => TypeOf(file) is Ext4 or Xfs or Tmpfs or Ramfs;
+
     /// <summary>Creates a directory and its missing ancestors, and makes their names durable.</summary>
     /// <exception cref="IOException">A directory cannot be created or synced.</exception>
     internal static void CreateDirectory(string directory)
@@ -70,15 +74,14 @@ internal readonly record struct DataVolume(string? VolatileKind, bool IsCopyOnWr
         }
     }
 
-    private static DataVolume Of(long type) =>
-        new(type == Tmpfs ? "tmpfs" : type == Ramfs ? "ramfs" : null, type is Btrfs or Zfs or Bcachefs);
+    private static DataVolume Of(long type) => new(type == Tmpfs ? "tmpfs" : type == Ramfs ? "ramfs" : null);
 
     private static DataVolume OfOverlay(string[] options)
     {
         // Inside a container the upper directory is usually not visible, and only the options are known.
         string? upper = Array.Find(options, static option => option.StartsWith(UpperOption, StringComparison.Ordinal));
         int file = upper is null ? -1 : OpenDirectory(upper[UpperOption.Length..]);
-        DataVolume volume = file < 0 ? new DataVolume(null, IsCopyOnWrite: true) : Of(TypeOf(file));
+        DataVolume volume = file < 0 ? default : Of(TypeOf(file));
         _ = file >= 0 ? NativeMethods.Close(file) : 0;
         bool isVolatile = Array.Exists(options, static option => option is "volatile" or "fsync=volatile");
         return isVolatile ? volume with { VolatileKind = "a volatile overlayfs" } : volume;

@@ -19,8 +19,8 @@ internal sealed class IoExecutor(int directory, bool isReadOnly) : IDisposable
     private readonly AlignedSlab _zeroes = new(ZeroChunkBytes);
     private readonly bool _isReadOnly = isReadOnly;
 
-    /// <summary>False if RWF_DSYNC is unsupported; a durable write is then a write and an fdatasync.</summary>
-    private bool _hasWriteSync = true;
+    /// <summary>Without RWF_DSYNC, a durable write is a write and an fdatasync.</summary>
+    private bool _hasWriteSync = DataVolume.TrustsWriteSync(directory);
 
     /// <summary>
     /// False if the file system rejects O_DIRECT. Durable writes are then buffered, and still fsynced.
@@ -30,7 +30,7 @@ internal sealed class IoExecutor(int directory, bool isReadOnly) : IDisposable
     /// <summary>Describes how writes are made durable; set by <see cref="Probe"/>.</summary>
     internal string Method { get; private set; } = "read only";
 
-    /// <summary>Whether RWF_DSYNC is supported.</summary>
+    /// <summary>Whether RWF_DSYNC is supported and trusted.</summary>
     internal bool HasWriteSync => _hasWriteSync;
 
     /// <summary>Translates flags for open(2), and reports whether they include O_DIRECT.</summary>
@@ -68,7 +68,7 @@ internal sealed class IoExecutor(int directory, bool isReadOnly) : IDisposable
         _ = NativeMethods.Close(file);
         int removed = Check(NativeMethods.UnlinkAt(_directory, ProbeFile, 0));
         Method = (_hasDirect ? "O_DIRECT" : "buffered, O_DIRECT refused by the file system")
-            + (_hasWriteSync ? " + RWF_DSYNC" : " + fdatasync, RWF_DSYNC not supported")
+            + (_hasWriteSync ? " + RWF_DSYNC" : " + fdatasync")
             + (NativeMethods.HasNative ? ", native library" : $", libc ({NativeMethods.NativeReason})");
 
         // Replicas that share a backup directory probe it at the same time.

@@ -5,14 +5,13 @@ namespace CoreEngine.IO.Ring;
 
 /// <summary>Repeats operations that failed for a temporary lack of resources; their owners see only a delay.</summary>
 /// <remarks>
-/// An open that fails with EMFILE or ENFILE has had no effect. On a copy-on-write file system even an overwrite needs
-/// free space. Repeating a durable write after ENOSPC is safe because it writes every byte again from the caller's
+/// An open that fails with EMFILE or ENFILE has had no effect. Even an overwrite needs free space if its blocks are
+/// shared. Repeating a durable write after ENOSPC is safe because it writes every byte again from the caller's
 /// buffer; an fsync is never repeated. Both lists are bounded by the operations that the owners keep in flight.
 /// </remarks>
 /// <param name="ring">The ring that does the work; disposed with this one.</param>
-/// <param name="isCopyOnWrite">Whether overwrites can fail with ENOSPC.</param>
 /// <param name="log">Receives one line when a descriptor shortage begins; may be null.</param>
-internal sealed class RetryingRing(IIoRing ring, bool isCopyOnWrite, Action<string>? log) : IIoRing
+internal sealed class RetryingRing(IIoRing ring, Action<string>? log) : IIoRing
 {
     private const long RetryNs = 50_000_000;
 
@@ -34,8 +33,7 @@ internal sealed class RetryingRing(IIoRing ring, bool isCopyOnWrite, Action<stri
     public bool TryEnqueue(in IoOp op, ulong token)
     {
         bool isQueued = ring.TryEnqueue(in op, token);
-        bool isRepeatable = op.Kind == IoKind.Open
-            || (isCopyOnWrite && (op.Kind == IoKind.Delete || (op.Flags & IoFlags.Durable) != 0));
+        bool isRepeatable = op.Kind is IoKind.Open or IoKind.Delete || (op.Flags & IoFlags.Durable) != 0;
         if (isQueued && isRepeatable)
         {
             _inFlight.Add(new Attempt(op, token, IsRetry: false));

@@ -72,13 +72,11 @@ internal sealed class UringIoRing : IIoRing
         }
 
         RingDirectory opened = RingDirectory.Open(directory, isReadOnly: false);
-        int wake = opened.Executor.HasWriteSync ? NativeMethods.EventOpen() : -Errno.NotSupported;
+        int wake = NativeMethods.EventOpen();
         if (wake < 0)
         {
             opened.Dispose();
-            reason = opened.Executor.HasWriteSync
-                ? $"no event descriptor ({Errno.Text(-wake)})"
-                : "the file system does not support RWF_DSYNC";
+            reason = $"no event descriptor ({Errno.Text(-wake)})";
             return null;
         }
 
@@ -245,8 +243,19 @@ internal sealed class UringIoRing : IIoRing
     /// <summary>Sockets can overfill the submission queue; the queued entries are then submitted first.</summary>
     private void Push(UringQueues queues, in UringEntry entry)
     {
-        if (!queues.HasSpace)
+        for (int waitedMs = 0; !queues.HasSpace; waitedMs++)
         {
+            if (waitedMs == DrainSeconds * 1000)
+            {
+                throw new IOException($"The io_uring of {_directory.Path} takes no entry: the kernel lacks memory.");
+            }
+
+            // The kernel takes nothing while it cannot allocate a request.
+            if (waitedMs > 0)
+            {
+                Thread.Sleep(1);
+            }
+
             Enter(queues, wait: 0, timeoutNs: 0);
         }
 

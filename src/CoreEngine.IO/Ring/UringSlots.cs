@@ -108,7 +108,8 @@ internal sealed class UringSlots : IDisposable
         {
             IoKind.Open => MustOpenAgain(ref slot, result),
             IoKind.Read => Advance(ref slot, ref result, mayEnd: true),
-            IoKind.Write when (slot.Op.Flags & IoFlags.Durable) != 0 => RejectShortWrite(in slot, ref result),
+            IoKind.Write when (slot.Op.Flags & IoFlags.Durable) != 0 => MustSync(ref slot, ref result),
+            IoKind.Sync when slot.Done > 0 => EndWrite(in slot, ref result),
             IoKind.Zero when (slot.Op.Flags & IoFlags.MayAllocate) != 0 => MustWriteZeroes(ref slot, ref result),
             IoKind.Write or IoKind.Zero => Advance(ref slot, ref result, mayEnd: false),
             _ => false,
@@ -123,11 +124,11 @@ internal sealed class UringSlots : IDisposable
         _zeroes.Free();
     }
 
-    private static bool RejectShortWrite(in Slot slot, ref int result)
+    private static bool EndWrite(in Slot slot, ref int result)
     {
-        if (result >= 0 && result != slot.Op.Length)
+        if (result == 0)
         {
-            result = -Errno.Io;
+            result = slot.Done;
         }
 
         return false;
@@ -160,6 +161,24 @@ internal sealed class UringSlots : IDisposable
         return slot.Done < slot.Op.Length;
     }
 
+    /// <summary>Without RWF_DSYNC, a complete durable write continues as an fdatasync.</summary>
+    private bool MustSync(ref Slot slot, ref int result)
+    {
+        if (result >= 0 && result != slot.Op.Length)
+        {
+            result = -Errno.Io;
+        }
+
+        if (result < 0 || _directory.Executor.HasWriteSync)
+        {
+            return false;
+        }
+
+        slot.Done = result;
+        slot.Op = slot.Op with { Kind = IoKind.Sync };
+        return true;
+    }
+
     private bool MustOpenAgain(ref Slot slot, int result)
     {
         _ = _directory.Executor.ModeOf(slot.Op.Flags, out bool isDirect);
@@ -190,7 +209,7 @@ internal sealed class UringSlots : IDisposable
                 entry.Address = (ulong)(op.Buffer + slot.Done);
                 entry.Length = (uint)(op.Length - slot.Done);
                 entry.Offset = (ulong)(op.Offset + slot.Done);
-                entry.OpFlags = isDurable ? NativeMethods.WriteDataSync : 0u;
+                entry.OpFlags = isDurable && _directory.Executor.HasWriteSync ? NativeMethods.WriteDataSync : 0u;
                 break;
             case IoKind.Zero when (op.Flags & IoFlags.MayAllocate) != 0:
                 // The length goes into the address field, and the mode into the length field.
@@ -266,7 +285,7 @@ internal sealed class UringSlots : IDisposable
         internal ulong Token;
         internal uint Generation;
 
-        /// <summary>Bytes transferred so far by a read, a non-durable write or zeroing.</summary>
+        /// <summary>Bytes transferred so far by a read, a write or zeroing.</summary>
         internal int Done;
 
         /// <summary>The file system rejected O_DIRECT, so the open is retried without it.</summary>

@@ -143,7 +143,6 @@ internal sealed class ShardStorage : IDisposable
         IIoRing ring = DiskRingChoice.Open(options, home);
         var retrying = new RetryingRing(
             options.Taps?.Ring(shard, ring) ?? ring,
-            volume.IsCopyOnWrite,
             line => options.Report(LogEvent.ResourcesExhausted, line));
 #pragma warning restore CA2000
         string fullPath = Path.GetFullPath(home);
@@ -176,7 +175,7 @@ internal sealed class ShardStorage : IDisposable
         EngineOptions options, int shard, IReadOnlyList<IProtocolRecovery> protocols, MemoryNode node)
     {
 #pragma warning disable CA2000 // The storage owns the ring from here on.
-        var ring = new RetryingRing(node.OpenRing(shard), false, null);
+        var ring = new RetryingRing(node.OpenRing(shard), null);
 #pragma warning restore CA2000
         var identity = new LogIdentity(node.Cluster, options.Replica, options.Replica);
         _ = SegmentedLog.Format(ring, identity, OptionsOf(options.SegmentBytes, shard, options.Shards));

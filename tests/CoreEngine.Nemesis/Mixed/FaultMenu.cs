@@ -294,7 +294,7 @@ internal sealed class FaultMenu(
         ServerProcess victim = await AnyoneAsync();
         string calls = stage.Scratch.Sub("calls");
         using (Strace trace = await CallTrace.AttachAsync(
-            victim.ProcessId(), calls, "pwritev2,fdatasync,fsync", "pwritev2:error=EIO:when=3"))
+            victim.ProcessId(), calls, "pwritev2,fdatasync,fsync", "pwritev2,fdatasync:error=EIO:when=3"))
         {
             await victim.ExitAsync();
         }

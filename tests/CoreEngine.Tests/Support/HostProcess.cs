@@ -21,6 +21,9 @@ internal sealed class HostProcess : IDisposable
     /// <summary>What the host said about its way to the disk.</summary>
     internal string Backends { get; private set; } = string.Empty;
 
+    /// <summary>The system call that makes a write durable on this file system.</summary>
+    internal string DurableCall => Backends.Contains("RWF_DSYNC", StringComparison.Ordinal) ? "pwritev2" : "fdatasync";
+
     internal static EngineOptions Options(string directory) => new()
     {
         Replica = 1,

@@ -2,20 +2,16 @@
 #include "coreengine_native.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <string.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
-#define CE_ABI_VERSION 2
+#define CE_ABI_VERSION 3
 
 #ifndef RWF_DSYNC
 #define RWF_DSYNC 0x00000002
 #endif
 
-_Static_assert(sizeof(struct ce_caps) == 16, "the managed side reads 16 bytes");
 _Static_assert(sizeof(off_t) == 8, "offsets are 64 bit");
 
 int32_t ce_abi_version(void) {
@@ -25,23 +21,6 @@ int32_t ce_abi_version(void) {
 /* A raw system call: musl has no pwritev2 before 1.2.5, and its loader would refuse the whole library. */
 static ssize_t write_dsync(int32_t fd, const struct iovec *part, int64_t offset) {
     return syscall(SYS_pwritev2, (long)fd, part, 1L, (long)offset, 0L, (long)RWF_DSYNC);
-}
-
-int32_t ce_probe(int32_t fd, struct ce_caps *caps) {
-    memset(caps, 0, sizeof *caps);
-    caps->abi_version = CE_ABI_VERSION;
-    /* A write of no bytes tells whether the flag is known, and changes nothing. */
-    struct iovec none = {0, 0};
-    caps->has_write_sync = write_dsync(fd, &none, 0) == 0;
-#ifdef STATX_DIOALIGN
-    /* Past the C library, whose statx came with 2.28 only. */
-    struct statx status;
-    long known = syscall(SYS_statx, fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &status);
-    if (known == 0 && (status.stx_mask & STATX_DIOALIGN)) {
-        caps->direct_alignment = status.stx_dio_offset_align;
-    }
-#endif
-    return 0;
 }
 
 int64_t ce_pwritev2_dsync(int32_t fd, const void *buffer, size_t length, int64_t offset) {

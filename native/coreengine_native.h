@@ -7,16 +7,7 @@
 
 #define CE_API __attribute__((visibility("default")))
 
-/* What can be done with the file behind a descriptor; filled by ce_probe. What io_uring grants, ce_ring says. */
-struct ce_caps {
-    uint32_t abi_version;
-    uint32_t has_write_sync;     /* 1: pwritev2 with RWF_DSYNC is there */
-    uint32_t direct_alignment;   /* bytes, from statx; 0 where the kernel does not tell */
-    uint32_t reserved;
-};
-
 CE_API int32_t ce_abi_version(void);
-CE_API int32_t ce_probe(int32_t fd, struct ce_caps *caps);
 
 /* Writes all bytes and returns only when they are on the medium. A short write is -EIO. Never retried. */
 CE_API int64_t ce_pwritev2_dsync(int32_t fd, const void *buffer, size_t length, int64_t offset);
@@ -82,7 +73,6 @@ struct ce_fab_caps {
     uint32_t mr_mode;          /* FI_MR_* that the provider insists on */
     uint32_t key_bytes;        /* a region's key has as many bytes at most */
     uint32_t has_wait;         /* 1: ce_fab_wait works */
-    uint64_t write_bytes_max;
     char provider[104];
 };
 
@@ -119,6 +109,11 @@ CE_API void ce_fab_strerror(int32_t error, char *text, uint32_t length);
 /* An endpoint of a provider, such as "shm" or "tcp;ofi_rxm". address: where to listen, as text. domain: which
    device to use. Either may be null. */
 CE_API int32_t ce_fab_open(
+    const char *provider, const char *address, const char *domain, struct ce_fab **opened, struct ce_fab_caps *caps);
+
+/* The same for a provider that has been opened before. It leaves the signal handlers alone, which another thread may be
+   installing. */
+CE_API int32_t ce_fab_open_again(
     const char *provider, const char *address, const char *domain, struct ce_fab **opened, struct ce_fab_caps *caps);
 
 /* After every region was closed. Nothing is written into this process from then on. */

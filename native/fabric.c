@@ -37,17 +37,14 @@ __asm__(".symver dlsym, dlsym@" FIRST_VERSION);
 __asm__(".symver dlclose, dlclose@" FIRST_VERSION);
 #endif
 
-/* Old enough for every library that knows today's registration modes. */
-#define API_VERSION FI_VERSION(1, 11)
+/* The first version that knows today's registration modes, and the first in which efa uses a device's RDMA by itself. */
+#define API_VERSION_MIN FI_VERSION(1, 11)
+#define API_VERSION_MAX FI_VERSION(1, 18)
 
 #define COMPLETIONS 4096
 #define POLL_MAX 64
 
-/* Receives that a provider consumes for immediate data, where its mode says so. */
-#define RECEIVES 256
-#define RECEIVE_BYTES 64
-
-_Static_assert(sizeof(struct ce_fab_caps) == 128, "the managed side reads 128 bytes");
+_Static_assert(sizeof(struct ce_fab_caps) == 120, "the managed side reads 120 bytes");
 _Static_assert(sizeof(struct ce_fab_event) == 16, "the managed side reads 16 bytes");
 _Static_assert(sizeof(struct ce_fab_region) == 32, "the managed side reads 32 bytes");
 
@@ -68,10 +65,7 @@ struct ce_fab {
     struct fid_cq *completions;
     struct fid_av *addresses;
     struct fid_ep *endpoint;
-    struct fid_mr *receives;
     int wait_fd; /* -1: the provider has none */
-    int takes_receives;
-    uint8_t room[RECEIVES][RECEIVE_BYTES];
 };
 
 /* Providers install handlers that remove their files on a crash; the process's own must stay what they are: a managed
@@ -93,7 +87,6 @@ static void give_signals_back(const struct sigaction *kept) {
 
 /* libfabric takes these settings only from the environment. A value that the user has set comes first and wins. */
 static char *const defaults[] = {
-    "FI_AV_REMOVE_CLEANUP=1", /* Removing a peer closes its connection, which may be stuck after a partition. */
     "FI_MR_CACHE_MAX_COUNT=0", /* Closing a region revokes its key. The cache would also patch libc's mmap. */
     "FI_UNIVERSE_SIZE=64", /* Peers at most. The default asks for a larger completion queue than some devices have. */
 };
@@ -137,7 +130,7 @@ static int32_t load(void) {
     *(void **)&library.strerror = dlsym(handle, "fi_strerror");
     *(void **)&library.version = dlsym(handle, "fi_version");
     if (!library.getinfo || !library.freeinfo || !library.dupinfo || !library.fabric || !library.strerror
-        || !library.version) {
+        || !library.version || library.version() < API_VERSION_MIN) {
         dlclose(handle);
         return -EOPNOTSUPP;
     }
@@ -165,18 +158,12 @@ static struct fi_info *wishes(const char *provider, const char *domain) {
     }
     hints->ep_attr->type = FI_EP_RDM;
     hints->caps = FI_MSG | FI_RMA;
-    hints->mode = FI_RX_CQ_DATA;
     hints->domain_attr->mr_mode = FI_MR_LOCAL | FI_MR_ALLOCATED | FI_MR_PROV_KEY | FI_MR_VIRT_ADDR;
     hints->domain_attr->threading = FI_THREAD_SAFE;
     hints->domain_attr->resource_mgmt = FI_RM_ENABLED;
     hints->fabric_attr->prov_name = strdup(provider);
     hints->domain_attr->name = domain ? strdup(domain) : 0;
     return hints;
-}
-
-static int post_receive(struct ce_fab *fab, void *room) {
-    void *desc = fab->receives ? fi_mr_desc(fab->receives) : 0;
-    return (int)fi_recv(fab->endpoint, room, RECEIVE_BYTES, desc, FI_ADDR_UNSPEC, room);
 }
 
 static int open_completions(struct ce_fab *fab) {
@@ -201,17 +188,9 @@ static int open_endpoint(struct ce_fab *fab) {
     done = done ? done : fi_ep_bind(fab->endpoint, &fab->addresses->fid, 0);
 
     /* A write that succeeded says nothing: the target's own acknowledgement does. One that failed is told. */
-    uint64_t binds = FI_TRANSMIT | FI_RECV | FI_SELECTIVE_COMPLETION;
-    done = done ? done : fi_ep_bind(fab->endpoint, &fab->completions->fid, binds);
-    done = done ? done : fi_enable(fab->endpoint);
-    fab->takes_receives = (fab->info->mode & FI_RX_CQ_DATA) != 0;
-    if (done == 0 && fab->takes_receives && (fab->info->domain_attr->mr_mode & FI_MR_LOCAL)) {
-        done = fi_mr_reg(fab->domain, fab->room, sizeof fab->room, FI_RECV, 0, 0, 0, &fab->receives, 0);
-    }
-    for (int i = 0; done == 0 && fab->takes_receives && i < RECEIVES; i++) {
-        done = post_receive(fab, fab->room[i]);
-    }
-    return done;
+    done = done ? done : fi_ep_bind(fab->endpoint, &fab->completions->fid, FI_TRANSMIT | FI_SELECTIVE_COMPLETION);
+    done = done ? done : fi_ep_bind(fab->endpoint, &fab->completions->fid, FI_RECV);
+    return done ? done : fi_enable(fab->endpoint);
 }
 
 static void describe(struct ce_fab *fab, struct ce_fab_caps *caps) {
@@ -219,11 +198,10 @@ static void describe(struct ce_fab *fab, struct ce_fab_caps *caps) {
     caps->mr_mode = (uint32_t)fab->info->domain_attr->mr_mode;
     caps->key_bytes = (uint32_t)fab->info->domain_attr->mr_key_size;
     caps->has_wait = fab->wait_fd >= 0;
-    caps->write_bytes_max = fab->info->ep_attr->max_msg_size;
     snprintf(caps->provider, sizeof caps->provider, "%s", fab->info->fabric_attr->prov_name);
 }
 
-int32_t ce_fab_open(
+int32_t ce_fab_open_again(
     const char *provider, const char *address, const char *domain, struct ce_fab **opened, struct ce_fab_caps *caps) {
     *opened = 0;
     memset(caps, 0, sizeof *caps);
@@ -239,15 +217,13 @@ int32_t ce_fab_open(
         free(fab);
         return -ENOMEM;
     }
-    struct sigaction kept[GUARDED];
-    keep_signals(kept);
     fab->wait_fd = -1;
-    int done = library.getinfo(API_VERSION, address, 0, address ? FI_SOURCE : 0, hints, &fab->info);
+    uint32_t version = library.version() < API_VERSION_MAX ? library.version() : API_VERSION_MAX;
+    int done = library.getinfo(version, address, 0, address ? FI_SOURCE : 0, hints, &fab->info);
 
     /* Immediate data carries four bytes; a provider without would never ring. */
     done = done == 0 && fab->info->domain_attr->cq_data_size < 4 ? -FI_ENODATA : done;
     done = done ? done : open_endpoint(fab);
-    give_signals_back(kept);
     library.freeinfo(hints);
     if (done) {
         ce_fab_close(fab);
@@ -256,6 +232,15 @@ int32_t ce_fab_open(
     describe(fab, caps);
     *opened = fab;
     return 0;
+}
+
+int32_t ce_fab_open(
+    const char *provider, const char *address, const char *domain, struct ce_fab **opened, struct ce_fab_caps *caps) {
+    struct sigaction kept[GUARDED];
+    keep_signals(kept);
+    int32_t done = ce_fab_open_again(provider, address, domain, opened, caps);
+    give_signals_back(kept);
+    return done;
 }
 
 static void close_one(struct fid *fid) {
@@ -269,7 +254,6 @@ void ce_fab_close(struct ce_fab *fab) {
         return;
     }
     close_one(fab->endpoint ? &fab->endpoint->fid : 0);
-    close_one(fab->receives ? &fab->receives->fid : 0);
     close_one(fab->addresses ? &fab->addresses->fid : 0);
     close_one(fab->completions ? &fab->completions->fid : 0);
     close_one(fab->domain ? &fab->domain->fid : 0);
@@ -365,11 +349,6 @@ int32_t ce_fab_poll(struct ce_fab *fab, struct ce_fab_event *events, int32_t cap
         events[told].data = (uint32_t)taken[i].data;
         events[told].status = 1;
         told++;
-        uint8_t *room = taken[i].op_context;
-        int is_ours = room >= fab->room[0] && room <= fab->room[RECEIVES - 1];
-        if (fab->takes_receives && is_ours && post_receive(fab, room) != 0) {
-            events[told - 1].status = -FI_ENORX;
-        }
     }
 
     /* Completions that tell nothing were taken: there may be more behind them. */

@@ -57,14 +57,11 @@ static int pop(struct ce_ring *ring, struct completion *taken) {
 }
 
 static void test_files(const char *path, void *page) {
-    struct ce_caps caps;
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     CHECK(fd >= 0);
     CHECK(ce_abi_version() > 0);
-    CHECK(ce_probe(fd, &caps) == 0 && caps.abi_version == (uint32_t)ce_abi_version());
-    CHECK((caps.direct_alignment & (caps.direct_alignment - 1)) == 0);
     memset(page, 0x5a, PAGE);
-    CHECK(ce_pwritev2_dsync(fd, page, PAGE, 0) == PAGE || !caps.has_write_sync);
+    CHECK(ce_pwritev2_dsync(fd, page, PAGE, 0) == PAGE);
     CHECK(ce_fdatasync(fd) == 0);
     CHECK(ce_fdatasync(-1) == -EBADF);
     CHECK(ce_fsync_dir(-1) == -EBADF);

@@ -182,7 +182,7 @@ public sealed record EngineOptions
 
     /// <summary>
     /// The libfabric provider of <see cref="PeerTransport.Fabric"/>: <c>shm</c> (the default) between processes of one
-    /// machine, <c>tcp;ofi_rxm</c>, <c>verbs;ofi_rxm</c> or <c>efa</c>.
+    /// machine, <c>tcp;ofi_rxm</c> or <c>verbs;ofi_rxm</c>. Others are untested.
     /// </summary>
     public string FabricProvider { get; init; } = "shm";
 

@@ -14,6 +14,9 @@ internal sealed unsafe class FabricEndpoint : IDisposable
 {
     internal const int AddressBytesMax = 256;
 
+    /// <summary>A link's inbox and mirror, and the two buffer pools that ofi_rxm registers on first use.</summary>
+    private const int PinnedBytes = (2 * InboxLayout.Bytes) + (32 * 1024 * 1024);
+
     private readonly NativeMethods.NativeFabricCalls _calls;
     private readonly NativeMethods.FabricCaps _caps;
 
@@ -47,8 +50,9 @@ internal sealed unsafe class FabricEndpoint : IDisposable
     internal ulong KeyMask => _caps.KeyBytes >= 8 ? ulong.MaxValue : (1UL << (int)(8 * _caps.KeyBytes)) - 1;
 
     /// <summary>Opens an endpoint.</summary>
+    /// <param name="isFirst">The provider may not have been opened in this process yet.</param>
     /// <exception cref="InvalidOperationException">libfabric or the provider is unavailable.</exception>
-    internal static FabricEndpoint Open(string provider, FabricSource source = default)
+    internal static FabricEndpoint Open(string provider, FabricSource source = default, bool isFirst = true)
     {
         string reason = NativeMethods.FabricReason;
         if (reason.Length > 0)
@@ -65,7 +69,8 @@ internal sealed unsafe class FabricEndpoint : IDisposable
         // The arrays end with a zero, and are read during the call only.
         fixed (byte* first = name, second = where, third = domain)
         {
-            int result = calls.Open(first, second, third, out nint handle, out NativeMethods.FabricCaps caps);
+            var open = isFirst ? calls.Open : calls.OpenAgain;
+            int result = open(first, second, third, out nint handle, out NativeMethods.FabricCaps caps);
             bool hasNeighbours = provider == FabricOptions.SharedMemory;
             if (result == 0)
             {
@@ -96,14 +101,14 @@ internal sealed unsafe class FabricEndpoint : IDisposable
 
     /// <summary>The cause and remedy of a failed <see cref="OpenRegion"/>.</summary>
     internal static string RegistrationText(int result) =>
-        $"the fabric cannot register {2 * InboxLayout.Bytes >> 20} MiB per peer and shard: {TextOf(result)}; "
+        $"the fabric cannot register {PinnedBytes >> 20} MiB per peer and shard: {TextOf(result)}; "
         + "RDMA providers lock this memory, so raise the limit (ulimit -l, LimitMEMLOCK=infinity)";
 
     /// <summary>Checks that memory for this many links can be registered.</summary>
     /// <exception cref="InvalidOperationException">It cannot.</exception>
     internal void RequireRegistration(int links)
     {
-        using var memory = new FabricMemory(2 * InboxLayout.Bytes * links);
+        using var memory = new FabricMemory(int.CreateSaturating((long)PinnedBytes * links));
         int result = OpenRegion(memory, isRemote: false, 1, out NativeMethods.FabricRegion region);
         _ = CloseRegion(ref region);
         if (result != 0)

@@ -8,8 +8,8 @@ namespace CoreEngine.IO.Fabric;
 
 /// <summary>The memory regions that one peer writes to, with a different one for each session.</summary>
 /// <remarks>
-/// Three defences stop a writer from an earlier session. Its region and key are closed (see
-/// <see cref="FabricOptions.ClosesAtOnce"/>; libfabric's registration cache defeats this if enabled). Its writes land
+/// Three defences stop a writer from an earlier session. Its region and key are closed, so it gets an error
+/// (libfabric's registration cache defeats this if enabled). Its writes land
 /// in unread memory, because an inbox is not reused until the peer acknowledges a later epoch. And its slots have the
 /// wrong epoch. If sessions keep failing unacknowledged, the oldest inbox is reused and the other two defences remain.
 /// <para>
@@ -19,7 +19,7 @@ namespace CoreEngine.IO.Fabric;
 /// frame from an ended session is delivered in a later one, and that a stale writer cannot alter a frame being read.
 /// </para>
 /// </remarks>
-internal sealed class FabricInboxes(FabricEndpoint endpoint, bool closesAtOnce) : IDisposable
+internal sealed class FabricInboxes(FabricEndpoint endpoint) : IDisposable
 {
     private const int InboxesMax = 4;
     private const int KeyAttempts = 8;
@@ -66,7 +66,7 @@ internal sealed class FabricInboxes(FabricEndpoint endpoint, bool closesAtOnce) 
     }
 
     /// <summary>Ends the session's inbox. Returns zero or the provider's error.</summary>
-    internal int Close() => closesAtOnce && _used.Count > 0 ? endpoint.CloseRegion(ref _used[^1].Region) : 0;
+    internal int Close() => _used.Count > 0 ? endpoint.CloseRegion(ref _used[^1].Region) : 0;
 
     /// <summary>Closes every region. Call before the endpoint is closed.</summary>
     internal void CloseAll()

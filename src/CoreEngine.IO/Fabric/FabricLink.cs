@@ -2,13 +2,12 @@ using System;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
-using NativeMethods = CoreEngine.IO.Ring.NativeMethods;
 
 namespace CoreEngine.IO.Fabric;
 
 /// <summary>The fabric state of the link to one peer: its session, lanes and remote inbox.</summary>
 /// <remarks>Shard's thread only. A session lasts as long as the control link's session.</remarks>
-internal sealed class FabricLink(FabricShared shared, uint peer, int index) : IDisposable
+internal sealed class FabricLink(FabricShared shared, uint peer, int index)
 {
     /// <summary>
     /// The interval at which the hello write repeats, since it may be lost with a provider connection.
@@ -19,14 +18,15 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
     private const long ClaimMs = 1000;
 
     private readonly FabricShared _shared = shared;
-    private readonly FabricInboxes _inboxes = new FabricInboxes(shared.Endpoint, shared.Options.ClosesAtOnce);
-    private readonly FabricRoute _route = new FabricRoute(shared.Endpoint, shared.Options.IsSharedMemory);
-    private readonly FabricWriter _writer = new FabricWriter(shared.Endpoint, shared.Options.NotifiesSeparately);
     private readonly FabricOutLane[] _out = [new(Lane.Control), new(Lane.Bulk)];
     private readonly FabricInLane[] _in = [new(Lane.Control), new(Lane.Bulk)];
 
     /// <summary>The peer's setup for this session; null until it arrives. Never null while the link is up.</summary>
     private FabricSetup? _remote;
+
+    /// <summary>This session's channel; null until it is open.</summary>
+    private FabricChannel? _channel;
+    private bool _isConnected;
 
     /// <summary>Credits sent in this session; selects the next credit cell.</summary>
     private ulong _credits;
@@ -67,6 +67,8 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
     /// <summary>This link's index in the transport, which the peer puts in its immediate data.</summary>
     internal int Index { get; } = index;
 
+    internal FabricConnector Connector { get; } = new(shared, index);
+
     internal FabricState State { get; private set; }
 
     /// <summary>The peer's incarnation in the current session.</summary>
@@ -81,7 +83,14 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
     /// <summary>Whether progress depends on periodic calls of <see cref="Advance"/>.</summary>
     internal bool NeedsAttention => State == FabricState.Greeting
         || (State == FabricState.Up
-            && (_writer.HasPendingNotify || _out[0].HasPending || _out[1].HasPending || _in[0].Lags || _in[1].Lags));
+            && (Channel.Writer.HasPendingNotify || _out[0].HasPending || _out[1].HasPending
+                || _in[0].Lags || _in[1].Lags));
+
+    private FabricChannel Channel => _channel!;
+
+    private Span<byte> Inbox => Channel.Inboxes.Current.Span;
+
+    private Span<byte> Mirror => Channel.Route.Mirror.Span;
 
     internal FabricInLane In(Lane lane) => _in[(int)lane];
 
@@ -99,40 +108,17 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
         _helloAt = 0;
         _claimed = 0;
         _lagsSince = 0;
-        _writer.Reset();
         Array.ForEach(_out, static lane => lane.Reset());
         Array.ForEach(_in, static lane => lane.Reset());
-        int result = _route.Register(Index);
-        result = result != 0 ? result : _inboxes.Open();
-        if (result != 0)
-        {
-            Break(FabricEndpoint.RegistrationText(result));
-            return;
-        }
-
-        var setup = new FabricSetup(
-            _epoch,
-            _inboxes.Base,
-            _inboxes.Key,
-            Index,
-            Environment.ProcessId,
-            _shared.Watcher.Bell?.File ?? -1,
-            _shared.Address,
-            _shared.Options.Provider);
-        SendControl(FabricSetup.SetupFlag, 0, 0, 0, setup.Encode());
+        Advance();
     }
 
     /// <summary>Ends the session after the control link has gone down. Later writes are ignored.</summary>
     internal void End()
     {
         State = FabricState.Down;
-        _remote = null;
-        _route.Disconnect();
-        int result = _inboxes.Close();
-        if (result != 0)
-        {
-            _shared.Log(LogEvent.TransportFailed, $"cannot close inbox {Peer}: {FabricEndpoint.TextOf(result)}");
-        }
+        (_remote, _channel, _isConnected) = (null, null, false);
+        Connector.EndSession();
     }
 
     /// <summary>Aborts the session and resets the control link.</summary>
@@ -166,7 +152,7 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
         }
         else if (header.Flags == FabricSetup.ReadyFlag && header.Term == _epoch && header.Sequence == _remote?.Epoch)
         {
-            _inboxes.Acknowledged();
+            Channel.Inboxes.Acknowledged();
             _isReady = true;
         }
         else
@@ -180,7 +166,7 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
     /// <summary>Handles the notification of a write to this link's inbox.</summary>
     internal void OnNotified(in ImmediateData data)
     {
-        if (State is not (FabricState.Greeting or FabricState.Up) || data.EpochLow != (ushort)(_epoch & 0xFFFF))
+        if (State == FabricState.Broken || _channel is null || data.EpochLow != (ushort)(_epoch & 0xFFFF))
         {
             _shared.StaleWrites++;
             return;
@@ -189,7 +175,7 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
         switch (data.Kind)
         {
             case WriteKind.Credit:
-                Span<byte> cell = _inboxes.Current.Span.Slice(data.Cell * FabricCell.Bytes, FabricCell.Bytes);
+                Span<byte> cell = Inbox.Slice(data.Cell * FabricCell.Bytes, FabricCell.Bytes);
                 if (FabricCell.TryRead(cell, _epoch, WriteKind.Credit, out FabricCell credit))
                 {
                     Acknowledge(credit.AckControl, credit.AckBulk);
@@ -197,7 +183,7 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
 
                 break;
             case WriteKind.Hello:
-                Span<byte> hello = _inboxes.Current.Span.Slice(InboxLayout.HelloAt, FabricCell.Bytes);
+                Span<byte> hello = Inbox.Slice(InboxLayout.HelloAt, FabricCell.Bytes);
                 _hasHello |= FabricCell.TryRead(hello, _epoch, WriteKind.Hello, out _);
                 Advance();
                 break;
@@ -207,7 +193,7 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
         }
     }
 
-    /// <summary>Handles a failed write, unless its token belongs to an earlier session.</summary>
+    /// <summary>Handles a failed write on a shared endpoint, unless it belongs to an earlier session.</summary>
     internal void Failed(ulong token, int result)
     {
         if (token >> 8 == _session)
@@ -219,7 +205,11 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
     /// <summary>Continues the handshake, retries blocked writes and checks for lost writes.</summary>
     internal void Advance()
     {
-        if (State == FabricState.Greeting)
+        if (Connector.Error is { } error)
+        {
+            Break(error);
+        }
+        else if (State == FabricState.Greeting)
         {
             Handshake();
         }
@@ -236,13 +226,13 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
     {
         Invariant.Holds(State == FabricState.Up);
         return _out[(int)lane].TryStage(
-            _route.Mirror.Span, frame, header, _shared.ClusterHash, _remote!.Epoch, _in[0].Report(), _in[1].Report());
+            Mirror, frame, header, _shared.ClusterHash, _remote!.Epoch, _in[0].Report(), _in[1].Report());
     }
 
     /// <summary>Writes the staged frames, and sends a credit if one is due.</summary>
     internal void Push()
     {
-        bool rings = _writer.HasPendingNotify && HasStarted(_writer.Notify());
+        bool rings = Channel.Writer.HasPendingNotify && HasStarted(Channel.Writer.Notify());
         for (int lane = 0; lane < 2 && State == FabricState.Up; lane++)
         {
             while (_out[lane].TryNext(out int at, out int length) && TryWrite(at, length, (WriteKind)lane, 0))
@@ -259,7 +249,7 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
 
         if (rings)
         {
-            _route.Wake();
+            Channel.Route.Wake();
         }
     }
 
@@ -268,7 +258,7 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
     {
         FrameRules rules = _shared.Rules;
         FrameStatus status = _in[(int)lane].TryTake(
-            _inboxes.Current.Span,
+            Inbox,
             _epoch,
             rules,
             out header,
@@ -293,61 +283,56 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
         }
     }
 
-    /// <summary>Closes the regions; the memory stays until the endpoint is closed.</summary>
-    internal void CloseRegions()
-    {
-        _inboxes.CloseAll();
-        _route.CloseRegion();
-        State = FabricState.Down;
-    }
-
-    /// <summary>Frees the memory. Call after the endpoint is closed.</summary>
-    public void Dispose()
-    {
-        _inboxes.Dispose();
-        _route.Dispose();
-    }
-
     private void ReceiveSetup(ReadOnlySpan<byte> body)
     {
-        FabricSetup? setup = FabricSetup.TryRead(body, _shared.Options.Provider, out string reason);
-        if (setup is null)
+        _remote = FabricSetup.TryRead(body, _shared.Options.Provider, out string reason);
+        if (_remote is null)
         {
             Break(reason);
-            return;
         }
+    }
 
-        int result = _route.Connect(setup);
-        if (result != 0)
+    /// <summary>Sends the setup once the channel is open, and connects once the peer's has arrived.</summary>
+    private bool TryConnect()
+    {
+        if (_channel is null && Connector.TryOpen() is { } opened)
         {
-            Break($"it cannot be reached at its advertised address: {FabricEndpoint.TextOf(result)}");
-            return;
+            _channel = opened;
+            var setup = new FabricSetup(
+                _epoch,
+                opened.Inboxes.Base,
+                opened.Inboxes.Key,
+                Index,
+                Environment.ProcessId,
+                _shared.Watcher.Bell.File,
+                opened.Address,
+                _shared.Options.Provider);
+            SendControl(FabricSetup.SetupFlag, 0, 0, 0, setup.Encode());
         }
 
-        _remote = setup;
+        _isConnected = _channel is not null && _remote is not null && Connector.TryConnect(_remote);
+        return _isConnected;
     }
 
     private void Handshake()
     {
-        if (_remote is null)
+        if (!_isConnected && !TryConnect())
         {
-            BreakWhenLate("it has not sent its inbox address");
+            BreakWhenLate(_remote is null ? "it has not sent its inbox address" : "no connection was made");
             return;
         }
 
         if (Environment.TickCount64 >= _helloAt)
         {
-            var hello = new FabricCell(_remote.Epoch, 0, 0, 0, WriteKind.Hello);
-            hello.Write(_route.Mirror.Span.Slice(InboxLayout.HelloAt, FabricCell.Bytes));
             bool isTaken = TryWrite(InboxLayout.HelloAt, FabricCell.Bytes, WriteKind.Hello, 0);
             _helloAt = isTaken ? Environment.TickCount64 + HelloRetryMs : 0;
-            _route.Wake();
+            Channel.Route.Wake();
         }
 
         if (_hasHello && !_hasReplied && State == FabricState.Greeting)
         {
             _hasReplied = true;
-            SendControl(FabricSetup.ReadyFlag, _remote.Epoch, _epoch, 0, default);
+            SendControl(FabricSetup.ReadyFlag, _remote!.Epoch, _epoch, 0, default);
         }
 
         if (_isReady && _hasReplied && State == FabricState.Greeting)
@@ -416,7 +401,7 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
     {
         int cell = (int)(_credits % InboxLayout.Cells);
         var credit = new FabricCell(_remote!.Epoch, _credits, _in[0].Read, _in[1].Read, WriteKind.Credit);
-        credit.Write(_route.Mirror.Span.Slice(cell * FabricCell.Bytes, FabricCell.Bytes));
+        credit.Write(Mirror.Slice(cell * FabricCell.Bytes, FabricCell.Bytes));
         if (!TryWrite(cell * FabricCell.Bytes, FabricCell.Bytes, WriteKind.Credit, cell))
         {
             return false;
@@ -428,13 +413,8 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index) : ID
         return true;
     }
 
-    private bool TryWrite(int at, int length, WriteKind kind, int cell)
-    {
-        NativeMethods.FabricWrite write = _route.WriteTo(_remote!, at, length);
-        write.Token = (_session << 8) | (uint)Index;
-        write.Data = new ImmediateData(_remote!.Link, kind, cell, (ushort)(_remote.Epoch & 0xFFFF)).Pack();
-        return HasStarted(_writer.Write(in write));
-    }
+    private bool TryWrite(int at, int length, WriteKind kind, int cell) =>
+        HasStarted(Channel.Write(_remote!, _session, at, length, kind, cell));
 
     private bool HasStarted(int result)
     {

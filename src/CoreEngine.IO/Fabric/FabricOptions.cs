@@ -25,12 +25,6 @@ internal sealed record FabricOptions(string Provider, string? Interface = null)
     public TimeSpan LossTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Whether an inbox region is closed when its session ends. With libfabric's tcp provider, a late write to a closed
-    /// region stalls the connection and the next session (seen with 1.17), so the unread region stays open until reuse.
-    /// </summary>
-    internal bool ClosesAtOnce => !Provider.Contains("tcp", StringComparison.Ordinal);
-
-    /// <summary>
     /// Whether data and its notification are separate writes. With libfabric's tcp provider, the process crashes if the
     /// connection ends amid a write with immediate data (seen with 1.17: rxm reads the error's missing context).
     /// </summary>

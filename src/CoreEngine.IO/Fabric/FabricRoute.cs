@@ -4,7 +4,6 @@ using NativeMethods = CoreEngine.IO.Ring.NativeMethods;
 namespace CoreEngine.IO.Fabric;
 
 /// <summary>What a link needs to write to its peer: the provider's address for it, and registered memory.</summary>
-/// <remarks>Shard's thread only.</remarks>
 internal sealed class FabricRoute(FabricEndpoint endpoint, bool isSharedMemory) : IDisposable
 {
     private NativeMethods.FabricRegion _region;
@@ -32,23 +31,13 @@ internal sealed class FabricRoute(FabricEndpoint endpoint, bool isSharedMemory) 
         }
 
         // Only with shared memory is the peer known to be a process of this machine.
-        if (result == 0 && isSharedMemory && !endpoint.HasWait)
+        if (result == 0 && isSharedMemory)
         {
             _bell?.Dispose();
             _bell = FabricDoorbell.TryOpen(setup.BellProcess, setup.BellFile, out result);
         }
 
         return result;
-    }
-
-    /// <summary>Closes the provider's connection. After a partition, it would otherwise stay in TCP's retransmission
-    /// back-off for up to two minutes, with the next session's writes queued behind the old ones.</summary>
-    internal void Disconnect()
-    {
-        if (!isSharedMemory)
-        {
-            RemovePeer();
-        }
     }
 
     /// <summary>Describes a write from the mirror to the same offset in the peer's inbox.</summary>

@@ -8,21 +8,24 @@ namespace CoreEngine.IO.Fabric;
 internal sealed class FabricShared(
     FabricOptions options,
     TransportOptions transport,
-    FabricEndpoint endpoint,
+    FabricSource source,
+    FabricEndpoint? endpoint,
     FabricWatcher watcher,
     PipeTransport control)
 {
     internal FabricOptions Options { get; } = options;
 
-    internal FabricEndpoint Endpoint { get; } = endpoint;
+    internal FabricSource Source { get; } = source;
+
+    /// <summary>The endpoint of all links over shared memory. Null over a network.</summary>
+    internal FabricEndpoint? Endpoint { get; } = endpoint;
 
     internal FabricWatcher Watcher { get; } = watcher;
 
     /// <summary>The TCP transport that carries hellos and setup messages, and detects disconnection.</summary>
     internal PipeTransport Control { get; } = control;
 
-    /// <summary>The local endpoint's provider address.</summary>
-    internal byte[] Address { get; } = endpoint.Address();
+    internal Action Wake => transport.Wake;
 
     internal uint Replica => transport.Replica;
 

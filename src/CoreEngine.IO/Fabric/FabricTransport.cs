@@ -18,7 +18,7 @@ namespace CoreEngine.IO.Fabric;
 /// (<see cref="SlotCodec"/>), only the receiver's acknowledgement frees ring space, and writes for an earlier session
 /// have the wrong epoch. There is no fallback to TCP: if the fabric fails to connect, the link stays down and the log
 /// says why. A completed write is in the receiver's memory, not on disk. Receiving never blocks. Each poll queries the
-/// provider directly, so only a sleeping shard needs the <see cref="FabricWatcher"/> to wake it. All members but
+/// provider directly, so only a sleeping shard needs another thread to wake it. All members but
 /// <see cref="Counters"/> belong to the shard's thread, and nothing is allocated per frame.
 /// </remarks>
 internal sealed class FabricTransport : ITransport
@@ -36,6 +36,7 @@ internal sealed class FabricTransport : ITransport
     private readonly byte[] _body = GC.AllocateUninitializedArray<byte>(Limits.FrameBytesMax);
     private FabricLink[] _links = [];
     private FabricSource _source;
+    private string? _name;
     private FabricShared? _shared;
     private FabricLink? _lender;
     private Lane _lentLane;
@@ -67,7 +68,7 @@ internal sealed class FabricTransport : ITransport
     }
 
     /// <inheritdoc/>
-    public string Description => $"fabric {_shared?.Endpoint.Name ?? _fabric.Provider}{_source}, one-sided writes "
+    public string Description => $"fabric {_name ?? _fabric.Provider}{_source}, one-sided writes "
         + $"into inbox rings, plaintext{(_shared?.Watcher.IsPolling == true ? ", polled every millisecond" : "")}; "
         + $"hellos by {_control.Description}";
 
@@ -107,17 +108,23 @@ internal sealed class FabricTransport : ITransport
         try
         {
             endpoint.RequireRegistration(int.Max(1, _options.Peers.Count));
-            watcher = new FabricWatcher(
-                endpoint, _fabric, _options.Wake, line => _control.Log(LogEvent.TransportFailed, line));
+            _name = endpoint.Name;
+            bool isPolling = !_fabric.IsSharedMemory && (!endpoint.HasWait || _fabric.ForcesPolling);
+            watcher = new FabricWatcher(isPolling, _options.Wake);
 #pragma warning restore CA2000
             _control.Start();
-            _shared = new FabricShared(_fabric, _options, endpoint, watcher, _control);
+            _shared = new(_fabric, _options, _source, _fabric.IsSharedMemory ? endpoint : null, watcher, _control);
         }
         finally
         {
             if (_shared is null)
             {
                 watcher?.Dispose();
+            }
+
+            // Over a network, it has only shown that the settings work.
+            if (_shared?.Endpoint is null)
+            {
                 endpoint.Dispose();
             }
         }
@@ -254,8 +261,9 @@ internal sealed class FabricTransport : ITransport
         }
 
         _shared.Watcher.Dispose();
-        Array.ForEach(_links, static link => link.CloseRegions());
-        _shared.Endpoint.Retire(() => Array.ForEach(_links, static link => link.Dispose()));
+        Array.ForEach(_links, static link => link.End());
+        Array.ForEach(_links, static link => link.Connector.Close());
+        _shared.Endpoint?.Retire(() => Array.ForEach(_links, static link => link.Connector.Dispose()));
     }
 
     private FabricLink? Find(uint peer)
@@ -275,9 +283,7 @@ internal sealed class FabricTransport : ITransport
     /// <returns>True if the event must be reported to the shard.</returns>
     private bool TryFollow(in LinkEvent below, out LinkEvent change)
     {
-#pragma warning disable CA2000 // Disposed with the others.
         FabricLink link = Find(below.Peer) ?? Add(below.Peer);
-#pragma warning restore CA2000
         change = below;
         if (below.Connected)
         {
@@ -305,9 +311,7 @@ internal sealed class FabricTransport : ITransport
             return _links[free];
         }
 
-#pragma warning disable CA2000 // Disposed with the others.
         FabricLink link = new(_shared!, peer, _links.Length);
-#pragma warning restore CA2000
         _links = [.. _links, link];
         return link;
     }
@@ -401,11 +405,12 @@ internal sealed class FabricTransport : ITransport
         foreach (FabricLink link in _links)
         {
             link.Advance();
+            link.Connector.Arm();
             needsAttention |= link.NeedsAttention;
         }
 
         _shared!.Watcher.NeedsAttention = needsAttention;
-        _shared.Watcher.Arm();
+        _shared.Watcher.Bell.Arm();
         return Poll();
     }
 
@@ -413,13 +418,28 @@ internal sealed class FabricTransport : ITransport
     private bool Poll()
     {
         _sincePoll = 0;
-        int count = _shared!.Endpoint.Poll(_events);
-        if (count < 0)
+        if (_shared!.Endpoint is { } common)
         {
-            throw new InvalidOperationException(
-                $"the fabric {_shared.Endpoint.Name} fails: {FabricEndpoint.TextOf(count)}");
+            return Poll(common, _links);
         }
 
+        bool any = false;
+        for (int i = 0; i < _links.Length; i++)
+        {
+            if (_links[i] is { State: not FabricState.Broken, Connector.Endpoint: { } own })
+            {
+                any |= Poll(own, _links.AsSpan(i, 1));
+            }
+        }
+
+        return any;
+    }
+
+    /// <param name="users">The links that an error of the endpoint breaks.</param>
+    private bool Poll(FabricEndpoint endpoint, ReadOnlySpan<FabricLink> users)
+    {
+        int count = endpoint.Poll(_events);
+        int error = int.Min(count, 0);
         for (int i = 0; i < count; i++)
         {
             ref NativeMethods.FabricEvent taken = ref _events[i];
@@ -431,10 +451,19 @@ internal sealed class FabricTransport : ITransport
                     _links[data.Link].OnNotified(in data);
                 }
             }
-            else if ((int)(taken.Token & 0xFF) < _links.Length)
+            else if (_fabric.IsSharedMemory && taken.Token != 0 && (int)(taken.Token & 0xFF) < _links.Length)
             {
                 _links[(int)(taken.Token & 0xFF)].Failed(taken.Token, taken.Status);
             }
+            else
+            {
+                error = taken.Status;
+            }
+        }
+
+        foreach (FabricLink link in error == 0 ? [] : users)
+        {
+            link.Break($"the provider reports an error: {FabricEndpoint.TextOf(error)}");
         }
 
         return count > 0;

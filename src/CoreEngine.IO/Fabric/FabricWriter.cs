@@ -3,7 +3,7 @@ using NativeMethods = CoreEngine.IO.Ring.NativeMethods;
 
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>Starts one link's remote writes, each of which notifies the target. Shard's thread only.</summary>
+/// <summary>Starts one link's remote writes, each of which notifies the target.</summary>
 /// <param name="notifiesSeparately">See <see cref="FabricOptions.NotifiesSeparately"/>.</param>
 internal sealed class FabricWriter(FabricEndpoint endpoint, bool notifiesSeparately)
 {

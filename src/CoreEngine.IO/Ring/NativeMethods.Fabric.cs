@@ -32,6 +32,8 @@ internal static partial class NativeMethods
             Version = version,
             ErrorText = (delegate* unmanaged<int, byte*, uint, void>)exports.Find("ce_fab_strerror"),
             Open = (delegate* unmanaged<byte*, byte*, byte*, out nint, out FabricCaps, int>)exports.Find("ce_fab_open"),
+            OpenAgain = (delegate* unmanaged<byte*, byte*, byte*, out nint, out FabricCaps, int>)exports.Find(
+                "ce_fab_open_again"),
             Close = (delegate* unmanaged<nint, void>)exports.Find("ce_fab_close"),
             Address = (delegate* unmanaged<nint, byte*, uint, int>)exports.Find("ce_fab_addr"),
             PeerAdd = (delegate* unmanaged<nint, byte*, out ulong, int>)exports.Find("ce_fab_peer_add"),
@@ -78,7 +80,6 @@ internal static partial class NativeMethods
         internal uint RegionMode;
         internal uint KeyBytes;
         internal uint HasWait;
-        internal ulong WriteBytesMax;
         internal ProviderName Provider;
     }
 
@@ -133,6 +134,8 @@ internal static partial class NativeMethods
         internal delegate* unmanaged<int, byte*, uint, void> ErrorText { get; init; }
 
         internal delegate* unmanaged<byte*, byte*, byte*, out nint, out FabricCaps, int> Open { get; init; }
+
+        internal delegate* unmanaged<byte*, byte*, byte*, out nint, out FabricCaps, int> OpenAgain { get; init; }
 
         internal delegate* unmanaged<nint, void> Close { get; init; }
 

@@ -9,7 +9,7 @@ namespace CoreEngine.IO.Ring;
 /// </summary>
 internal static partial class NativeMethods
 {
-    private const int AbiVersion = 2;
+    private const int AbiVersion = 3;
     private const string LibraryFile = "libcoreengine_native.so";
 
     private static readonly NativeLibraryCalls Calls = Load();

@@ -27,9 +27,8 @@ internal sealed class RawFabricPeer : IDisposable
     private NativeMethods.FabricRegion _sourceRegion;
     private RawPeer? _control;
     private RawPeer? _bulk;
-    private readonly Prng _chance = new(1);
     private ulong _target;
-    private bool _isKnown;
+    private byte[] _address = [];
 
     internal RawFabricPeer(TransportRig side, string provider)
     {
@@ -60,10 +59,10 @@ internal sealed class RawFabricPeer : IDisposable
         (FrameHeader header, byte[] body) = Hear();
         Assert.Equal((FabricSetup.FrameType, FabricSetup.SetupFlag), (header.Type, header.Flags));
         Remote = FabricSetup.TryRead(body, _provider, out string reason) ?? throw new InvalidOperationException(reason);
-        if (!_isKnown)
+        if (!_address.AsSpan().SequenceEqual(Remote.Address))
         {
             Assert.Equal(0, _endpoint.AddPeer(Remote.Address, out _target));
-            _isKnown = true;
+            _address = Remote.Address;
         }
 
         var own = new FabricSetup(
@@ -81,13 +80,6 @@ internal sealed class RawFabricPeer : IDisposable
         int looks = 0;
         do
         {
-            // The provider's connection may still be the one that a stale write has ended: then this is lost with it.
-            if (looks > 0 && looks % 200 == 0 && _chance.Chance(1, 2))
-            {
-                Assert.Equal(0, _endpoint.RemovePeer(_target));
-                Assert.Equal(0, _endpoint.AddPeer(Remote.Address, out _target));
-            }
-
             Write(Remote, InboxLayout.HelloAt, FabricCell.Bytes, WriteKind.Hello);
             _side.Until(() => Poll() && (_control!.HasBytes || ++looks % 50 == 0), "heard");
             Assert.True(looks < 5000, "the first write of a life is never heard");

@@ -9,6 +9,7 @@ internal sealed class ReplyTimes(IReplicaPort port, uint replica)
     private const int SamplesPerUpdate = 20;
 
     private static readonly TimeSpan RoundTripLifetime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FreshnessLifetime = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan EstimateLifetime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan FailureCost = TimeSpan.FromSeconds(10);
 
@@ -19,6 +20,7 @@ internal sealed class ReplyTimes(IReplicaPort port, uint replica)
     private TimeSpan _estimate;
     private long? _estimatedAt;
     private long? _refreshedAt;
+    private long? _repliedAt;
 
     internal uint Replica => replica;
 
@@ -48,8 +50,14 @@ internal sealed class ReplyTimes(IReplicaPort port, uint replica)
     /// <summary>It takes two slow replies to raise the estimate, and one fast reply to lower it.</summary>
     internal void Record(TimeSpan elapsed)
     {
-        _estimate = _samples > 0 && _previous < elapsed ? _previous : elapsed;
-        _estimatedAt = port.Time.GetTimestamp();
+        // After a pause a host must first ask its leader how fresh it is, which says nothing of the next read.
+        if (!IsWithin(_repliedAt, FreshnessLifetime + elapsed))
+        {
+            _previous = RoundTrip ?? elapsed;
+        }
+
+        _estimate = _previous < elapsed ? _previous : elapsed;
+        _estimatedAt = _repliedAt = port.Time.GetTimestamp();
         _previous = _window[_samples++ % WindowSamples] = elapsed;
         if (_samples % SamplesPerUpdate == 0)
         {

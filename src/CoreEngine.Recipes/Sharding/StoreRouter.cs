@@ -22,7 +22,6 @@ internal sealed class StoreRouter(
     private const int MaxBackoffMs = 100;
 
     private readonly ClockPoll _clocks = new(port, logger ?? NullLogger.Instance);
-    private readonly RegionHosts _region = new(port);
     private volatile GroupHosts _mapHosts = new(mapReplicas, port.Replica);
     private volatile CachedMap? _map;
 
@@ -110,7 +109,7 @@ internal sealed class StoreRouter(
             GroupReply reply = await port.CallAsync(replica, call, cancellationToken).ConfigureAwait(false);
             if (reply.Outcome is GroupOutcome.Applied or GroupOutcome.WrongOwner)
             {
-                hosts.Follow(replica, replica == port.Replica ? replica : _region.Choose(hosts.Replicas, reply.Leader));
+                hosts.Follow(replica, replica == port.Replica ? replica : reply.Leader);
                 return reply;
             }
 
@@ -118,7 +117,6 @@ internal sealed class StoreRouter(
             if (reply.Refusal.Code is not (RefusalCode.UncommittedFull or RefusalCode.QueueFull))
             {
                 hosts.Skip(replica);
-                _region.Avoid(replica);
             }
 
             if (reply.Outcome == GroupOutcome.Unknown || reply.Refusal.Code != RefusalCode.None)

@@ -53,10 +53,6 @@ internal sealed class ZoneLayout(IReadOnlyDictionary<uint, string> zones)
         others.Count(other => ZoneOf(other) == ZoneOf(replica)),
         others.Count(other => RegionOf(other) == RegionOf(replica)));
 
-    /// <summary>The other replicas that are known to be in a replica's region.</summary>
-    internal IEnumerable<uint> NeighboursOf(uint replica) =>
-        zones.Keys.Where(other => other != replica && RegionOf(other) == RegionOf(replica));
-
     private string ZoneOf(uint replica) => zones.GetValueOrDefault(replica, "");
 
     private string RegionOf(uint replica) => ZoneOf(replica).Split('/')[0];

@@ -34,9 +34,7 @@ internal sealed class FakeProcess : IReplicaPort
 
     /// <summary>By default only its own, as in a new cluster.</summary>
     public IReadOnlyDictionary<uint, string> Zones =>
-        Replicas.Zip(_cluster.Zones).Where(it => KnowsZones || it.First == Replica).ToDictionary();
-
-    internal bool KnowsZones { get; set; }
+        Replicas.Zip(_cluster.Zones).Where(it => it.First == Replica).ToDictionary();
 
     public TimeProvider Time => Clock;
 

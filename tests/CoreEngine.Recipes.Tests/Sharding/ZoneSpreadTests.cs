@@ -70,20 +70,6 @@ public sealed class ZoneSpreadTests
         Assert.Equal("13 23", LayoutOf(map));
     }
 
-    [Fact]
-    public void A_call_goes_through_the_callers_region_unless_that_fails()
-    {
-        FakeCluster cluster = Start("eu/a us/a eu/b eu/c", new());
-        cluster[4].KnowsZones = true;
-        var region = new RegionHosts(cluster[4]);
-        Assert.Equal((1u, 3u), (region.Choose([1, 2, 3], leader: 2), region.Choose([1, 2, 3], leader: 3)));
-        region.Avoid(1);
-        region.Avoid(3);
-        Assert.Equal(2u, region.Choose([1, 2, 3], leader: 2));
-        cluster.Run(() => cluster.DelayAsync(11_000));
-        Assert.Equal(1u, region.Choose([1, 2, 3], leader: 2));
-    }
-
     private static FakeCluster Start(string zones, ShardedStoreOptions options) =>
         new(1, options, replicas: zones.Split(' ').Length, zones: zones.Split(' '));
 

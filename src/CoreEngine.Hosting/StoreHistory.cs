@@ -25,7 +25,7 @@ internal sealed class StoreHistory(Engine engine, ShardedStore store) : IHistory
 
     public EngineFault? Fault => null;
 
-    public IEnumerable<string> Problems => [];
+    public IEnumerable<string> Problems => store.Problems;
 
     /// <summary>The map, and the ranges that list this data directory. A replica that lost its disk is no copy.
     /// </summary>

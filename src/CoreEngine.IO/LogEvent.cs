@@ -45,6 +45,7 @@ internal enum LogEvent
     SegmentsTooSmall = 2027,
     ValidatorsDisagree = 2030,
     HistoryUnnamed = 2031,
+    ClockDrifts = 2032,
     PeerDisconnected = 2100,
     PeerUnreachable = 2101,
     ConnectionRejected = 2102,

@@ -21,6 +21,7 @@ public sealed partial class ShardedStore : IAsyncDisposable
     private readonly Meter _meter;
     private readonly StoreRouter _router;
     private readonly MapClient _map;
+    private readonly SkewCheck? _skew;
     private readonly IDisposable _registration;
     private readonly Lazy<Task> _disposal;
     private Task _running = Task.CompletedTask;
@@ -33,6 +34,12 @@ public sealed partial class ShardedStore : IAsyncDisposable
         _map = new MapClient(replica, _router, settings);
         TimeSpan? waitedOut = settings.Options.ExternalConsistency ? settings.Options.MaxClockError : null;
         _client = new StoreClient(_router, settings.Options.Timeout, waitedOut);
+        if (waitedOut is { } maxError)
+        {
+            _skew = new SkewCheck(engine, maxError);
+            _client.CommitWait!.IsDisproved = () => _skew.Problem is not null;
+        }
+
         _levels = new LevelReads(replica, _router, _client, settings.Options.Timeout);
 
         // Registered while any of its groups is open, so that a backup never copies them one by one.
@@ -47,6 +54,10 @@ public sealed partial class ShardedStore : IAsyncDisposable
 
     /// <summary>The store's name.</summary>
     public string Name { get; }
+
+    /// <summary>What needs attention without stopping the store, such as a clock beyond
+    /// <see cref="ShardedStoreOptions.MaxClockError"/>. Hosted health checks include it.</summary>
+    public IReadOnlyList<string> Problems => _skew?.Problem is { } problem ? [problem] : [];
 
     internal IStoreRouter Router => _router;
 

@@ -7,7 +7,8 @@ namespace CoreEngine;
 /// <remarks>
 /// A leader serves <see cref="Read.Lease"/> locally for <see cref="Duration"/> after appending an entry that has since
 /// committed. A new leader waits for that lease to expire before acknowledging writes, so keep the duration near the
-/// minimum election timeout. If clocks exceed their bound, only lease reads can be stale.
+/// minimum election timeout. If clocks exceed their bound, only lease reads can be stale, and only until the
+/// replicas detect it.
 /// </remarks>
 public sealed record LeaseOptions
 {

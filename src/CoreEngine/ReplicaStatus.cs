@@ -26,4 +26,9 @@ public sealed record ReplicaStatus(uint Replica, bool IsReachable, DateTimeOffse
     /// <summary>The bytes per second that arrived from the peer in the last few seconds. Null if it is unreachable.
     /// </summary>
     public long? ReceiveRate { get; init; }
+
+    /// <summary>How far the peer's wall clock is proven to be ahead of this replica's; negative if it is behind. The
+    /// true difference can be larger by a round trip. An unreachable peer keeps its last value. Zero with HotStuff, and
+    /// if the peer runs 0.4.0 or earlier.</summary>
+    public TimeSpan ClockSkew { get; init; }
 }

@@ -49,9 +49,13 @@ internal static partial class NativeMethods
         PWriteV2Call(IsArm64 ? 287 : 328, file, in vector, count, offset, 0, flags);
 
     /// <summary>Reads a kernel clock through the vDSO, without a system call.</summary>
-    [LibraryImport(Libc, EntryPoint = "clock_gettime")]
-    [SuppressGCTransition]
-    internal static partial int ClockGetTime(int clock, out TimeSpec now);
+    internal static unsafe int ClockGetTime(int clock, out TimeSpec now)
+    {
+        fixed (TimeSpec* target = &now)
+        {
+            return ClockBinding.GetTime(clock, target);
+        }
+    }
 
     [LibraryImport(Libc, EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial int Open(string path, int flags, uint mode);
@@ -101,4 +105,13 @@ internal static partial class NativeMethods
 
     /// <summary>struct timespec of 64-bit systems, relative.</summary>
     internal readonly record struct TimeSpec(long Seconds, long Nanoseconds);
+
+    /// <summary>Binds as the runtime does, so that both see the same time if a library such as libfaketime is
+    /// preloaded.</summary>
+    private static unsafe class ClockBinding
+    {
+        internal static readonly delegate* unmanaged[SuppressGCTransition]<int, TimeSpec*, int> GetTime =
+            (delegate* unmanaged[SuppressGCTransition]<int, TimeSpec*, int>)NativeLibrary.GetExport(
+                NativeLibrary.GetMainProgramHandle(), "clock_gettime");
+    }
 }

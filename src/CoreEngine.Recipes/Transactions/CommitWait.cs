@@ -12,10 +12,13 @@ internal sealed class CommitWait(TimeProvider time, TimeSpan maxError)
     /// <summary>How far two clocks can differ, and one millisecond for the counter of a timestamp.</summary>
     private readonly TimeSpan _margin = TimeSpan.FromMilliseconds(Math.Ceiling(2 * maxError.TotalMilliseconds) + 1);
 
+    /// <summary>Whether the replicas' clocks are known to exceed the bound.</summary>
+    internal Func<bool> IsDisproved { get; set; } = static () => false;
+
     /// <summary>Whether a group's clock is further ahead than the bound allows.</summary>
     internal bool IsBeyondBound(ulong clock) => clock > HybridTime.Of(time.GetUtcNow() + _margin);
 
-    /// <returns>False if the timestamp is too far ahead to wait for.</returns>
+    /// <returns>False if the timestamp is too far ahead to wait for, or the wait proves nothing.</returns>
     internal async ValueTask<bool> TryWaitOutAsync(ulong timestamp, StoreCall call)
     {
         // A wait that the bound explains is never cut short, because external consistency depends on it.
@@ -26,7 +29,7 @@ internal sealed class CommitWait(TimeProvider time, TimeSpan maxError)
             long leftMs = HybridTime.MillisecondsOf(timestamp) - (time.GetUtcNow() - _margin).ToUnixTimeMilliseconds();
             if (leftMs <= 0)
             {
-                return true;
+                return !IsDisproved();
             }
 
             if (leftMs > (limit - time.GetElapsedTime(start)).TotalMilliseconds)

@@ -23,7 +23,10 @@ public sealed class StoreSnapshot : IAsyncDisposable
     internal StoreSnapshot(StoreClient client, ulong timestamp, StoreRequest? unpin, bool isOfNow)
     {
         (_client, Timestamp, _unpin) = (client, timestamp, unpin);
-        _wait = isOfNow && client.CommitWait?.IsBeyondBound(client.Clock.Groups) == false ? client.CommitWait : null;
+        if (isOfNow && client.CommitWait is { } wait && !wait.IsBeyondBound(client.Clock.Groups) && !wait.IsDisproved())
+        {
+            _wait = wait;
+        }
     }
 
     /// <summary>What the reads so far guarantee. With <see cref="Sharding.ShardedStoreOptions.ExternalConsistency"/>,

@@ -124,6 +124,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>Any thread. Set while the replica applies and serves nothing, but still replicates and votes.</summary>
     internal ApplyPause? Pause { get; set; }
 
+    /// <summary>Any thread. See <see cref="ClockCheck"/>.</summary>
+    internal ClockFault ClockFault { get; set; }
+
     /// <summary>The replica has paused, and waits for a peer's snapshot.</summary>
     internal bool IsRebuilding => Pause is { } pause && (pause.IsRequested || Options.Rebuild);
 

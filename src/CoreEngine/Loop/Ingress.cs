@@ -146,7 +146,7 @@ internal static class Ingress
             return true;
         }
 
-        if (loop.PeerMonitor?.Absorb(header, body.Length) == true)
+        if (loop.PeerMonitor?.Absorb(header, body) == true)
         {
             return true;
         }

@@ -15,7 +15,7 @@ namespace CoreEngine.Loop;
 /// <summary>Tracks which peers a shard hears from, for status reports, and measures their round trips.</summary>
 /// <remarks>Followers and idle groups exchange nothing, so each link gets a keep-alive: a call credit of zero, which
 /// older builds ignore. Its term field holds the sender's time, which the peer echoes. An echo's group field holds
-/// the peer's Unix time in seconds, and a ping's a hash of its zone.
+/// the peer's Unix time in seconds, and a ping's a hash of its zone. An echo ends with a <see cref="ClockReading"/>.
 /// It needs no deadline, because the shard turns at least once a second.</remarks>
 internal sealed class PeerMonitor(ShardContext shard) : IShardService
 {
@@ -29,7 +29,8 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     /// <summary>A new connection is pinged back to back this often, to fill the estimator.</summary>
     private const int FirstPings = 3;
 
-    private readonly Contact _noContact = new(0) { ContactNs = shard.FreshNow() };
+    private readonly Contact _noContact = new(0, new()) { ContactNs = shard.FreshNow() };
+    private readonly ClockCheck _clocks = new(shard);
     private readonly List<long> _clockOffsets = [];
     private readonly uint _zoneHash = HashOf(shard.Options.Zone);
     private Contact[] _contacts = [];
@@ -42,8 +43,13 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     {
         if (change.Connected)
         {
-            _contacts = Find(change.Peer) is null ? [.. _contacts, new(change.Peer)] : _contacts;
+            if (Find(change.Peer) is null)
+            {
+                _contacts = [.. _contacts, new(change.Peer, _clocks.Add(change.Peer))];
+            }
+
             Contact contact = Find(change.Peer)!;
+            contact.Clock.Reconnect();
             contact.RecordContact(shard.Now);
             (contact.EchoedNs, contact.PingsOwed) = (shard.Now - 1, FirstPings - 1);
             Send(change.Peer, Ping, (ulong)shard.Now);
@@ -60,6 +66,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         }
 
         CompareClocks();
+        _clocks.Review();
         foreach (Contact contact in _contacts)
         {
             _nextNs = shard.Now + PeriodNs;
@@ -71,11 +78,11 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     }
 
     /// <summary>Records any frame. Returns true if it is only a keep-alive.</summary>
-    internal bool Absorb(in FrameHeader header, int bodyBytes)
+    internal bool Absorb(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         Contact? contact = Find(header.From);
         contact?.RecordContact(shard.Now);
-        contact?.PeriodBytes += FrameCodec.HeaderBytes + bodyBytes;
+        contact?.PeriodBytes += FrameCodec.HeaderBytes + body.Length;
         if (header is not { Type: (byte)MessageType.Call, Sequence: 0, Correlation: 0 })
         {
             return false;
@@ -88,7 +95,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         }
         else if (header.Flags == Echo && contact is not null)
         {
-            Measure(contact, header.Term);
+            Measure(contact, header.Term, body);
             contact.ClockOffsetNs = header.Group == 0 ? null : (header.Group * SecondNs) - shard.Now;
             CompareClocks();
         }
@@ -107,6 +114,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
             RoundTrip = isUp && shard.Paths.RoundTripNs(replica) is > 0 and var ns ? new TimeSpan(ns / 100) : null,
             DeliveryRate = isUp && shard.Paths.BytesPerSecond(replica) is > 0 and var rate ? rate : null,
             ReceiveRate = isUp ? contact.ReceiveRate : null,
+            ClockSkew = new TimeSpan(contact.Clock.SkewNs / 100),
         };
     }
 
@@ -147,7 +155,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         shard.ConfirmedClock.Compare(CollectionsMarshal.AsSpan(_clockOffsets));
     }
 
-    private void Measure(Contact contact, ulong sentNs)
+    private void Measure(Contact contact, ulong sentNs, ReadOnlySpan<byte> body)
     {
         if (sentNs > (ulong)shard.Now || (long)sentNs <= contact.EchoedNs)
         {
@@ -156,6 +164,11 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
 
         contact.EchoedNs = (long)sentNs;
         shard.Paths.Of(contact.Replica).RecordRoundTrip(shard.Now - contact.EchoedNs);
+        if (shard.TrustsPeers && body is [_, .. var rest] && ClockReading.TryRead(rest, out ClockReading reading))
+        {
+            contact.Clock.Record(contact.EchoedNs, reading, ReadClocks());
+        }
+
         if (contact.PingsOwed > 0)
         {
             contact.PingsOwed--;
@@ -167,7 +180,17 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     {
         uint extra = kind == Echo ? uint.CreateSaturating(shard.WallNs / SecondNs) : _zoneHash;
         var header = new FrameHeader((byte)MessageType.Call, kind, extra, shard.Replica, replica, sentNs, 0, 0);
-        shard.FlushNeeded |= shard.Transport.TrySend(replica, Lane.Control, header, CallBody.Credit, default);
+        Span<byte> reading = stackalloc byte[ClockReading.Bytes];
+        ReadClocks().Write(reading);
+        shard.FlushNeeded |=
+            shard.Transport.TrySend(replica, Lane.Control, header, CallBody.Credit, kind == Echo ? reading : default);
+    }
+
+    /// <summary>The turn's time may precede the frame that is being handled.</summary>
+    private ClockReading ReadClocks()
+    {
+        long nowNs = shard.FreshNow();
+        return new(nowNs, shard.WallNs, nowNs - shard.Now);
     }
 
     private Contact? Find(uint replica)
@@ -183,9 +206,10 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         return null;
     }
 
-    private sealed class Contact(uint replica)
+    private sealed class Contact(uint replica, PeerClock clock)
     {
         internal readonly uint Replica = replica;
+        internal readonly PeerClock Clock = clock;
         internal long ContactNs;
         internal long UpNs;
         internal bool IsConnected;

@@ -377,6 +377,11 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     /// <summary>On a leader without a lease, a single-key lease read uses the stronger quorum round.</summary>
     private ReadClass ClassOf(in Read read)
     {
+        if (Stale.ReliesOnWrongClock(read))
+        {
+            return ReadClass.Barrier;
+        }
+
         bool isPerKey = read.HasKey && group.Machine is IKeyedMachine;
         return read.Level == ReadLevel.Stale ? ReadClass.Stale
             : read.Level == ReadLevel.StaleEntries ? ReadClass.Entries
@@ -409,7 +414,8 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             Read read = request.Level;
             ready.Add(batch.Class == ReadClass.Stale ? Immediate(request)
                 : !batch.IsGranted ? new ReadyRead(request, ReadResult.Refused(batch.Refusal))
-                : read.MaxAgeNs != 0 ? Stale.ByAge(request, read.MaxAgeNs, shard.Now, (uint)read.Amount)
+                : read.MaxAgeNs != 0 && batch.Class != ReadClass.Barrier
+                    ? Stale.ByAge(request, read.MaxAgeNs, shard.Now, (uint)read.Amount)
                 : batch.Class == ReadClass.Lease && !group.HoldsLease(shard.Now)
                     ? new ReadyRead(request, LeaseLost())
                     : new ReadyRead(request, ReadProofs.Granted(group, batch, read, applied)));

@@ -13,9 +13,14 @@ internal sealed class StaleReads(GroupContext group)
 {
     internal FreshnessTracker Freshness { get; } = new(group.Options.Lease?.Clock ?? ClockBound.Default);
 
+    /// <summary>Whether a read needs a quorum round, because the bound on clock rates has proved wrong.</summary>
+    internal bool ReliesOnWrongClock(in Read read) => read.Level == ReadLevel.Lease
+        ? group.ClockFault != ClockFault.None && group.Options.Lease is not null
+        : group.ClockFault == ClockFault.Own && read.MaxAgeNs != 0;
+
     /// <summary>Whether the state's age is known, and within a bound.</summary>
     internal bool IsWithin(ulong maxAgeNs, long nowNs) =>
-        Freshness.TryFind(group.Frontiers.Applied, out _, out long currentNs)
+        TryFind(out _, out long currentNs)
         && (ulong)Freshness.AgeNs(currentNs, nowNs) <= maxAgeNs;
 
     /// <summary>The result of a local read, with the age if it is known.</summary>
@@ -23,7 +28,7 @@ internal sealed class StaleReads(GroupContext group)
         ? ReadResult.Refused(new Refusal(RefusalCode.NotReached, group.Frontiers.Applied, group.ServedFrom))
         : ReadProofs.Local(
             group,
-            Freshness.TryFind(group.Frontiers.Applied, out _, out long currentNs)
+            TryFind(out _, out long currentNs)
                 ? ReadProofs.Span(Freshness.AgeNs(currentNs, nowNs))
                 : null);
 
@@ -31,7 +36,7 @@ internal sealed class StaleReads(GroupContext group)
     /// <param name="entries">A bound on the lag that the caller has established, for the label.</param>
     internal ReadyRead ByAge(IReadRequest request, ulong maxAgeNs, long nowNs, uint entries = Recency.AnyVersions)
     {
-        bool isKnown = Freshness.TryFind(group.Frontiers.Applied, out ReadCertificate proof, out long currentNs);
+        bool isKnown = TryFind(out ReadCertificate proof, out long currentNs);
         long ageNs = isKnown ? Freshness.AgeNs(currentNs, nowNs) : 0;
         return isKnown && (ulong)ageNs <= maxAgeNs
             ? new ReadyRead(request, ReadProofs.Stale(group, proof, ageNs, entries), currentNs)
@@ -83,4 +88,7 @@ internal sealed class StaleReads(GroupContext group)
         Refusal refusal = read.Point.IsDegraded ? read.Point.DegradedBy : ReadProofs.TooOld(ageNs, maxAgeNs);
         return FallBack(read.Request, refusal, nowNs).Point;
     }
+
+    private bool TryFind(out ReadCertificate proof, out long currentNs) =>
+        Freshness.TryFind(group.Frontiers.Applied, out proof, out currentNs) && group.ClockFault != ClockFault.Own;
 }

@@ -93,10 +93,13 @@ internal sealed class RightsLease
 
     /// <summary>
     /// Any thread: whether the operations use no rights or the lease is held. If the monotonic clock stops during
-    /// suspension, the lease is not trusted and each use needs a renewal.
+    /// suspension, or a member's has proved wrong, the lease is not trusted and each use needs a renewal.
     /// </summary>
-    internal bool Allows(ReadOnlySpan<byte> operations) =>
-        (MonotonicClock.CountsSuspension && IsHeld(_shard.FreshNow())) || !Takes(operations);
+    internal bool Allows(ReadOnlySpan<byte> operations)
+    {
+        bool isTrusted = MonotonicClock.CountsSuspension && _control.Runtime.Context.ClockFault == ClockFault.None;
+        return (isTrusted && IsHeld(_shard.FreshNow())) || !Takes(operations);
+    }
 
     /// <summary>Any thread: checks the lease again after the operations have become durable.</summary>
     internal bool AllowedUntilNow(ReadOnlySpan<byte> operations) =>

@@ -47,6 +47,23 @@ public sealed class OneRoundTripTests
     }
 
     [Fact]
+    public void AFollowersWriteBehindABacklog_DelaysNoReadAtTheLeader()
+    {
+        using var cluster = new RealCluster(new() { RoundTripsMs = [40], UplinksMbit = [10] });
+        cluster.Settle();
+        cluster.RunFor(2 * Second);
+        for (int i = 0; i < 4; i++)
+        {
+            _ = cluster.WriteAsync(1, 400_000);
+        }
+
+        Task<Receipt> write = cluster.WriteAsync(2);
+        cluster.RunFor(100 * Millisecond);
+        Assert.InRange(ReadMs(cluster, 1), 40, 200);
+        Assert.False(write.IsCompleted);
+    }
+
+    [Fact]
     public void PathsThatBecomeLong_AreNoticedWithTheNextKeepAlive()
     {
         using RealCluster cluster = Settled(3, 0.2);

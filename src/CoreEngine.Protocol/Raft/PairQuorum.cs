@@ -24,6 +24,9 @@ internal static class PairQuorum
 
     private const int NoticeBytes = 8;
 
+    /// <summary>A light load says nothing of a path's rate, so this backlog is always short enough.</summary>
+    private const int BacklogBytesMin = 64 * 1024;
+
     /// <summary>Leader: no write of this term has completed above this index, on any replica.</summary>
     internal static ulong ReadIndex(RaftState state) => ulong.Max(state.CommitIndex, state.LeaderDurable);
 
@@ -49,7 +52,8 @@ internal static class PairQuorum
             && peer.Awaited > ulong.Max(durable, state.CommitIndex)
             && state.Options.LeaseNs == 0
             && 1000L * peer.FlushMicros <= long.Max(peer.RoundTripNs, NearNs)
-            && IsPaired(state, member);
+            && IsPaired(state, member)
+            && HasShortBacklog(state, peer);
     }
 
     /// <summary>Leader: notifies the followers whose proposals have waited for its write.</summary>
@@ -126,6 +130,10 @@ internal static class PairQuorum
 
     /// <summary>The mask of this replica and another member.</summary>
     internal static ulong VotersWith(RaftState state, int member) => state.SelfBit | (1UL << member);
+
+    /// <summary>Reads wait for all entries before a notice's, so those must not queue for the link.</summary>
+    private static bool HasShortBacklog(RaftState state, Progress peer) =>
+        state.Log.BytesAfter(state.CommitIndex) <= BacklogBytesMin + peer.Path.BytesIn(2 * peer.RoundTripNs);
 
     private static bool IsPaired(RaftState state, int member)
     {

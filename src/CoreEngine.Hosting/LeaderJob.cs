@@ -170,8 +170,7 @@ internal sealed class LeaderJob(IServiceProvider services, Type service, string 
                 return;
             }
 
-            TransferResult result = await _group
-                .TransferLeadershipAsync(successor, HandoverTimeout, CancellationToken.None).ConfigureAwait(false);
+            TransferResult result = await _group.YieldAsync(successor, HandoverTimeout).ConfigureAwait(false);
             _logger.LeaderServiceMoves(service.Name, successor, result);
             if (result.IsDone)
             {

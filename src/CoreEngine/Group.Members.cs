@@ -248,4 +248,8 @@ public sealed partial class Group
         _runtime.Inbox.PostToShard(start, done);
         return done.Task.WaitAsync(cancellationToken);
     }
+
+    /// <summary>Hands over because this replica cannot do the leader's work.</summary>
+    internal ValueTask<TransferResult> YieldAsync(uint successor, TimeSpan timeout) =>
+        _runtime.Driver.TransferAsync(successor, timeout.Ticks * 100, Protocol.TransferKind.Stalled);
 }

@@ -2,6 +2,8 @@ using System;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Wire;
 using CoreEngine.Simulation.Efficiency;
 using CoreEngine.Simulation.Faults;
 using Xunit;
@@ -73,6 +75,72 @@ public sealed class ZoneSettingsTests
         Assert.Equal(1u, world.Leader!.Id);
     }
 
+    [Theory]
+    [InlineData(null)]
+    [InlineData(1)]
+    public void TheLeader_StaysIfItsSuccessorCouldNotBeElected(int? grid)
+    {
+        using World world = Start("a b c d e", it => it with { PreferredZones = ["a"], GridFailures = grid });
+        AwaitLeader(world, 1);
+        _ = world[1].TransferAsync(5, Second);
+        AwaitLeader(world, 5);
+        for (uint other = 2; other <= (grid is null ? 4 : 3); other++)
+        {
+            world.Network.Cut(1, other);
+        }
+
+        ulong term = world[5].Status.Term;
+        for (int i = 0; i < 200; i++)
+        {
+            Task<Receipt> write = world[5].ProposeAsync(world.NextValue());
+            world.RunFor(Second / 10);
+            Assert.True(write is { IsCompleted: true, Result.Outcome: Outcome.Committed });
+        }
+
+        Assert.Equal(term, world[1].Status.Term);
+        world.Network.Heal();
+        AwaitLeader(world, 1);
+    }
+
+    [Fact]
+    public void APreferredReplicaThatStalledAsLeader_IsPassedOverForMinutes()
+    {
+        using World world = Start("a b c", static options => options with { PreferredZones = ["a"] });
+        AwaitLeader(world, 1);
+        world.Network.Filter = static (in header, body) =>
+            header is { From: 1, Type: (byte)MessageType.AppendEntries } && body.Length > AppendEntriesBody.Bytes
+                ? FrameFate.Drop
+                : FrameFate.Pass;
+        Assert.NotEqual(0, Write(world, 10, 2));
+        Assert.Equal(0, Write(world, 30, 2) + Write(world, 240) + Write(world, 10, 2));
+
+        world.Network.Filter = null;
+        Assert.Equal(1, Write(world, 30, 2));
+        Assert.Equal(1u, world.Leader!.Id);
+    }
+
+    [Fact]
+    public void ADistantLearnerWithASlowDisk_IsPromotedUnderWrites()
+    {
+        using var cluster = new RealCluster(new() { RoundTripsMs = [1, 280, 280], FsyncsMs = [1, 1, 100] });
+        cluster.Settle();
+        Task? change = null;
+        for (int i = 0; i < 600; i++)
+        {
+            if (i == 200)
+            {
+                var learner = new Member { Replica = 3, Kind = MemberKind.Learner, IsPromoted = true };
+                change = cluster.Raft![1].ChangeAsync(new() { Set = [learner] });
+            }
+
+            _ = cluster.WriteAsync(1);
+            cluster.RunFor(Second / 100);
+        }
+
+        Assert.True(change is Task<MembershipOutcome> { IsCompleted: true, Result.Outcome: Outcome.Committed });
+        Assert.Equal(3, VotersOf(cluster.Raft!));
+    }
+
     [Fact]
     public void ReplicasThatPreferEachOther_HandOverEverMoreRarely()
     {
@@ -126,12 +194,12 @@ public sealed class ZoneSettingsTests
     }
 
     [Theory]
-    [InlineData("- - - - -")]
-    [InlineData("a b c a b")]
-    public void TheInSyncSet_SurvivesThreeOfFive_AndKeepsItsMinimum(string zones)
+    [InlineData("- - - - -", 4)]
+    [InlineData("a b c a b", 5)]
+    public void TheInSyncSet_SurvivesThreeOfFive_AndKeepsItsMinimum(string zones, int votersAfterOne)
     {
         using World world = Start(zones, InSync);
-        foreach ((uint lost, int voters) in new[] { (1u, 4), (2u, 3), (3u, 3) })
+        foreach ((uint lost, int voters) in new[] { (1u, votersAfterOne), (2u, 3), (3u, 3) })
         {
             world[lost].Kill();
             world.RunFor(8 * Second);
@@ -147,8 +215,8 @@ public sealed class ZoneSettingsTests
     }
 
     [Theory]
-    [InlineData("a a b b c", null, 4)]
-    [InlineData("eu/a eu/b us/a us/b ap/a", null, 4)]
+    [InlineData("a a b b c", null, 5)]
+    [InlineData("eu/a eu/b us/a us/b ap/a", null, 5)]
     [InlineData("a a b c d", 1, 4)]
     [InlineData("a a b c d", null, 3)]
     public void TheInSyncSet_BreaksNoZoneRule(string zones, int? grid, int voters)

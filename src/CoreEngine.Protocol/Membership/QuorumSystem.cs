@@ -134,7 +134,7 @@ internal sealed class QuorumSystem
 
     private bool HasMembersOnly(ulong bitmap) => Count == 64 || (bitmap >> Count) == 0;
 
-    private static ulong MaskOf(Configuration configuration, Func<ConfigurationMember, bool> isRunning)
+    internal static ulong MaskOf(Configuration configuration, Func<ConfigurationMember, bool> isRunning)
     {
         ulong running = 0;
         for (int i = 0; i < configuration.Members.Length; i++)

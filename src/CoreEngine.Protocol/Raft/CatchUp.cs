@@ -3,42 +3,39 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>
-/// Decides whether a learner is close enough to vote (Raft thesis, 4.2.1). Each round replicates the log as it was when
-/// the round began. A round shorter than an election timeout shows that the learner keeps up.
-/// </summary>
+/// <summary>Decides whether a member keeps up, for promotions, demotions and the choice of a leader.</summary>
+/// <remarks>Each round replicates what was committed when it began (Raft thesis, 4.2.1). A member keeps up if it is in
+/// contact, and its rounds take at most an election timeout longer than its path and disk explain.</remarks>
 internal static class CatchUp
 {
-    /// <summary>Starts the next round if a learner's acknowledgement completes the current one.</summary>
-    internal static void OnAcknowledged(RaftState state, int member)
+    /// <summary>Ends the member's round if it is complete, and begins the next if it lacks anything.</summary>
+    internal static void Advance(RaftState state, Progress peer)
     {
-        Progress peer = state.Peers[member];
-        if (state.Configuration.Members[member].Kind != MemberKind.Learner || peer.Match < peer.RoundEnd)
+        if (peer.Match < peer.RoundEnd)
         {
             return;
         }
 
-        // A learner that has the whole log would finish the next round at once.
-        peer.IsCaughtUp = peer.Match >= state.LastIndex
-            || state.NowNs - peer.RoundStartNs < state.Options.ElectionMinNs;
-        peer.RoundEnd = state.LastIndex;
+        bool hasAll = peer.Match >= state.CommitIndex;
+        peer.IsCaughtUp = hasAll || IsInTime(state, peer);
+        peer.RoundEnd = hasAll ? 0 : state.CommitIndex;
         peer.RoundStartNs = state.NowNs;
     }
 
-    /// <summary>Whether the learner is in contact, its last round was short and the current one still is.</summary>
+    internal static bool KeepsUp(RaftState state, int member)
+    {
+        Progress peer = state.Peers[member];
+        Advance(state, peer);
+        bool answers = peer is { IsNodeSilent: false, Incarnation: not 0 }
+            && (state.IsQuiescent || LeaderTransfer.IsInContact(state, member));
+        return answers && peer.IsCaughtUp && IsInTime(state, peer);
+    }
+
+    /// <summary>Whether the replica is a learner that keeps up.</summary>
     internal static bool IsReady(RaftState state, uint replica)
     {
         int member = state.Quorum.IndexOf(replica);
-        if (member < 0 || state.Configuration.Members[member].Kind != MemberKind.Learner)
-        {
-            return false;
-        }
-
-        Progress peer = state.Peers[member];
-        bool isInTime = peer.Match == state.LastIndex
-            || state.NowNs - peer.RoundStartNs < state.Options.ElectionMinNs;
-        bool isInContact = state.NowNs - SlowHeartbeats.ContactNs(state, peer) < state.Options.ElectionMinNs;
-        return peer.IsCaughtUp && isInTime && isInContact;
+        return member >= 0 && state.Configuration.Members[member].Kind == MemberKind.Learner && KeepsUp(state, member);
     }
 
     /// <summary>The number of entries that a replica lacks.</summary>
@@ -48,19 +45,36 @@ internal static class CatchUp
         return member < 0 ? state.LastIndex : state.LastIndex - ulong.Min(state.Peers[member].Match, state.LastIndex);
     }
 
-    /// <summary>The member index of a learner that is ready for automatic promotion, or -1.</summary>
-    internal static int FindReady(RaftState state)
+    /// <summary>The new rows of the learners to promote now; often none.</summary>
+    internal static ConfigurationMember[] FindPromotion(RaftState state)
     {
+        ulong ready = 0;
         for (int i = 0; i < state.Configuration.Members.Length; i++)
         {
             ConfigurationMember member = state.Configuration.Members[i];
             bool lacksZone = member.Zone is null && state.Configuration.GridFailures is not null;
             if (member.IsPromoted && !lacksZone && IsReady(state, member.Replica))
             {
-                return i;
+                ready |= 1UL << i;
             }
         }
 
-        return -1;
+        // The search allocates, and a learner may be held back for as long as another is down.
+        if (ready == 0 || ready == state.HeldBack)
+        {
+            return [];
+        }
+
+        ConfigurationMember[] rows = InSyncRules.FindPromotion(state.Configuration, ready);
+        state.HeldBack = rows is [] ? ready : 0;
+        return rows;
+    }
+
+    /// <summary>An entry waits for the member's write in flight, then for its own.</summary>
+    private static bool IsInTime(RaftState state, Progress peer)
+    {
+        long flushNs = long.Min(1000L * peer.FlushMicros, state.Options.StallNs);
+        return peer.RoundEnd == 0
+            || state.NowNs - peer.RoundStartNs < state.Options.ElectionMinNs + peer.RoundTripNs + (2 * flushNs);
     }
 }

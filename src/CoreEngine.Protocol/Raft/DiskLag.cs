@@ -32,18 +32,19 @@ internal static class DiskLag
         if (state.Stall.LeaveAtNs == 0 && IsBehind(state) && Handover.IsPossible(state))
         {
             Handover.Count(state);
+            Handover.RecordStall(state);
             state.Stall.LeaveAtNs = state.NowNs + LeaderTransfer.UsualNs(state);
             LeaderTransfer.Yield(state, 0, StepDownCause.DiskBehind, outputs);
         }
 
-        if (state.Stall.LeaveAtNs == 0 || state.NowNs < state.Stall.LeaveAtNs)
+        if (state.Stall.LeaveAtNs == 0 || state.NowNs < state.Stall.LeaveAtNs || IsYielding(state))
         {
             return false;
         }
 
-        if (SinceNs(state) == 0 || !Handover.IsPossible(state))
+        if (SinceNs(state) == 0 || !Handover.IsPossible(state) || state.Transfer.NeedsProof)
         {
-            // The disk has caught up, or nobody is left to take over.
+            // The disk has caught up, or nobody has shown that it could take over.
             state.Stall.LeaveAtNs = 0;
             return false;
         }
@@ -53,6 +54,9 @@ internal static class DiskLag
         Handover.StepDown(state, StepDownCause.DiskBehind, refusal, outputs);
         return true;
     }
+
+    private static bool IsYielding(RaftState state) =>
+        state.Transfer is { IsOpen: true, Cause: StepDownCause.DiskBehind };
 
     private static bool IsBehind(RaftState state)
     {

@@ -94,6 +94,6 @@ internal static class DiskStepDown
     }
 
     // A write may wait for the one before it and for a new segment's header.
-    private static bool IsStalled(RaftState state) =>
+    internal static bool IsStalled(RaftState state) =>
         state.NowNs - state.DiskProgressNs >= long.Max(state.Options.StallNs, 4 * UsualFlushNs(state));
 }

@@ -42,7 +42,7 @@ internal static class Election
         }
     }
 
-    private static void SendPreVotes(RaftState state, ulong term, Outputs outputs)
+    internal static void SendPreVotes(RaftState state, ulong term, Outputs outputs)
     {
         for (int i = 0; i < state.Quorum.Count; i++)
         {
@@ -67,6 +67,7 @@ internal static class Election
         bool granted = term > state.Term && !IsLeaderAlive(state) && IsUpToDate(state, body);
         ref OutboundMessage reply = ref Durability.Reply(state, outputs);
         FillReply(state, ref reply, MessageType.PreVoteReply, message.Header.From, message.Header.Sequence, granted);
+        reply.Header = reply.Header with { Flags = SuccessorTrial.PreVoteFlags(state) };
         if (granted)
         {
             reply.Header = reply.Header with { Term = term };
@@ -99,6 +100,7 @@ internal static class Election
             return ReceiveResult.Accepted;
         }
 
+        SuccessorTrial.OnPreVoteReply(state, member, message.Header);
         bool isCurrent = state.Role == Role.PreCandidate && message.Header.Sequence == state.Campaign;
         if (!isCurrent && body.Granted && state.Role == Role.PreCandidate)
         {
@@ -317,6 +319,7 @@ internal static class Election
         state.Acknowledged = 0;
         state.LeaderDurable = 0;
         state.RoundSeen = 0;
+        state.Stall.PollEndsNs = 0;
         state.EarlyProof = default;
         state.IsQuiescent = false;
         if (state.TrustsLeaderNode)

@@ -34,6 +34,7 @@ internal static class FollowerAppend
 
         Follow(state, header, outputs);
         SlowHeartbeats.Accept(state, header);
+        SuccessorTrial.OnAppend(state, header.Flags, outputs);
         if (body.PrevIndex > state.LastIndex || !state.Log.IsAt(body.PrevIndex, body.PrevTerm))
         {
             if (body.PrevIndex <= Floor(state))
@@ -305,6 +306,7 @@ internal static class FollowerAppend
         }
 
         flags |= CommitStall.ReplyFlags(state);
+        flags |= (ushort)(Handover.ReplyFlags(state) | SuccessorTrial.ReplyFlags(state));
         ref OutboundMessage message = ref Durability.Reply(state, outputs);
         ulong round = verdict == AppendVerdict.OldTerm ? 0 : state.RoundSeen;
         ulong hintTerm = state.Log.TermAt(hint);

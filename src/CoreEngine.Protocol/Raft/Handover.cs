@@ -5,7 +5,13 @@ namespace CoreEngine.Protocol.Raft;
 /// <summary>Lets a leader that is reachable but of no use make way for another, without flapping.</summary>
 internal static class Handover
 {
+    /// <summary>In the flags of AppendReply: the follower has recently stalled as leader.</summary>
+    internal const ushort StalledFlag = 0x1000;
+
     private const int DoublingsMax = 4;
+
+    /// <summary>Five minutes with the default election timeout.</summary>
+    private const int DeclinedTimeouts = 1000;
 
     /// <summary>Handovers are forgotten after this many of the lengthened timeouts without another.</summary>
     private const int ForgetAfter = 16;
@@ -26,15 +32,29 @@ internal static class Handover
     }
 
     /// <summary>Whether the followers that are in contact could elect one of themselves without this replica.</summary>
-    internal static bool IsPossible(RaftState state)
+    internal static bool IsPossible(RaftState state) =>
+        state.Quorum.IsElectionQuorum(OthersInContact(state)) && LeaderTransfer.Fittest(state) != 0;
+
+    /// <summary>A replica can follow well and still be unable to lead, which only it has seen.</summary>
+    internal static void RecordStall(RaftState state) =>
+        state.Stall.DeclinesUntilNs = state.NowNs + (DeclinedTimeouts * state.Options.ElectionMinNs);
+
+    internal static ushort ReplyFlags(RaftState state) =>
+        state.NowNs < state.Stall.DeclinesUntilNs ? StalledFlag : (ushort)0;
+
+    internal static ulong OthersInContact(RaftState state)
     {
         ulong others = 0;
         for (int i = 0; i < state.Peers.Length; i++)
         {
-            others |= i != state.Self && LeaderTransfer.IsInContact(state, i) ? 1UL << i : 0;
+            // A group that has just woken counts every member as in contact.
+            if (i != state.Self && !state.Peers[i].IsNodeSilent && LeaderTransfer.IsInContact(state, i))
+            {
+                others |= 1UL << i;
+            }
         }
 
-        return state.Quorum.IsElectionQuorum(others) && LeaderTransfer.Fittest(state) != 0;
+        return others;
     }
 
     /// <summary>Steps down, and lets the others campaign first if they can elect a leader.</summary>
@@ -43,6 +63,7 @@ internal static class Handover
         state.Stall.LeftNs = IsPossible(state) ? state.NowNs : 0;
         Election.LeaveLeadership(state, refusal, outputs);
         state.Stall.Cause = cause;
+        RecordStall(state);
     }
 
     /// <summary>

@@ -75,7 +75,7 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     /// <param name="transferId">Not 0.</param>
     /// <param name="target">The new leader; 0 for the most suitable member.</param>
     /// <param name="withinNs">The timeout, after which the old leader resumes. Positive.</param>
-    void Transfer(ulong transferId, uint target, long withinNs, Outputs outputs);
+    void Transfer(ulong transferId, uint target, long withinNs, Outputs outputs, TransferKind kind = default);
 
     /// <summary>Reports the liveness of another replica's node. The replica need not be a member.</summary>
     /// <param name="wasLost">Whether the node was silent or restarted since the last report.</param>

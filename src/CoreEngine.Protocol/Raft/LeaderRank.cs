@@ -64,11 +64,13 @@ internal static class LeaderRank
     }
 
     // A group that has just woken counts every member as in contact, so the node's silence comes first.
-    private static (bool, int, int, int) KeyOf(RaftState state, int member)
+    private static (bool, bool, int, int, int) KeyOf(RaftState state, int member)
     {
         ConfigurationMember row = state.Configuration.Members[member];
         string? own = state.Configuration.Find(state.Options.Replica)?.Zone;
         int distance = IsIn(row.Zone, own) ? 0 : IsIn(row.Zone, RegionOf(own)) ? 1 : 2;
-        return (state.Peers[member].IsNodeSilent, PreferenceOf(state, member), -row.Priority, distance);
+        Progress peer = state.Peers[member];
+        bool isSuspect = peer.HasStalled || peer.HasFailedTrial;
+        return (peer.IsNodeSilent, isSuspect, PreferenceOf(state, member), -row.Priority, distance);
     }
 }

@@ -27,11 +27,17 @@ internal static class LeaderTransfer
     }
 
     /// <summary>Starts a transfer for a local caller. A follower forwards the request to the leader.</summary>
-    internal static void Request(RaftState state, ulong id, uint target, long withinNs, Outputs outputs)
+    internal static void Request(
+        RaftState state, ulong id, uint target, long withinNs, TransferKind kind, Outputs outputs)
     {
         Invariant.Holds(id != 0);
         Invariant.Holds(withinNs > 0);
         Refusal refusal = default;
+        if (kind == TransferKind.Stalled)
+        {
+            Handover.RecordStall(state);
+        }
+
         bool isDone = target != 0 && target == state.Leader;
         if (state.Transfer.IsOpen)
         {
@@ -43,11 +49,15 @@ internal static class LeaderTransfer
         }
         else if (state.Role == Role.Leader)
         {
-            refusal = TryBegin(state, target, withinNs, outputs);
+            refusal = TryBegin(state, target, withinNs, kind, outputs);
         }
         else if (state.Leader == 0)
         {
             refusal = new Refusal(RefusalCode.NoLeader);
+        }
+        else if (kind != TransferKind.Requested)
+        {
+            refusal = new Refusal(RefusalCode.NotLeader, state.Leader);
         }
         else
         {
@@ -71,7 +81,7 @@ internal static class LeaderTransfer
     }
 
     /// <summary>Starts a transfer on the leader, or returns the reason why it cannot.</summary>
-    internal static Refusal TryBegin(RaftState state, uint target, long withinNs, Outputs outputs)
+    internal static Refusal TryBegin(RaftState state, uint target, long withinNs, TransferKind kind, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
         if (state.Transfer.IsOpen)
@@ -98,6 +108,12 @@ internal static class LeaderTransfer
 
         Open(state, target, withinNs);
         state.Transfer.Target = chosen;
+        state.Transfer.Kind = kind;
+        if (kind != TransferKind.Requested)
+        {
+            SuccessorTrial.Begin(state, member);
+        }
+
         Advance(state, outputs);
         return default;
     }
@@ -105,7 +121,7 @@ internal static class LeaderTransfer
     /// <summary>Starts a transfer on the leader's own initiative, unless one is open or no target is fit.</summary>
     internal static void Yield(RaftState state, uint target, StepDownCause cause, Outputs outputs)
     {
-        if (TryBegin(state, target, UsualNs(state), outputs).Code == RefusalCode.None)
+        if (TryBegin(state, target, UsualNs(state), TransferKind.Automatic, outputs).Code == RefusalCode.None)
         {
             state.Transfer.Cause = cause;
         }
@@ -147,7 +163,7 @@ internal static class LeaderTransfer
 
         Refusal refusal = body.Target == state.Options.Replica
             ? new Refusal(RefusalCode.LeadershipMoved, body.Target, body.Target)
-            : TryBegin(state, body.Target, (long)body.WithinNs, outputs);
+            : TryBegin(state, body.Target, (long)body.WithinNs, TransferKind.Requested, outputs);
         if (refusal.Code == RefusalCode.None)
         {
             transfer.Requester = header.From;
@@ -205,7 +221,7 @@ internal static class LeaderTransfer
 
         if (HasTargetStopped(state))
         {
-            uint other = transfer.Wanted == 0 ? Fittest(state) : 0;
+            uint other = transfer is { Wanted: 0, Kind: TransferKind.Requested } ? Fittest(state) : 0;
             if (other == 0)
             {
                 Abort(state, new Refusal(RefusalCode.TransferTargetSilent, transfer.Target), outputs);
@@ -223,7 +239,8 @@ internal static class LeaderTransfer
     {
         TransferState transfer = state.Transfer;
         return !transfer.IsOpen ? long.MaxValue
-            : IsHolding(state) && transfer.IsSent ? long.Min(transfer.DeadlineNs, transfer.ResendNs)
+            : (IsHolding(state) && transfer.IsSent) || SuccessorTrial.IsPending(state)
+                ? long.Min(transfer.DeadlineNs, transfer.ResendNs)
             : transfer.DeadlineNs;
     }
 
@@ -243,6 +260,21 @@ internal static class LeaderTransfer
             return;
         }
 
+        if (!transfer.NeedsProof)
+        {
+            HoldAndSend(state, member, outputs);
+        }
+        else if (state.NowNs >= transfer.ResendNs)
+        {
+            // A crowded shard's heartbeats are too rare to carry the trial.
+            transfer.ResendNs = state.NowNs + state.Options.HeartbeatNs;
+            Replication.SendEmpty(state, member, outputs);
+        }
+    }
+
+    private static void HoldAndSend(RaftState state, int member, Outputs outputs)
+    {
+        TransferState transfer = state.Transfer;
         ulong lag = state.LastIndex - state.Peers[member].Match;
         transfer.IsHolding |= lag <= (ulong)state.Options.AppendEntriesMax || state.NowNs >= transfer.HoldNs;
         if (transfer.IsHolding)
@@ -370,8 +402,9 @@ internal static class LeaderTransfer
         transfer.From = state.Leader;
         transfer.Term = state.Term;
         transfer.WithinNs = withinNs;
-        transfer.DeadlineNs = state.NowNs + long.Min(withinNs, long.MaxValue - state.NowNs);
-        transfer.HoldNs = state.NowNs + (withinNs / 2);
+        transfer.StartTimers(state.NowNs);
+        transfer.Kind = TransferKind.Requested;
+        transfer.NeedsProof = false;
         transfer.IsHolding = false;
         transfer.IsSent = false;
         transfer.ResendNs = 0;

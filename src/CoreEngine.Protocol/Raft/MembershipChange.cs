@@ -78,15 +78,9 @@ internal static class MembershipChange
             return false;
         }
 
-        int ready = CatchUp.FindReady(state);
-        if (ready >= 0)
+        if (CatchUp.FindPromotion(state) is [_, ..] promoted)
         {
-            ConfigurationMember learner = state.Configuration.Members[ready];
-            var promotion = new MemberChange
-            {
-                Set = [learner with { Kind = MemberKind.Voter, Weight = 1, IsPromoted = false }],
-            };
-            Propose(state, promotion, outputs);
+            Propose(state, new MemberChange { Set = promoted }, outputs);
         }
 
         return false;

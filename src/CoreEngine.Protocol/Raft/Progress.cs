@@ -100,12 +100,16 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>The last index whose commit a caller at this follower waits for, to write or to read.</summary>
     internal ulong Awaited;
 
-    /// <summary>Learner: the target index and start time of the current catch-up round.</summary>
+    /// <summary>The target index and start time of the current <see cref="CatchUp"/> round; index 0 for none.</summary>
     internal ulong RoundEnd;
     internal long RoundStartNs;
 
-    /// <summary>Learner: its last catch-up round was short enough for promotion.</summary>
+    /// <summary>Its last round was short enough.</summary>
     internal bool IsCaughtUp;
+
+    /// <summary>It has recently stalled as leader, or did not pass its last <see cref="SuccessorTrial"/>.</summary>
+    internal bool HasStalled;
+    internal bool HasFailedTrial;
 
     /// <summary>The member's node is not known to be alive, so the group may quiesce without it.</summary>
     internal bool IsNodeSilent;
@@ -152,6 +156,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
         RoundEnd = next - 1;
         RoundStartNs = nowNs;
         IsCaughtUp = false;
+        HasFailedTrial = false;
         AgreedAt = 0;
         OpenRequests = 0;
         AcceptsSlowHeartbeats = false;

@@ -408,7 +408,8 @@ internal static class Quiescence
         {
             Progress peer = state.Peers[i];
             bool hasAll = peer.Match == state.LastIndex && peer.CommitSent == state.CommitIndex;
-            isDone = i == state.Self || peer.IsNodeSilent || (hasAll && !state.Configuration.Members[i].IsPromoted);
+            bool awaitsVote = state.Configuration.Members[i].IsPromoted && ((state.HeldBack >> i) & 1) == 0;
+            isDone = i == state.Self || peer.IsNodeSilent || (hasAll && !awaitsVote);
         }
 
         return isDone;

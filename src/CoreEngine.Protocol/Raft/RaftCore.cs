@@ -258,10 +258,10 @@ internal sealed class RaftCore : IRaftCore
     public ChangeResult ForceRecovery(Outputs outputs) => ForcedRecovery.Force(_state, outputs);
 
     /// <inheritdoc/>
-    public void Transfer(ulong transferId, uint target, long withinNs, Outputs outputs)
+    public void Transfer(ulong transferId, uint target, long withinNs, Outputs outputs, TransferKind kind = default)
     {
         Quiescence.Touch(_state);
-        LeaderTransfer.Request(_state, transferId, target, withinNs, outputs);
+        LeaderTransfer.Request(_state, transferId, target, withinNs, kind, outputs);
     }
 
     /// <inheritdoc/>

@@ -344,6 +344,9 @@ internal sealed class RaftState
     /// </summary>
     internal HashSet<(uint Replica, ulong Epoch)>? Unfenced;
 
+    /// <summary>Leader: the learners that keep up, but that <see cref="InSyncRules"/> did not promote.</summary>
+    internal ulong HeldBack;
+
     internal ulong LastIndex => Log.LastIndex;
 
     internal ulong CommitIndex => Frontiers.Committed;
@@ -393,6 +396,7 @@ internal sealed class RaftState
         Invariant.Holds(peers.Length == quorum.Count);
         Configuration = configuration;
         Unfenced = null;
+        HeldBack = 0;
         Quorum = quorum;
         Self = quorum.IndexOf(Options.Replica);
         Peers = peers;

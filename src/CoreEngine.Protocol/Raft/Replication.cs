@@ -205,13 +205,15 @@ internal static class Replication
         peer.IsLinkFull = false;
         peer.FlushMicros = body.FlushMicros;
         CommitStall.OnReply(state, peer, header.Flags, body);
+        SuccessorTrial.OnAppendReply(state, member, header.Flags);
+        peer.HasStalled = (header.Flags & Handover.StalledFlag) != 0;
         peer.Level = (int)ulong.Min(header.Correlation, int.MaxValue);
         peer.KnowsPairs = peer.Level >= FeatureLevels.Zones;
         peer.AcceptsSlowHeartbeats = state.IsCrowded && (header.Flags & SlowHeartbeats.Flag) != 0;
         peer.RoundEchoed = ulong.Max(peer.RoundEchoed, header.Sequence);
         if (peer.Acknowledged(body.Durable, body.Received, state.NowNs))
         {
-            CatchUp.OnAcknowledged(state, member);
+            CatchUp.Advance(state, peer);
             AdvanceCommit(state, outputs);
         }
 
@@ -443,7 +445,7 @@ internal static class Replication
     /// <summary>
     /// Sends an append without entries. It can overtake appends in flight, so it must not depend on them.
     /// </summary>
-    private static void SendEmpty(RaftState state, int member, Outputs outputs)
+    internal static void SendEmpty(RaftState state, int member, Outputs outputs)
     {
         Progress peer = state.Peers[member];
         ulong next = peer.State == ProgressState.Probe ? peer.Next : peer.Match + 1;
@@ -458,10 +460,11 @@ internal static class Replication
     {
         Invariant.Holds(state.Role == Role.Leader);
         ulong prev = first - 1;
+        ushort trial = SuccessorTrial.AppendFlags(state, member);
         ref OutboundMessage message = ref outputs.Send();
         message.Header = state.HeaderTo(MessageType.AppendEntries, member, state.Round) with
         {
-            Flags = SlowHeartbeats.Offer(state, state.Peers[member]),
+            Flags = (ushort)(SlowHeartbeats.Offer(state, state.Peers[member]) | trial),
         };
         new AppendEntriesBody(prev, state.Log.TermAt(prev), count, state.CommitProof).Write(message.Body);
         message.BodyLength = AppendEntriesBody.Bytes;

@@ -28,6 +28,12 @@ internal struct StallState
     internal long HandoverNs;
     internal byte Handovers;
 
+    /// <summary>Until when this replica asks not to be preferred; see <see cref="Handover.RecordStall"/>.</summary>
+    internal long DeclinesUntilNs;
+
+    /// <summary>Follower: when its poll for a <see cref="SuccessorTrial"/> expires.</summary>
+    internal long PollEndsNs;
+
     /// <summary>Why the last leadership ended.</summary>
     internal StepDownCause Cause;
 

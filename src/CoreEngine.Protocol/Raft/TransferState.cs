@@ -16,6 +16,11 @@ internal sealed class TransferState
     /// <summary>Leader: why it hands over.</summary>
     internal StepDownCause Cause;
 
+    internal TransferKind Kind;
+
+    /// <summary>Leader: the target has yet to pass its <see cref="SuccessorTrial"/>.</summary>
+    internal bool NeedsProof;
+
     /// <summary>The requested leader; 0 for any other member.</summary>
     internal uint Wanted;
 
@@ -52,4 +57,10 @@ internal sealed class TransferState
 
     /// <summary>The last term in which this replica campaigned because of TimeoutNow, or 0.</summary>
     internal ulong CampaignTerm;
+
+    internal void StartTimers(long nowNs)
+    {
+        DeadlineNs = nowNs + long.Min(WithinNs, long.MaxValue - nowNs);
+        HoldNs = nowNs + (WithinNs / 2);
+    }
 }

@@ -156,10 +156,10 @@ internal sealed class TracedCore : IRaftCore
 
     public ChangeResult ForceRecovery(Outputs outputs) => _core.ForceRecovery(outputs);
 
-    public void Transfer(ulong transferId, uint target, long withinNs, Outputs outputs)
+    public void Transfer(ulong transferId, uint target, long withinNs, Outputs outputs, TransferKind kind = default)
     {
         Before();
-        _core.Transfer(transferId, target, withinNs, outputs);
+        _core.Transfer(transferId, target, withinNs, outputs, kind);
         After(outputs);
     }
 

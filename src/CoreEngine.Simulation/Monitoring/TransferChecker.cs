@@ -1,5 +1,7 @@
 using System.Collections.Generic;
 using CoreEngine.IO.Transport;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Wire;
 
@@ -7,13 +9,19 @@ namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
 /// Checks leadership transfers (Raft thesis, 3.10): the target has the leader's whole log, the transfer ends by its
-/// deadline, and the old leader keeps no lease.
+/// deadline, the old leader keeps no lease, and no automatic one ends progress.
 /// </summary>
 internal sealed class TransferChecker(World world)
 {
+    /// <summary>A fault that is younger than this may have begun after a successor's trial.</summary>
+    private const long TrialNs = 10_000_000_000;
+
     private readonly HashSet<(uint Target, ulong Term)> _told = [];
     private readonly HashSet<(uint Target, ulong Term)> _campaigns = [];
     private readonly bool[] _open = new bool[world.Options.Replicas + 1];
+
+    /// <summary>When a successor on trial could last reach each replica.</summary>
+    private readonly Dictionary<(uint From, uint To), long> _reachedNs = [];
 
     /// <summary>A leader tells a follower to campaign.</summary>
     internal void Told(in FrameHeader header, in TimeoutNowBody body)
@@ -31,6 +39,11 @@ internal sealed class TransferChecker(World world)
             Monitor.LeaseRenounced,
             !LeaderTransfer.AllowsLease(from),
             $"replica {header.From} tells {header.To} to campaign in term {header.Term}, and its lease counts");
+
+        if (from.Transfer is { IsOpen: true, Kind: not TransferKind.Requested })
+        {
+            CheckElectable(from, target.Id);
+        }
 
         // Durable entries survive a crash of the target, but not a disk fault.
         bool isKnown = target.IsRunning && !target.Disk.Faults.IsHarmed
@@ -75,6 +88,7 @@ internal sealed class TransferChecker(World world)
     {
         RaftState core = replica.Core;
         TransferState transfer = core.Transfer;
+        RecordReach(replica);
         world.Check(
             Monitor.TransferBounded,
             !transfer.IsOpen || core.NowNs < transfer.DeadlineNs,
@@ -88,5 +102,28 @@ internal sealed class TransferChecker(World world)
         bool isOwnWish = transfer.IsOpen && transfer.Id == 0 && transfer.Requester == 0;
         world.Monitors.Rare.Sometimes(RareState.SlowLeaderYields, isOwnWish && !_open[replica.Id]);
         _open[replica.Id] = transfer.IsOpen;
+    }
+
+    private void RecordReach(SimulatedReplica successor)
+    {
+        foreach (SimulatedReplica other in SuccessorTrial.IsPolling(successor.Core) ? world.Replicas : [])
+        {
+            if (other == successor || (other.IsRunning && !world.Network.IsCut(successor.Id, other.Id)))
+            {
+                _reachedNs[(successor.Id, other.Id)] = world.Now;
+            }
+        }
+    }
+
+    /// <summary>The leader that is deposed could commit. Its successor must be able to win.</summary>
+    private void CheckElectable(RaftState leader, uint target)
+    {
+        ulong reached = QuorumSystem.MaskOf(
+            leader.Configuration,
+            row => _reachedNs.TryGetValue((target, row.Replica), out long atNs) && world.Now - atNs < TrialNs);
+        world.Check(
+            Monitor.Progress,
+            leader.Quorum.IsElectionQuorum(reached),
+            $"replica {leader.Options.Replica} hands over by itself to {target}, which reaches no election quorum");
     }
 }

@@ -295,7 +295,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     public void ForceRecovery(TaskCompletionSource<MembershipOutcome> done) =>
         done.SetResult(new MembershipOutcome(Outcome.Refused, 0, Unsupported));
 
-    public ValueTask<TransferResult> TransferAsync(uint target, long withinNs) =>
+    public ValueTask<TransferResult> TransferAsync(uint target, long withinNs, TransferKind kind = default) =>
         new(new TransferResult(0, 0, Unsupported));
 
     public bool TryStageStop()

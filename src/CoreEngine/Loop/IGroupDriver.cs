@@ -130,7 +130,7 @@ internal interface IGroupDriver : IApplyObserver
     void ForceRecovery(TaskCompletionSource<MembershipOutcome> done);
 
     /// <summary>Any thread: starts or refuses a leadership transfer. Target 0 means any other voter.</summary>
-    ValueTask<TransferResult> TransferAsync(uint target, long withinNs);
+    ValueTask<TransferResult> TransferAsync(uint target, long withinNs, TransferKind kind = default);
 
     /// <summary>Asks for a feature level that groups enter on demand, if the protocol has levels.</summary>
     void RequestLevel(int level)

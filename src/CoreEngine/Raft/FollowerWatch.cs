@@ -51,25 +51,17 @@ internal sealed class FollowerWatch(RaftState state)
 
     private bool KeepsUp(int member)
     {
-        (Record record, Progress peer) = (Members[member], state.Peers[member]);
-        bool answers = peer is { IsNodeSilent: false, Incarnation: not 0 }
-            && (state.IsQuiescent || LeaderTransfer.IsInContact(state, member));
-        (record.Mark, record.BehindSteps) = answers && peer.Match >= record.Mark
-            ? (state.CommitIndex, 0)
-            : (record.Mark, record.BehindSteps + 1);
-
-        // A distant member needs a round trip to acknowledge what the others have committed.
-        bool keepsUp = answers && record.BehindSteps <= 1 + (peer.RoundTripNs / state.Options.ElectionMinNs);
-        record.StableSteps = keepsUp && !LeaderRank.HasSlowDisk(state, member) ? record.StableSteps + 1 : 0;
+        Record record = Members[member];
+        bool keepsUp = CatchUp.KeepsUp(state, member);
+        bool isFit = keepsUp && !state.Peers[member].HasStalled && !LeaderRank.HasSlowDisk(state, member);
+        record.BehindSteps = keepsUp ? 0 : record.BehindSteps + 1;
+        record.StableSteps = isFit ? record.StableSteps + 1 : 0;
         return keepsUp;
     }
 
     internal sealed class Record
     {
-        /// <summary>The commit index at the step in which the member reached its previous mark.</summary>
-        internal ulong Mark { get; set; }
-
-        /// <summary>The steps since then.</summary>
+        /// <summary>For how many steps in a row it has not kept up.</summary>
         internal long BehindSteps { get; set; }
 
         /// <summary>For how many steps in a row it has been fit to lead.</summary>

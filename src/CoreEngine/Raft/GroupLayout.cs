@@ -112,15 +112,22 @@ internal sealed class GroupLayout(GroupRuntime group, RaftState state)
         }
 
         ulong overdue = _followers.BehindFor((long)double.Ceiling(timeout / Options.ElectionMin));
-        if (LayoutRules.FindDemotion(state.Configuration, overdue, _followers.InSync, Options.MinInSync) is not { } row)
+        ConfigurationMember[] rows =
+            InSyncRules.FindDemotion(state.Configuration, overdue, _followers.InSync, Options.MinInSync);
+        if (rows is [])
         {
             return false;
         }
 
-        group.Context.Report(
-            LogEvent.VoterDemoted,
-            $"replica {row.Replica} has been down or behind for InSyncTimeout, and loses its vote until it catches up");
-        Request(new() { Set = [row] });
+        foreach (ConfigurationMember row in rows)
+        {
+            group.Context.Report(
+                LogEvent.VoterDemoted,
+                $"replica {row.Replica} has been down or behind for InSyncTimeout, and loses its vote until it catches "
+                + "up");
+        }
+
+        Request(new() { Set = rows });
         return true;
     }
 
@@ -134,7 +141,7 @@ internal sealed class GroupLayout(GroupRuntime group, RaftState state)
 
         MemberChange? change = LacksZone ? new() { Set = [now.Members[state.Self] with { Zone = Options.Zone }] }
             : LacksGrid && _followers is not null
-                && LayoutRules.Works(now, LayoutRules.WithGrid(now, Options.GridFailures), _followers.InSync)
+                && InSyncRules.Works(now, LayoutRules.WithGrid(now, Options.GridFailures), _followers.InSync)
             ? new() { GridFailures = Options.GridFailures }
             : null;
         if (change is not null)
@@ -161,6 +168,7 @@ internal sealed class GroupLayout(GroupRuntime group, RaftState state)
             $"handing over to replica {successor} in {state.Configuration.Find(successor)!.Zone} ({setting})");
         _placement!.CountHandover(group.Context.Shard.Now);
         _followers!.Find(successor)!.StableSteps = 0;
-        _ = group.Driver.TransferAsync(successor, ShardContext.Nanoseconds(TransferTimeout.Of(group.Context))).AsTask();
+        long withinNs = ShardContext.Nanoseconds(TransferTimeout.Of(group.Context));
+        _ = group.Driver.TransferAsync(successor, withinNs, TransferKind.Automatic).AsTask();
     }
 }

@@ -34,7 +34,7 @@ internal sealed class LeaderTransfers
     internal bool HasUnsubmitted => Volatile.Read(ref _unsubmitted) > 0;
 
     /// <summary>Any thread. Returns null if too many requests are waiting.</summary>
-    internal Task<TransferResult>? TryAdd(uint target, long withinNs)
+    internal Task<TransferResult>? TryAdd(uint target, long withinNs, TransferKind kind)
     {
         lock (_lock)
         {
@@ -43,7 +43,7 @@ internal sealed class LeaderTransfers
                 return null;
             }
 
-            var waiting = new Waiting(++_lastId, target, withinNs);
+            var waiting = new Waiting(++_lastId, target, withinNs) { Kind = kind };
             _waiting.Add(waiting);
             _unsubmitted++;
             return waiting.Source.Task;
@@ -66,7 +66,7 @@ internal sealed class LeaderTransfers
                 {
                     waiting.IsSubmitted = true;
                     _unsubmitted--;
-                    core.Transfer(waiting.Id, waiting.Target, waiting.WithinNs, outputs);
+                    core.Transfer(waiting.Id, waiting.Target, waiting.WithinNs, outputs, waiting.Kind);
                 }
             }
         }
@@ -112,6 +112,8 @@ internal sealed class LeaderTransfers
         internal uint Target { get; } = target;
 
         internal long WithinNs { get; } = withinNs;
+
+        internal TransferKind Kind { get; init; }
 
         internal bool IsSubmitted { get; set; }
 

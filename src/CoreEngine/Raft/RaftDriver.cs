@@ -239,14 +239,14 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public void ForceRecovery(TaskCompletionSource<MembershipOutcome> done) => MemberChanges.Force(done);
 
-    public ValueTask<TransferResult> TransferAsync(uint target, long withinNs)
+    public ValueTask<TransferResult> TransferAsync(uint target, long withinNs, TransferKind kind = default)
     {
         if (group.Context.IsStopped(out Refusal refusal))
         {
             return new ValueTask<TransferResult>(new TransferResult(0, 0, refusal));
         }
 
-        Task<TransferResult>? result = Transfers.TryAdd(target, withinNs);
+        Task<TransferResult>? result = Transfers.TryAdd(target, withinNs, kind);
         if (result is null)
         {
             refusal = new Refusal(RefusalCode.QueueFull, LeaderTransfers.WaitingMax);
@@ -263,7 +263,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         bool hasOthers = group.Configuration.Members.Length > 1;
         if (hasOthers && withinNs > 0 && core.Status.Role == Role.Leader)
         {
-            _ = Transfers.TryAdd(0, withinNs);
+            _ = Transfers.TryAdd(0, withinNs, TransferKind.Requested);
             group.Signal();
         }
     }

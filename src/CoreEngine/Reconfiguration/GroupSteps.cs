@@ -309,9 +309,9 @@ internal sealed class GroupSteps(
             return await group.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
         }
 
-        TimeSpan timeout = TransferTimeout.Of(group.Runtime.Context);
-        TransferResult moved = await group
-            .TransferLeadershipAsync(null, timeout, cancellationToken).ConfigureAwait(false);
+        long withinNs = ShardContext.Nanoseconds(TransferTimeout.Of(group.Runtime.Context));
+        TransferResult moved = await group.Runtime.Driver
+            .TransferAsync(0, withinNs, Protocol.TransferKind.Automatic).ConfigureAwait(false);
         return new(moved.IsDone ? Outcome.Committed : Outcome.Refused, 0, moved.Refusal);
     }
 
@@ -337,9 +337,24 @@ internal sealed class GroupSteps(
                 : ($"adding replica {learners[0].Replica}", new() { Set = learners });
         }
 
+        // A member that is down can keep a newcomer from voting, and must not keep it from healing.
+        if (AreHeldBack(now, missing) && !_plan.Remove.Any(_plan.Retires))
+        {
+            return default;
+        }
+
         ulong? match = (await group.GetPeersAsync(cancellationToken).ConfigureAwait(false))
             .FirstOrDefault(peer => peer.Replica == first.Replica)?.MatchIndex;
         return ($"replica {first.Replica} is catching up{(match > 0 ? $", at entry {match}" : "")}", null);
+    }
+
+    private bool AreHeldBack(Configuration now, Newcomer[] learners)
+    {
+        return !now.IsJoint && learners.All(it => CouldVote(now.Find(it.Replica)!))
+            && Protocol.Raft.InSyncRules.FindPromotion(now, QuorumSystem.MaskOf(now, CouldVote)) is [];
+
+        bool CouldVote(ConfigurationMember row) =>
+            row is { IsPromoted: true, Zone: not null } && request.Runs(now, row.Replica);
     }
 
     /// <summary>Adding a member again stores its new address.</summary>

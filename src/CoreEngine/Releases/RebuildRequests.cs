@@ -98,7 +98,8 @@ internal sealed class RebuildRequests(
         if (group.Core.Status.Role == Role.Leader && outbox.HasReached(_transferAtNs))
         {
             _transferAtNs = _shard.Now + _shard.ProposalTimeoutNs;
-            _ = driver.TransferAsync(0, ShardContext.Nanoseconds(TransferTimeout.Of(group))).AsTask();
+            long withinNs = ShardContext.Nanoseconds(TransferTimeout.Of(group));
+            _ = driver.TransferAsync(0, withinNs, TransferKind.Stalled).AsTask();
         }
 
         if (group.IsRebuilding && !snapshots.IsInstalling && outbox.IsDue(ReleaseAction.Rebuild, pause.Index))

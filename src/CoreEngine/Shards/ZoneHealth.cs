@@ -38,7 +38,7 @@ internal sealed class ZoneHealth
         uint[] demoted = IdsOf(rows.Where(row => row.IsPromoted && host.Options.InSyncTimeout is not null));
         string?[] problems =
         [
-            Name(demoted, "replica ", " is outside the in-sync set until it has caught up"),
+            Name(demoted, "replica ", " is outside the in-sync set until it keeps up and the zones allow its vote"),
             Name(moved, "the Zone of replica ", " is not the one under which it votes. Its own health says why"),
             _unplaced is "" || host.Options.Zone is null ? FindUnusedPreference(open, host.Options) : null,
         ];

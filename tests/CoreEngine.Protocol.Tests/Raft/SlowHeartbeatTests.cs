@@ -14,7 +14,7 @@ public sealed class SlowHeartbeatTests
         Cluster cluster = Crowded();
         Assert.True(SlowHeartbeats.AreOn(cluster[1].State));
         Assert.Equal(1, cluster.History.Last(static m => m.Type == MessageType.AppendEntries).Header.Flags);
-        Assert.Equal(1, cluster.History.Last(static m => m.Type == MessageType.AppendReply).Header.Flags);
+        Assert.Equal(0x801, cluster.History.Last(static m => m.Type == MessageType.AppendReply).Header.Flags);
         Assert.InRange(HeartbeatsInTwoSeconds(cluster), 3, 5);
     }
 

@@ -26,9 +26,21 @@ internal static class CatchUp
     {
         Progress peer = state.Peers[member];
         Advance(state, peer);
-        bool answers = peer is { IsNodeSilent: false, Incarnation: not 0 }
-            && (state.IsQuiescent || LeaderTransfer.IsInContact(state, member));
-        return answers && peer.IsCaughtUp && IsInTime(state, peer);
+        return peer is { IsCaughtUp: true, Incarnation: not 0 } && Answers(state, member) && IsInTime(state, peer);
+    }
+
+    /// <summary>A group that has just woken counts every member as in contact, and a node with quiescence turned off
+    /// always seems silent. So neither sign is enough.</summary>
+    internal static bool Answers(RaftState state, int member)
+    {
+        Progress peer = state.Peers[member];
+        if (state.IsQuiescent)
+        {
+            return !peer.IsNodeSilent;
+        }
+
+        return LeaderTransfer.IsInContact(state, member)
+            && (!peer.IsNodeSilent || peer.LastMessageNs >= peer.ContactNs);
     }
 
     /// <summary>Whether the replica is a learner that keeps up.</summary>

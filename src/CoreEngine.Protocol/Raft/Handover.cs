@@ -47,8 +47,7 @@ internal static class Handover
         ulong others = 0;
         for (int i = 0; i < state.Peers.Length; i++)
         {
-            // A group that has just woken counts every member as in contact.
-            if (i != state.Self && !state.Peers[i].IsNodeSilent && LeaderTransfer.IsInContact(state, i))
+            if (i != state.Self && CatchUp.Answers(state, i))
             {
                 others |= 1UL << i;
             }

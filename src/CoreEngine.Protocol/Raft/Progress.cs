@@ -70,7 +70,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>When the follower last replied to this leader; reset on election and on waking.</summary>
     internal long ContactNs;
 
-    /// <summary>When any message last arrived from this member, in any role. For status only.</summary>
+    /// <summary>When any message last arrived from this member, in any role.</summary>
     internal long LastMessageNs;
 
     /// <summary>The highest read round that the follower has echoed in this term.</summary>

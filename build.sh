@@ -33,7 +33,9 @@
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of each release to this build, one replica at a time
 #   ./build.sh platforms [aot] [readytorun] [trimmed] [arm64] [musl] [windows]
 #                               tests the packages with NativeAOT, qemu, musl and Wine; needs Debian on x64
-#   ./build.sh rdma             runs a cluster on Soft-RoCE in a qemu guest; needs Debian on x64
+#   ./build.sh rdma             runs a cluster on Soft-RoCE in a qemu guest, and cuts its links; needs Debian on x64
+#   ./build.sh power-cuts [ext4] [xfs] [btrfs]
+#                               starts a replica on what a qemu guest had made durable; needs root and Debian on x64
 #   ./build.sh twins [--random COUNT]
 #                               runs all Twins scenarios on the HotStuff core, or random ones
 #   ./build.sh mutants [args]   builds, then checks that the simulator detects each mutant; --search, --only Name
@@ -336,12 +338,8 @@ main() {
             run_nemesis soak "$@"
             ;;
         acceptance) acceptance "$@" ;;
-        rdma)
-            want "the guest cannot run" qemu-system-x86_64:qemu-system-x86 busybox:busybox-static xz:xz-utils \
-                rdma:iproute2 redis-cli:redis-tools /etc/libibverbs.d/rxe.driver:ibverbs-providers
-            build_project src/CoreEngine.Cli
-            exec "$root/tests/rdma/run.sh"
-            ;;
+        rdma) test_rdma ;;
+        power-cuts) test_power_cuts "$@" ;;
         operator) test_operator "$@" ;;
         postgres) test_postgres "$@" ;;
         upgrade)

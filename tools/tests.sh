@@ -264,3 +264,29 @@ test_mutants() {
     done
     "$root/tests/CoreEngine.Mutants.Weaver/bin/$configuration/$framework/CoreEngine.Mutants.Weaver" test "$root" "$@"
 }
+
+# Arguments: further tools that the guest needs, as for "want".
+prepare_guest() {
+    want "the guest cannot run" qemu-system-x86_64:qemu-system-x86 busybox:busybox-static xz:xz-utils ip:iproute2 \
+        redis-cli:redis-tools "$@"
+    build_project src/CoreEngine.Cli
+    lay_out
+    "$root/tests/guest/boot.sh"
+}
+
+test_rdma() {
+    prepare_guest /etc/libibverbs.d/rxe.driver:ibverbs-providers
+    # The guest's clock counts instructions, so slow emulation does not trigger the engine's timeouts.
+    "$root/tests/guest/boot.sh" rdma.sh 'veth bridge rdma_ucm rdma_rxe' -icount shift=0
+}
+
+test_power_cuts() {
+    local kind
+    [ $# != 0 ] || set -- ext4 xfs btrfs
+    for kind in "$@"; do
+        contains 'ext4 xfs btrfs' "$kind" || stop "unknown file system \"$kind\"; one of: ext4 xfs btrfs"
+    done
+    [ "$(id -u)" = 0 ] || stop "power-cuts needs root, to mount the disks"
+    prepare_guest dmsetup:dmsetup mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs mkfs.btrfs:btrfs-progs
+    unshare --mount --net "$root/tests/guest/power.sh" "$@"
+}

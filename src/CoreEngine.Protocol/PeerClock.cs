@@ -29,7 +29,7 @@ internal readonly record struct ClockReading(long MonotonicNs, long WallNs, long
 
 /// <summary>What the readings in a peer's echoes prove about its clocks and this replica's.</summary>
 /// <remarks>The peer read its clocks somewhere between the ping and the echo, and the most favourable instant is
-/// assumed. So delays can hide an error, but never fake one. Only later readings replace a finding, because a lease
+/// assumed. So delays can hide an error, but never fake one. Only later readings replace a drift, because a lease
 /// matters most when the peer cannot be heard.</remarks>
 internal sealed class PeerClock
 {
@@ -38,7 +38,13 @@ internal sealed class PeerClock
 
     /// <summary>Covers the resolution of the clocks.</summary>
     private const long SlackNs = 1_000_000;
+    private const long SkewLifetimeNs = 30_000_000_000;
 
+    /// <summary>Readings over this long show a gross error in a rate.</summary>
+    private const long WitnessNs = 1_500_000_000;
+
+    /// <summary>When the last unbroken series of readings began and ended.</summary>
+    private (long FirstNs, long LastNs) _heard;
     private Sample? _last;
     private Sample? _anchor;
     private int _readings;
@@ -55,6 +61,20 @@ internal sealed class PeerClock
 
     /// <summary>Whether one of the two monotonic clocks has exceeded a bound.</summary>
     internal bool Disproves(ClockBound bound) => _drift.Exceeds(bound) || _earlierDrift.Exceeds(bound);
+
+    /// <summary>Whether this peer was being compared until another's last reading. Silence confirms nothing.</summary>
+    internal bool WasHeardWith(PeerClock other) =>
+        _heard.LastNs - _heard.FirstNs >= WitnessNs && other._heard.LastNs - _heard.LastNs < WitnessNs;
+
+    /// <summary>A skew is relative to this replica's wall clock, which may be corrected while the peer is down.
+    /// </summary>
+    internal void ExpireSkew(long nowNs)
+    {
+        if (nowNs - _heard.LastNs > SkewLifetimeNs)
+        {
+            SkewNs = 0;
+        }
+    }
 
     /// <summary>The peer may have rebooted, which restarts its monotonic clock.</summary>
     internal void Reconnect() => (_last, _anchor, _readings) = (null, null, 0);
@@ -79,6 +99,7 @@ internal sealed class PeerClock
         // The short interval shows a jump, and the long one a small error or one on a slow link.
         Compare(_last, sample);
         Compare(_anchor, sample);
+        _heard = (_last is null ? sentNs : _heard.FirstNs, own.MonotonicNs);
         _last = sample;
         _anchor ??= sample;
         if (++_readings == WindowReadings)

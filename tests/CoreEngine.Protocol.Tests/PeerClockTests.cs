@@ -59,6 +59,24 @@ public sealed class PeerClockTests
         Assert.Equal(0, _clock.SkewNs);
     }
 
+    [Fact]
+    public void ASilentPeer_ConfirmsNoRate_AndItsSkewExpires()
+    {
+        Exchange(100, 200, 5, count: 10);
+        var other = new PeerClock();
+        other.Record(_nowNs, new(1, 0, 0), new(_nowNs + 1, 0, 0));
+        Assert.True(_clock.WasHeardWith(other));
+        Assert.False(other.WasHeardWith(_clock));
+
+        _nowNs += 5000 * Millisecond;
+        other.Record(_nowNs, new(2, 0, 0), new(_nowNs + 1, 0, 0));
+        Assert.False(_clock.WasHeardWith(other));
+        _clock.ExpireSkew(_nowNs);
+        Assert.NotEqual(0, _clock.SkewNs);
+        _clock.ExpireSkew(_nowNs + (30_000 * Millisecond));
+        Assert.Equal(0, _clock.SkewNs);
+    }
+
     private void Exchange(int percent, int skewMs, int delayMs, int count = 1)
     {
         for (int i = 0; i < count; i++)

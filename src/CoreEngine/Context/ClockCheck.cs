@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -35,6 +36,7 @@ internal sealed class ClockCheck(ShardContext shard)
         bool hasDrift = false;
         foreach ((_, PeerClock clock) in _clocks)
         {
+            clock.ExpireSkew(shard.Now);
             hasDrift |= clock.HasDrift;
         }
 
@@ -52,27 +54,23 @@ internal sealed class ClockCheck(ShardContext shard)
         _hadDrift = hasDrift;
     }
 
+    private int CountWitnesses(GroupContext group, List<uint> differing) => group.Configuration.Members.ToArray().Count(
+        member => !differing.Contains(member.Replica) && _clocks.GetValueOrDefault(member.Replica) is { } clock
+            && differing.TrueForAll(other => clock.WasHeardWith(_clocks[other])));
+
     private void Review(GroupContext group, bool reports)
     {
         List<uint>? differing = null;
-        int agreeing = 1;
+        ClockBound bound = group.Options.Lease?.Clock ?? ClockBound.Default;
         foreach (ConfigurationMember member in group.Configuration.Members)
         {
-            if (_clocks.GetValueOrDefault(member.Replica) is not { } clock)
-            {
-                continue;
-            }
-
-            if (clock.Disproves(group.Options.Lease?.Clock ?? ClockBound.Default))
+            if (_clocks.GetValueOrDefault(member.Replica)?.Disproves(bound) == true)
             {
                 (differing ??= []).Add(member.Replica);
             }
-            else
-            {
-                agreeing++;
-            }
         }
 
+        int agreeing = differing is null ? 0 : 1 + CountWitnesses(group, differing);
         group.ClockFault = differing is null ? ClockFault.None
             : differing.Count < agreeing ? ClockFault.Peer
             : ClockFault.Own;

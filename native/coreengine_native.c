@@ -29,7 +29,7 @@ int64_t ce_pwritev2_dsync(int32_t fd, const void *buffer, size_t length, int64_t
     if (written < 0) {
         return -errno;
     }
-    return (size_t)written == length ? (int64_t)written : -EIO;
+    return (int64_t)written;
 }
 
 int32_t ce_fdatasync(int32_t fd) {

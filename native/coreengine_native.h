@@ -9,7 +9,7 @@
 
 CE_API int32_t ce_abi_version(void);
 
-/* Writes all bytes and returns only when they are on the medium. A short write is -EIO. Never retried. */
+/* Returns the number of bytes written, once they are on the medium. Never retried. */
 CE_API int64_t ce_pwritev2_dsync(int32_t fd, const void *buffer, size_t length, int64_t offset);
 CE_API int32_t ce_fdatasync(int32_t fd);
 CE_API int32_t ce_fsync_dir(int32_t fd);

@@ -175,9 +175,7 @@ internal sealed class IoExecutor(int directory, bool isReadOnly) : IDisposable
         return done;
     }
 
-    /// <summary>
-    /// Writes and fsyncs. A short RWF_DSYNC write is an error, because the disk's contents are then unknown.
-    /// </summary>
+    /// <summary>Writes and fsyncs. The rest of a short write shows its cause, which may be only a full disk.</summary>
     private int WriteDurable(int file, nint buffer, int length, long offset)
     {
         if (!_hasWriteSync)
@@ -199,12 +197,14 @@ internal sealed class IoExecutor(int directory, bool isReadOnly) : IDisposable
             count = count < 0 ? -Marshal.GetLastPInvokeError() : count;
         }
 
-        if (count >= 0 && count != length)
+        if (count < 0 || count == length)
         {
-            return -Errno.Io;
+            return (int)count;
         }
 
-        return (int)count;
+        int done = (int)count;
+        int rest = done == 0 ? -Errno.Io : WriteDurable(file, buffer + done, length - done, offset + done);
+        return rest < 0 ? rest : length;
     }
 
     private static int SyncFile(int file) =>

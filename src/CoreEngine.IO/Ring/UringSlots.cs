@@ -164,9 +164,9 @@ internal sealed class UringSlots : IDisposable
     /// <summary>Without RWF_DSYNC, a complete durable write continues as an fdatasync.</summary>
     private bool MustSync(ref Slot slot, ref int result)
     {
-        if (result >= 0 && result != slot.Op.Length)
+        if (Advance(ref slot, ref result, mayEnd: false))
         {
-            result = -Errno.Io;
+            return true;
         }
 
         if (result < 0 || _directory.Executor.HasWriteSync)
@@ -174,7 +174,6 @@ internal sealed class UringSlots : IDisposable
             return false;
         }
 
-        slot.Done = result;
         slot.Op = slot.Op with { Kind = IoKind.Sync };
         return true;
     }

@@ -7,6 +7,7 @@
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <malloc.h>
 #include <poll.h>
 #include <rdma/fabric.h>
 #include <rdma/fi_cm.h>
@@ -262,6 +263,10 @@ void ce_fab_close(struct ce_fab *fab) {
         library.freeinfo(fab->info);
     }
     free(fab);
+#ifdef __GLIBC__
+    /* The provider's pools would stay resident in the arena of each thread that has had an endpoint. */
+    malloc_trim(0);
+#endif
 }
 
 int32_t ce_fab_addr(struct ce_fab *fab, void *address, uint32_t capacity) {

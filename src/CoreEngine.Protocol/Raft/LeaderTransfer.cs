@@ -379,7 +379,9 @@ internal static class LeaderTransfer
     {
         bool isAnySlow = LeaderRank.HasSlowDisk(state, one) || LeaderRank.HasSlowDisk(state, other)
             || uint.Max(state.Peers[one].FlushMicros, state.Peers[other].FlushMicros) > flushMicrosMax;
-        int order = isAnySlow ? 0 : LeaderRank.Compare(state, one, other);
+        int order = isAnySlow
+            ? state.Peers[one].HasFailedTrial.CompareTo(state.Peers[other].HasFailedTrial)
+            : LeaderRank.Compare(state, one, other);
         return order == 0 ? IsFitter(state.Peers[one], state.Peers[other]) : order < 0;
     }
 

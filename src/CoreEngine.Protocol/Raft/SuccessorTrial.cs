@@ -61,8 +61,12 @@ internal static class SuccessorTrial
         }
     }
 
-    internal static ushort PreVoteFlags(RaftState state) =>
-        CorruptionRules.MayVote(state) && !DiskStepDown.IsStalled(state) ? (ushort)0 : UnableFlag;
+    /// <summary>A leader that yields because of its disk gains nothing if the successor needs that disk.</summary>
+    internal static ushort PreVoteFlags(RaftState state)
+    {
+        bool isSlow = IsPending(state) && state.Transfer.Cause is StepDownCause.SlowFlush or StepDownCause.DiskBehind;
+        return CorruptionRules.MayVote(state) && !DiskStepDown.IsStalled(state) && !isSlow ? (ushort)0 : UnableFlag;
+    }
 
     internal static void OnPreVoteReply(RaftState state, int member, in MessageHeader header)
     {
@@ -73,7 +77,9 @@ internal static class SuccessorTrial
     }
 
     internal static ushort ReplyFlags(RaftState state) =>
-        IsPolling(state) && state.Quorum.IsElectionQuorum(state.Grants) ? (ushort)0 : UnprovenFlag;
+        IsPolling(state) && state.Quorum.IsElectionQuorum(state.Grants) && state.Quorum.IsQuorum(state.Grants)
+            ? (ushort)0
+            : UnprovenFlag;
 
     /// <summary>Only a follower polls, and a campaign resets the grants, so these never count as votes.</summary>
     internal static bool IsPolling(RaftState state) =>

@@ -47,6 +47,28 @@ internal static class InSyncRules
         return [];
     }
 
+    /// <summary>Adding or removing members while others are demoted can make an area vital that the layout can lose.
+    /// </summary>
+    /// <returns>The new rows of some of the candidates, whose demotion ends that.</returns>
+    internal static ConfigurationMember[] FindBalance(Configuration now, ulong candidates, ulong inSync, int votersMin)
+    {
+        if (!now.HasZones || LearnersOf(now) == 0 || KeepsLayout(now, 0, LearnersOf(now)))
+        {
+            return [];
+        }
+
+        foreach (ulong some in Choices(candidates & ~LearnersOf(now)))
+        {
+            ConfigurationMember[] rows = FindDemotion(now, some, inSync, votersMin);
+            if (rows.Length == BitOperations.PopCount(some) && KeepsLayout(now, some, LearnersOf(now)))
+            {
+                return rows;
+            }
+        }
+
+        return [];
+    }
+
     /// <summary>Whether a change is valid, and these members can elect a leader and commit after it.</summary>
     internal static bool Works(Configuration now, Configuration next, ulong running) =>
         ConfigurationCheck.ValidateChange(now, next).Code == RefusalCode.None && Serves(new(next), running);
@@ -85,12 +107,15 @@ internal static class InSyncRules
         static ulong Lowest(ulong mask) => 1UL << BitOperations.TrailingZeroCount(mask);
     }
 
-    private static bool KeepsLayout(Configuration now, ulong switched)
+    private static ulong LearnersOf(Configuration now) => now.GridFailures is null
+        ? QuorumSystem.MaskOf(now, static row => row.IsPromoted)
+        : QuorumSystem.MaskOf(now, static row => row is { IsPromoted: true, Zone: not null });
+
+    /// <param name="baseline">Switched in the configuration that the result is compared with.</param>
+    private static bool KeepsLayout(Configuration now, ulong switched, ulong baseline = 0)
     {
-        ulong learners = QuorumSystem.MaskOf(
-            now, row => row.IsPromoted && (row.Zone is not null || now.GridFailures is null));
-        QuorumSystem layout = new(Switch(now, learners));
-        (QuorumSystem before, QuorumSystem after) = (new(now), new(Switch(now, switched)));
+        QuorumSystem layout = new(Switch(now, LearnersOf(now)));
+        (QuorumSystem before, QuorumSystem after) = (new(Switch(now, baseline)), new(Switch(now, switched)));
         return Array.TrueForAll(
             now.Members.ToArray(),
             row => row.Zone is null || (Keeps(row.Zone) && Keeps(LeaderRank.RegionOf(row.Zone).ToString())));

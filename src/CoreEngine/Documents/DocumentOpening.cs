@@ -29,6 +29,9 @@ internal sealed class DocumentOpening(
     /// <summary>The engine opens it, and does not know the application's options.</summary>
     internal bool IsBorrowed { get; init; }
 
+    /// <summary>Set once a borrowed document is being closed.</summary>
+    internal Task? Closing { get; set; }
+
     /// <summary>The document's log is open or being opened.</summary>
     internal bool OwnsLog => _started is { IsCompleted: false } || _log is not null;
 

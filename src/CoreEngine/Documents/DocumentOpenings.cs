@@ -28,8 +28,8 @@ internal sealed class DocumentOpenings
     /// resumes them.</summary>
     private readonly Dictionary<uint, DocumentOpening> _abandoned = [];
 
-    /// <summary>Documents that the engine has opened to restore their copy. Each stays open until the application
-    /// opens it with its own options.</summary>
+    /// <summary>Documents that the engine has opened to restore their copy. Each stays open until it has healed,
+    /// or the application opens it with its own options.</summary>
     private readonly Dictionary<uint, DocumentOpening> _borrowed = [];
 
     /// <summary>Counts first openings: while they complete, the others are queued rather than stalled.</summary>
@@ -155,6 +155,11 @@ internal sealed class DocumentOpenings
         }
     }
 
+    /// <summary>Closes those of these documents that are borrowed.</summary>
+    internal Task ReturnAsync(IEnumerable<uint> ids) => Task.WhenAll(All
+        .Where(static it => it is { IsBorrowed: true, Started.IsCompleted: true })
+        .IntersectBy(ids, static it => it.Identity.Id).Select(ReturnAsync));
+
     internal static IObjectType[] CopyOf(IReadOnlyList<IObjectType> types)
     {
         if (types is null || types.Any(static type => type is null))
@@ -208,10 +213,25 @@ internal sealed class DocumentOpenings
         // It may have failed for lack of the application's options.
         Task ended = Task.WhenAny(borrowed.StartAsync());
         await WaitAsync(borrowed, ended.WaitAsync, options, cancellationToken).ConfigureAwait(false);
-        await _host.Shards[0].CloseDocumentAsync(options.Number).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await ReturnAsync(borrowed).ConfigureAwait(false);
+    }
+
+    /// <summary>Closes it once, however many callers ask.</summary>
+    private Task ReturnAsync(DocumentOpening borrowed)
+    {
+        uint id = borrowed.Identity.Id;
         lock (_gate)
         {
-            _ = _borrowed.Remove(options.Number);
+            return borrowed.Closing ??= Task.Run(CloseOnceAsync);
+        }
+
+        async Task CloseOnceAsync()
+        {
+            await _host.Shards[0].CloseDocumentAsync(id).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            lock (_gate)
+            {
+                _ = _borrowed.Remove(id);
+            }
         }
     }
 

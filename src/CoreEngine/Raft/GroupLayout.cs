@@ -114,6 +114,14 @@ internal sealed class GroupLayout(GroupRuntime group, RaftState state)
         ulong overdue = _followers.BehindFor((long)double.Ceiling(timeout / Options.ElectionMin));
         ConfigurationMember[] rows =
             InSyncRules.FindDemotion(state.Configuration, overdue, _followers.InSync, Options.MinInSync);
+        string reason = "has been down or behind for InSyncTimeout, and loses its vote until it catches up";
+        if (rows is [] && overdue != 0)
+        {
+            ulong inSync = _followers.InSync;
+            rows = InSyncRules.FindBalance(state.Configuration, inSync & ~state.SelfBit, inSync, Options.MinInSync);
+            reason = "loses its vote until the demoted replicas return, so that its zone can still be lost";
+        }
+
         if (rows is [])
         {
             return false;
@@ -121,10 +129,7 @@ internal sealed class GroupLayout(GroupRuntime group, RaftState state)
 
         foreach (ConfigurationMember row in rows)
         {
-            group.Context.Report(
-                LogEvent.VoterDemoted,
-                $"replica {row.Replica} has been down or behind for InSyncTimeout, and loses its vote until it catches "
-                + "up");
+            group.Context.Report(LogEvent.VoterDemoted, $"replica {row.Replica} {reason}");
         }
 
         Request(new() { Set = rows });

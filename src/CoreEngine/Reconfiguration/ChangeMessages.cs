@@ -74,6 +74,9 @@ internal sealed record ChangeRequest(
     /// </summary>
     public uint[]? Omitted { get; init; }
 
+    /// <summary>The documents that the newcomer has received, so that those opened for it can close.</summary>
+    public uint[]? Healed { get; init; }
+
     /// <summary>Every running member knows <see cref="IGroupOwner.HealsInPlace"/>, which 0.4.0 does not.</summary>
     public bool HealsInPlace { get; init; }
 

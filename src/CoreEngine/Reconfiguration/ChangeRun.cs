@@ -28,7 +28,10 @@ internal sealed class ChangeRun(
     private uint[] _members = [];
     private uint[] _running = [];
     private string _dropped = "";
-    private string? _unhealed;
+    private GroupJoin[] _unhealed = [];
+
+    /// <summary>The documents that an automatic change has copied to this incarnation, and that may close.</summary>
+    private (ulong Incarnation, uint[] Documents) _healed = (0, []);
     private HashSet<uint> _degraded = [];
     private Dictionary<uint, string> _omitted = [];
     private Dictionary<uint, ChangeReply> _surveys = [];
@@ -44,7 +47,14 @@ internal sealed class ChangeRun(
 
     internal string Summary => $"Done. The members are [{string.Join(", ", Target)}]."
         + (_dropped is "" ? "" : $" Warning: the dropped '{_dropped}' kept its members. Repeat this if it returns.")
-        + (_unhealed is null ? "" : $" Warning: {_unhealed}. Then repeat this.");
+        + (Unhealed is null ? "" : $" Warning: {Unhealed}. Then repeat this.");
+
+    private uint[] Healed => plan.Add is [var only] && only.Incarnation == _healed.Incarnation ? _healed.Documents : [];
+
+    private string? Unhealed => _unhealed
+        .Select(static it => $"'{it.Name}' cannot heal, because it is not open on replica {it.Replica}. Keep the "
+            + "remaining disks, and open it on every replica, or delete it")
+        .FirstOrDefault();
 
     /// <summary>Checks the change and takes its next steps. Returns what is left, or null.</summary>
     /// <param name="store">Makes the plan durable before the first step, and is given null at the end.</param>
@@ -127,7 +137,7 @@ internal sealed class ChangeRun(
         ?? ObstacleIn(await RequestAsync(ChangeStage.Add).ConfigureAwait(false))
         ?? FindSilentNewcomer()
         ?? await CallOwnersAsync(isCheck: false).ConfigureAwait(false)
-        ?? (plan.IsAutomatic ? _unhealed : null)
+        ?? (plan.IsAutomatic ? RecordHealed() : null)
 
         // A group that has stopped on a newcomer since the check reports nothing left to add.
         ?? (plan is { Add: [_, ..], Remove: [_, ..] } ? await CheckAsync(hasBegun: true).ConfigureAwait(false) : null)
@@ -306,12 +316,25 @@ internal sealed class ChangeRun(
         .FirstOrDefault();
 
     /// <summary>Any leader heals a group, but a document needs every member that stores it.</summary>
-    private string? FindUnhealed(ChangeReply[] replies) => replies.SelectMany(static reply => reply.ClosedCopies ?? [])
-        .Where(it => !_surveys.Values.Any(survey => survey.Groups.Contains(it.Group)))
-        .Where(it => _surveys.GetValueOrDefault(it.Replica)?.Served?.Contains(it.Group) != true)
-        .Select(static it => $"'{it.Name}' cannot heal, because it is not open on replica {it.Replica}. Keep the "
-            + "remaining disks, and open it on every replica, or delete it")
-        .FirstOrDefault();
+    private GroupJoin[] FindUnhealed(ChangeReply[] replies) =>
+    [
+        .. replies.SelectMany(static reply => reply.ClosedCopies ?? [])
+            .Where(it => !Healed.Contains(it.Group) && !_surveys.Values.Any(survey => survey.Groups.Contains(it.Group)))
+            .Where(it => _surveys.GetValueOrDefault(it.Replica)?.Served?.Contains(it.Group) != true),
+    ];
+
+    /// <summary>The newcomer lacks nothing that the members serve. Returns what is left.</summary>
+    private string? RecordHealed()
+    {
+        if (plan.Add is [var only])
+        {
+            IEnumerable<uint> served = _surveys.Where(it => it.Key != only.Replica && Counts(it.Key))
+                .SelectMany(static it => it.Value.Served ?? []);
+            _healed = (only.Incarnation, [.. served.Except(_unhealed.Select(static it => it.Group)).Union(Healed)]);
+        }
+
+        return Unhealed;
+    }
 
     /// <summary>Only the newcomer knows what it still lacks.</summary>
     private string? FindSilentNewcomer() => plan.Add
@@ -408,6 +431,7 @@ internal sealed class ChangeRun(
             Holders = stage != ChangeStage.Add ? null
                 : members.SelectMany(static it => it.Served ?? it.Documents ?? []).CountBy(id => id).ToDictionary(),
             HasBegun = HasBegun,
+            Healed = Healed,
             Omitted = [.. _omitted.Keys],
             HealsInPlace = members.All(static it => it.Incarnation != 0),
             SurveyedNs = stage == ChangeStage.Remove && DocumentSteps.RequestOf(host, plan, []) is not null

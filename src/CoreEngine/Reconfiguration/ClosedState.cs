@@ -24,20 +24,25 @@ internal static class ClosedState
             [.. documents.All.Except(documents.Catalog.Partitions).Where(static it => it.Started is not null)];
         UnopenedGroup[] closedDocuments = Array.FindAll(closed, it => documents.NameOf(it.Id) is not null);
 
-        // The application may have closed them because they do not fit into memory together.
-        bool hasMemory = host.Options.Budget?.Problem is null;
-        if (plan.IsAutomatic && hasMemory && started.All(static it => it.Started!.IsCompleted))
+        // One at a time, in the same order everywhere: the application may have closed them to save memory.
+        uint next = closedDocuments.Select(static it => it.Id)
+            .Concat(from it in started where it.IsBorrowed select it.Identity.Id)
+            .Except(request.Healed ?? []).DefaultIfEmpty().Min();
+        if (plan.IsAutomatic && host.Options.Budget?.Problem is null)
         {
-            _ = closedDocuments.Any(it => documents.TryBorrow(it.Id));
+            _ = documents.TryBorrow(next);
         }
 
         return
         [
-            .. closed.Where(it => it.Members.Epoch == 0 || plan.Remove.Any(id => it.Members.Find(id) is not null))
+            .. closed.Where(it => it.Members.Epoch == 0 || plan.Remove.Any(id => HasLostMember(it, id)))
                 .Union(closedDocuments).Select(it => new GroupJoin(self, it.Id, it.Label)),
 
             // The coordinator drops those that its survey, on which the newcomer relies, has found open.
             .. started.Select(it => new GroupJoin(self, it.Identity.Id, it.Identity.Name)),
         ];
+
+        bool HasLostMember(UnopenedGroup group, uint id) => group.Members.Find(id) is { } row
+            && !(row.IsVoter && plan.Add.Any(it => it.Replica == id && it.Incarnation == row.Incarnation));
     }
 }

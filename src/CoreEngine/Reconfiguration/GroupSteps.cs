@@ -119,6 +119,7 @@ internal sealed class GroupSteps(
     private async Task<string[]> FindLacksAsync()
     {
         Dictionary<uint, int> holders = request.Holders ?? [];
+        await documents.ReturnAsync(request.Healed?.Except(holders.Keys) ?? []).ConfigureAwait(false);
         if (holders.ContainsKey(DocumentPartitions.IdOf(0)))
         {
             _ = await documents.Catalog.StartAsync().ConfigureAwait(false);
@@ -147,6 +148,7 @@ internal sealed class GroupSteps(
 
     private async Task<ChangeReply> CheckAsync(uint caller, Group[] groups)
     {
+        await documents.ReturnAsync(_plan.Adds(_self) ? [] : request.Healed ?? []).ConfigureAwait(false);
         UnopenedGroup[][] shards = await Task.WhenAll(host.Shards.ToArray()
             .Select(shard => shard.ListUnopenedAsync(cancellationToken))).ConfigureAwait(false);
         UnopenedGroup[] unopened = [.. shards.SelectMany(static shard => shard)];
@@ -337,8 +339,8 @@ internal sealed class GroupSteps(
                 : ($"adding replica {learners[0].Replica}", new() { Set = learners });
         }
 
-        // A member that is down can keep a newcomer from voting, and must not keep it from healing.
-        if (AreHeldBack(now, missing) && !_plan.Remove.Any(_plan.Retires))
+        // A member that is down can keep a newcomer from voting, and must not keep the change from ending.
+        if (AreHeldBack(now, missing))
         {
             return default;
         }
@@ -376,12 +378,26 @@ internal sealed class GroupSteps(
         now.Find(newcomer.Replica) is { IsPromoted: true } row && row.Zone == ZoneOf(now, newcomer);
 
     /// <summary>Replicas that are down go first, so that every configuration on the way has a quorum.</summary>
-    private (string?, MembershipChange?) NextRemoval(Configuration now) => now.Members.ToArray()
-        .Where(row => request.Stage == ChangeStage.Purge ? IsStale(now, row) : _plan.Retires(row.Replica))
-        .OrderBy(row => (request.Running.Contains(row.Replica), row.Replica == _self))
-        .FirstOrDefault() is { Replica: var id }
-        ? ($"removing replica {id}", new() { Remove = [id], IsReplacement = request.Stage == ChangeStage.Purge })
-        : default;
+    private (string?, MembershipChange?) NextRemoval(Configuration now)
+    {
+        bool isPurge = request.Stage == ChangeStage.Purge;
+        ConfigurationMember[] rows = now.Members.ToArray();
+        if (rows.Where(row => isPurge ? IsStale(now, row) : _plan.Retires(row.Replica))
+            .OrderBy(row => (request.Running.Contains(row.Replica), row.Replica == _self))
+            .FirstOrDefault() is not { } leaving)
+        {
+            return default;
+        }
+
+        // A newcomer that was held back takes over the vote in the same step.
+        IEnumerable<Member> heirs =
+            from row in rows
+            where !isPurge && leaving.IsVoter && row.IsPromoted && _plan.Adds(row.Replica)
+            orderby row.Zone != leaving.Zone
+            select Member.Of(row with { Kind = MemberKind.Voter, Weight = 1, IsPromoted = false });
+        uint id = leaving.Replica;
+        return ($"removing replica {id}", new() { Remove = [id], Set = [.. heirs.Take(1)], IsReplacement = isPurge });
+    }
 
     private IEnumerable<Newcomer> NewcomersOf(Group group)
     {

@@ -295,6 +295,7 @@ public sealed class AutopilotTests
         Document document = await cluster.Engine(1).OpenDocumentAsync("lazy", options);
         Assert.Equal(Outcome.Acknowledged, (await document.Counter("n").AddAsync(5)).Outcome);
         await document.CloseAsync();
+        await (await cluster.Engine(1).OpenDocumentAsync("later", new() { Number = 8 })).CloseAsync();
         foreach (uint[] members in new uint[][] { [1, 2], [1, 2, 3] })
         {
             Group[] groups = await OpenAsync(members);

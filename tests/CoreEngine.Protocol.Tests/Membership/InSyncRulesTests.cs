@@ -31,6 +31,16 @@ public sealed class InSyncRulesTests
         Assert.Equal(5u, Assert.Single(InSyncRules.FindPromotion(now, 0b0010100)).Replica);
     }
 
+    [Fact]
+    public void AReplacementThatMadeItsZoneVital_LosesItsVoteAndWaits()
+    {
+        string[] zones = "a a b b c".Split(' ');
+        Configuration now = Configure(zones, 0b10111, null);
+        Assert.Equal(2u, Assert.Single(InSyncRules.FindBalance(now, 0b10110, 0b10111, votersMin: 2)).Replica);
+        Assert.Empty(InSyncRules.FindBalance(now, 0b10110, 0b10111, votersMin: 4));
+        Assert.Empty(InSyncRules.FindPromotion(Configure(zones, 0b10101, null), 0b00010));
+    }
+
     private static int CheckLayouts(int replicas)
     {
         // Between two neighbours there is nothing, a zone's border or a region's.
@@ -73,6 +83,7 @@ public sealed class InSyncRulesTests
             Assert.True(areas.All(area => !Elects(all, ~area) || Elects(voters, ~area)), where);
             Assert.True(areas.All(area => Commits(all, area) || !Commits(voters, area)), where);
             Configuration now = Configure(zones, voters, grid);
+            Assert.Empty(InSyncRules.FindBalance(now, voters, all, votersMin: 1));
             Assert.True(voters == all || InSyncRules.FindPromotion(now, all & ~voters).Length > 0, where);
 
             // Whatever a larger set yields, that result's own members yield too. So known targets need no search.

@@ -84,25 +84,28 @@ internal static class InSyncRules
 
     /// <summary>Each member, each pair, and all. From 2 + 2 + 1 to 1 + 1 + 1, for example, two must go together.
     /// </summary>
-    private static IEnumerable<ulong> Choices(ulong members)
+    private static List<ulong> Choices(ulong members)
     {
+        List<ulong> choices = [];
         for (ulong rest = members; rest != 0; rest &= rest - 1)
         {
-            yield return Lowest(rest);
+            choices.Add(Lowest(rest));
         }
 
         for (ulong rest = members; rest != 0; rest &= rest - 1)
         {
             for (ulong later = rest & (rest - 1); later != 0; later &= later - 1)
             {
-                yield return Lowest(rest) | Lowest(later);
+                choices.Add(Lowest(rest) | Lowest(later));
             }
         }
 
         if (BitOperations.PopCount(members) > 2)
         {
-            yield return members;
+            choices.Add(members);
         }
+
+        return choices;
 
         static ulong Lowest(ulong mask) => 1UL << BitOperations.TrailingZeroCount(mask);
     }

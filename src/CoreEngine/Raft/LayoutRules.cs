@@ -21,6 +21,9 @@ internal static class LayoutRules
         .Select(static row => row.Zone).OfType<string>()
         .SelectMany(static zone => new[] { LeaderRank.RegionOf(zone).ToString(), zone }).Distinct();
 
+    internal static bool MayPromoteAny(Configuration now, ulong ready) =>
+        InSyncRules.FindPromotion(now, ready) is not [];
+
     internal static Configuration With(Configuration now, ConfigurationMember changed) => InSyncRules.Plan(
         now,
         Array.ConvertAll(now.Members.ToArray(), row => row.Replica == changed.Replica ? changed : row),

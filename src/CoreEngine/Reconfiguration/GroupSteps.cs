@@ -353,7 +353,7 @@ internal sealed class GroupSteps(
     private bool AreHeldBack(Configuration now, Newcomer[] learners)
     {
         return !now.IsJoint && learners.All(it => CouldVote(now.Find(it.Replica)!))
-            && Protocol.Raft.InSyncRules.FindPromotion(now, QuorumSystem.MaskOf(now, CouldVote)) is [];
+            && !LayoutRules.MayPromoteAny(now, QuorumSystem.MaskOf(now, CouldVote));
 
         bool CouldVote(ConfigurationMember row) =>
             row is { IsPromoted: true, Zone: not null } && request.Runs(now, row.Replica);

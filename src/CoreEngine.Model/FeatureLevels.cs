@@ -5,8 +5,8 @@ namespace CoreEngine.Model;
 /// <remarks>
 /// Level 1 is the base format. Level 2 records the level in the configuration and lets a departing leader return
 /// forwarded proposals. Level 3 compresses large commands. Level 4 lets idempotency keys expire in any order. Level 5
-/// checks the releases of typed state machines and allows larger key tables. Level 6 stores zones and grid quorums. A
-/// build refuses to open a group whose level it does not support.
+/// checks the releases of typed state machines and allows larger key tables. Level 6 stores zones and grid quorums.
+/// Level 7 packs deleted documents' names. A build refuses to open a group whose level it does not support.
 /// </remarks>
 public static class FeatureLevels
 {
@@ -36,6 +36,10 @@ public static class FeatureLevels
     /// membership change names a zone or a grid.</summary>
     public const int Zones = 6;
 
+    /// <summary>The first level at which the names of deleted documents leave memory. Only the documents' control group
+    /// enters it, once a shard has a few thousand of them.</summary>
+    public const int PackedNames = 7;
+
     /// <summary>The highest level that this build supports, including levels that groups enter on demand.</summary>
-    public static int Highest => Zones;
+    public static int Highest => PackedNames;
 }

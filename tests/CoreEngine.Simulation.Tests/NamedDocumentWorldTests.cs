@@ -7,6 +7,7 @@ using System.Threading.Tasks;
 using CoreEngine.Documents;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
+using CoreEngine.Protocol.Crdt.Types;
 using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Documents;
 using Xunit;
@@ -61,7 +62,8 @@ public sealed class NamedDocumentWorldTests
         replica.Document?.Partition is { IsOpen: true, Replication.Begun.Task.IsCompleted: true } part ? part : null;
 
     private static ulong GenerationOf(DocumentPart part, string name) =>
-        part.Replication!.Machine.Directory!.Find(name)?.Generation ?? 0;
+        part.Replication!.Machine.Directory!.Find(name)?.Generation
+        ?? DeletedNames.GenerationOf(part.State.Store, Encoding.UTF8.GetBytes(name));
 
     [SuppressMessage("Reliability", "CA2025", Justification = "calls advance only while the world steps")]
     private void Run(ulong seed, int steps)
@@ -84,6 +86,12 @@ public sealed class NamedDocumentWorldTests
 
         script.Free();
         Array.ForEach([.. world.Replicas.ToArray().Where(static each => !each.IsRunning)], static each => each.Start());
+        script.Until(
+            () => world.Replicas.ToArray().All(static it =>
+                PartitionOf(it)?.Replication!.Control.Configuration.Level == FeatureLevels.PackedNames),
+            $"seed {seed} packs names",
+            200 * Script.Second);
+        world.RunFor(Script.Second);
         script.Until(() => AreSettled(world), $"the named documents of seed {seed} converge", 200 * Script.Second);
         Assert.Contains(_attempts, static attempt => attempt is { Item: null, IsAcknowledged: true });
         foreach (SimulatedReplica replica in world.Replicas)
@@ -205,12 +213,13 @@ public sealed class NamedDocumentWorldTests
                 found += isThere ? 1 : 0;
             }
 
-            Assert.Equal(found, Protocol.Crdt.Types.CounterRule.Value(store, counter));
-            objects += (generation == 0 ? 0 : 1) + (found == 0 ? 0 : 3);
+            Assert.Equal(found, CounterRule.Value(store, counter));
+            Assert.Equal(generation, DeletedNames.GenerationOf(store, Encoding.UTF8.GetBytes(name)));
+            objects += (int)(generation & 1) + (found == 0 ? 0 : 3);
         }
 
-        // A register for each name, and a map, set and counter for each live document: the deleted left nothing.
-        Assert.Equal(objects, LiveObjects(store, 0) - 1);
+        // A register, map, set and counter for each live document: the deleted left nothing but packed names.
+        Assert.Equal(objects, LiveObjects(store, 0));
     }
 
     private static int LiveObjects(DotStore store, int row)
@@ -221,7 +230,8 @@ public sealed class NamedDocumentWorldTests
             below += LiveObjects(store, child);
         }
 
-        return below + (below > 0 || store.Objects[row].Entries > 0 ? 1 : 0);
+        bool isCounted = row != 0 && store.Objects[row].Kind != DeletedNames.Kind;
+        return below + (isCounted && (below > 0 || store.Objects[row].Entries > 0) ? 1 : 0);
     }
 
     /// <param name="Item">Null for a creation or a deletion.</param>

@@ -13,6 +13,9 @@ namespace CoreEngine.Tests;
 [Trait("Category", "Long")]
 public sealed class FullHeapTests : IDisposable
 {
+    /// <summary>A document keeps longer values on disk, so they do not fill the heap.</summary>
+    private const int ResidentBytes = 496;
+
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
 
     private readonly ScratchDirectory _root = new();
@@ -20,7 +23,7 @@ public sealed class FullHeapTests : IDisposable
     private string[] _addresses = [];
 
     [Theory]
-    [InlineData(16 << 10, true)]
+    [InlineData(ResidentBytes, true)]
     [InlineData(8, false)]
     public async Task Full_replicas_refuse_restart_delete_and_write_again(int valueBytes, bool alternates)
     {
@@ -73,7 +76,11 @@ public sealed class FullHeapTests : IDisposable
         }
 
         Assert.Equal("None", await AskAsync(_replicas[0], read));
-        _ = await FillAsync(write, 200);
+        for (int batch = 200; batch < 2400; batch++)
+        {
+            Assert.True(await AddAsync(write, batch));
+        }
+
         Assert.Equal("MemoryFull", await AskAsync(_replicas[0], read));
         Assert.Equal("ok", await AskAsync(_replicas[0], "remove 0"));
     }
@@ -102,7 +109,7 @@ public sealed class FullHeapTests : IDisposable
     [InlineData("set")]
     public async Task A_large_application_heap_leaves_the_data_an_eighth_of_the_budget(string write)
     {
-        await StartAsync(1, 16 << 10);
+        await StartAsync(1, write == "set" ? ResidentBytes : 16 << 10);
         _ = await AskAsync(_replicas[0], "hold 140");
 
         // 160 batches are 20 MiB.
@@ -116,7 +123,7 @@ public sealed class FullHeapTests : IDisposable
     [InlineData(200)]
     public async Task The_data_loses_its_share_before_the_heap_is_exhausted(int heldMiB)
     {
-        await StartAsync(1, 16 << 10);
+        await StartAsync(1, ResidentBytes);
         _ = await AskAsync(_replicas[0], $"hold {heldMiB}");
 
         _ = await FillAsync("set", 0);

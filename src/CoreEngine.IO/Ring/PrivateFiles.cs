@@ -1,5 +1,6 @@
 using System;
 using System.IO;
+using Microsoft.Win32.SafeHandles;
 
 namespace CoreEngine.IO.Ring;
 
@@ -24,6 +25,36 @@ internal static class PrivateFiles
         }
 
         return new FileStream(path, options);
+    }
+
+    /// <summary>Creates a file that disappears when it is closed or the process ends.</summary>
+    internal static FileStream CreateScratch(string directory)
+    {
+        string path = Path.Combine(directory, $"scratch-{Guid.NewGuid():N}.tmp");
+        if (OperatingSystem.IsWindows())
+        {
+            return new(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.None, 0, FileOptions.DeleteOnClose);
+        }
+
+        FileStream file = Create(path);
+        File.Delete(path);
+        return file;
+    }
+
+    /// <summary>Returns a part of a scratch file to the file system, if that supports it.</summary>
+    internal static void PunchHole(SafeFileHandle file, long offset, long length)
+    {
+        const int PunchAndKeepSize = 3;
+        if (!OperatingSystem.IsLinux() || !Environment.Is64BitProcess)
+        {
+            return;
+        }
+
+        // Another thread may close the file, and its number must not be reused meanwhile.
+        bool isHeld = false;
+        file.DangerousAddRef(ref isHeld);
+        _ = NativeMethods.FAllocate((int)file.DangerousGetHandle(), PunchAndKeepSize, offset, length);
+        file.DangerousRelease();
     }
 
     /// <summary>Creates an empty file for a caller that cannot choose the mode.</summary>

@@ -280,7 +280,8 @@ internal sealed partial class DocumentState
             Boots.Adopt(staged.Boots, actor);
         }
 
-        Store = staged.Store;
+        Store.Abandon();
+        Store = staged.TakeStore();
         Vector.CopyFrom(staged.View);
         _versionOffset += version < Version ? 0 : version - Version + 1;
         var cuts = new ByteReader(staged.Cuts);

@@ -40,8 +40,12 @@ internal sealed partial class DocumentState
 
     /// <param name="eventBytesMax">The byte budget of <see cref="Events"/>.</param>
     /// <param name="editBytesMin">The budget of <see cref="Edits"/> is the larger of the two.</param>
-    internal DocumentState(long eventBytesMax = 16 * 1024 * 1024, long editBytesMin = 0)
+    /// <param name="placement">Null keeps all values in memory.</param>
+    internal DocumentState(
+        long eventBytesMax = 16 * 1024 * 1024, long editBytesMin = 0, ValuePlacement? placement = null)
     {
+        Store = new DotStore { Placement = placement };
+        Staged = new StagedState(placement);
         Events = new EventLog(eventBytesMax);
         Edits = new EditLog(long.Max(eventBytesMax, editBytesMin));
         _mutation = new Mutation(this);
@@ -51,10 +55,10 @@ internal sealed partial class DocumentState
     /// The entries that the events in <see cref="Vector"/> added and did not remove. The instance may be replaced
     /// between commands.
     /// </summary>
-    internal DotStore Store { get; set; } = new();
+    internal DotStore Store { get; set; }
 
     /// <summary>A peer's state that is being received. Reads do not see it until it is joined.</summary>
-    internal StagedState Staged { get; } = new();
+    internal StagedState Staged { get; }
 
     /// <summary>The applied events: for each actor, every sequence up to this one, with no gaps.</summary>
     internal VersionVector Vector { get; } = new();

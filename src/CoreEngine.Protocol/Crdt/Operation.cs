@@ -43,6 +43,9 @@ internal enum OperationCode : byte
     /// <summary>Moves an item of a list or tree.</summary>
     Move = 22,
 
+    /// <summary>Packs the names in the value; see <see cref="Types.DeletedNames"/>.</summary>
+    Pack = 23,
+
     /// <summary>The first value for operations of custom types.</summary>
     Custom = 64,
 }

@@ -124,7 +124,12 @@ internal sealed class DocumentPart(
             Snapshots = document.Snapshots,
         };
         bool isPartition = DocumentPartitions.IsPartition(options.Group, name);
-        var request = new GroupRequest(name, new DocumentMachine(document.EventBytes, null, isPartition), local);
+
+        // Every second replica keeps its values in a file, which must make no difference.
+        ValuePlacement? placement = loop.Shard.Replica % 2 == 0 ? SimulatedValueFile.Placement : null;
+        var machine = new DocumentMachine(document.EventBytes, null, isPartition, placement);
+        machine.Directory?.Packing.NamesMin = world.Options.Seed % 3 == 0 ? 1 : 0;
+        var request = new GroupRequest(name, machine, local);
         try
         {
             return GroupOpening.Create(loop, recovered, request, membership);

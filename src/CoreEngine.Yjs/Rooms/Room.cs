@@ -16,9 +16,12 @@ internal sealed class Room
     /// <summary>A room that stays open drops all deleted content about every ten minutes.</summary>
     private const int PurgeTicks = 240;
 
+    private const int LingerMs = 2000;
+
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _closed = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private long _lingersUntilMs;
     private volatile ImmutableList<SendQueue> _clients;
 
     /// <summary>The latest compaction. They never overlap, or each would write a copy of the room.</summary>
@@ -81,12 +84,12 @@ internal sealed class Room
         lock (_gate)
         {
             _clients = _clients.Remove(client);
-            if (_clients.IsEmpty)
-            {
-                _ = _closed.CancelAsync();
-            }
+            CloseIfUnused();
         }
     }
+
+    /// <summary>Keeps the room loaded for a few seconds, even without a client.</summary>
+    internal void Linger() => Volatile.Write(ref _lingersUntilMs, Environment.TickCount64 + LingerMs);
 
     internal void Close(CloseReason reason, string detail)
     {
@@ -119,6 +122,17 @@ internal sealed class Room
     }
 
     internal Task PurgeAsync() => CompactNextAsync(purges: true);
+
+    private void CloseIfUnused()
+    {
+        lock (_gate)
+        {
+            if (_clients.IsEmpty && Environment.TickCount64 >= _lingersUntilMs)
+            {
+                _ = _closed.CancelAsync();
+            }
+        }
+    }
 
     private async Task NotifyAsync(byte[] update, string? user)
     {
@@ -196,6 +210,7 @@ internal sealed class Room
             // The period is random so that replicas seldom compact at the same time.
             await Task.Delay(RandomNumberGenerator.GetInt32(2000, 3000), _closed.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            CloseIfUnused();
             Exchange.Tick();
             if (_compaction.IsCompleted && !_closed.IsCancellationRequested)
             {

@@ -28,6 +28,10 @@ internal sealed class RoomServer : IDisposable
     /// <summary>While the loaded rooms are smaller than this, one more loads however full memory is.</summary>
     private const int LoadedBytesMin = 1 << 20;
 
+    /// <summary>A room of this size awaits the server's next update, unless such rooms are at their limit.</summary>
+    private const int LingeringBytesMin = 64 << 10;
+    private const int LingeringBytesMax = 4 << 20;
+
     private static readonly ConditionalWeakTable<Engine, RoomServer> Servers = [];
 
     private readonly Lock _gate = new();
@@ -145,6 +149,11 @@ internal sealed class RoomServer : IDisposable
         {
             await room.Loaded.ConfigureAwait(false);
             await work(outbox.Closure is null ? room : throw outbox.Closure).ConfigureAwait(false);
+            if (access == YjsAccess.ReadWrite && room.Store.StoredBytes >= LingeringBytesMin
+                && SumOfRooms(static it => it.Clients.IsEmpty ? it.Store.StoredBytes : 0) < LingeringBytesMax)
+            {
+                room.Linger();
+            }
         }
         finally
         {
@@ -195,6 +204,12 @@ internal sealed class RoomServer : IDisposable
         if (await TryOpenAsync().ConfigureAwait(false) is not { } document)
         {
             return null;
+        }
+
+        // The watch of a loaded room may not have reported its deletion yet.
+        if (Find(name) is { } loaded && await loaded.Store.IsDeletedAsync().ConfigureAwait(false))
+        {
+            loaded.Close(CloseReason.RoomDeleted, "The room was deleted.");
         }
 
         bool keeps = await RoomStore.KeepsDeletedAsync(document, WantsHistory(name), token).ConfigureAwait(false);
@@ -267,6 +282,14 @@ internal sealed class RoomServer : IDisposable
 
     private static int SlotOf(string target) => target.GetHashCode(StringComparison.Ordinal) & (RevocationSlots - 1);
 
+    private Room? Find(string name)
+    {
+        lock (_gate)
+        {
+            return _rooms.GetValueOrDefault(name);
+        }
+    }
+
     private long SumOfRooms(Func<Room, long> measure)
     {
         lock (_gate)
@@ -307,12 +330,7 @@ internal sealed class RoomServer : IDisposable
     private ValueTask<ReadOnlyMemory<byte>> AnswerPeerAsync(
         uint caller, ReadOnlyMemory<byte> request, CancellationToken cancellationToken)
     {
-        Room? room;
-        lock (_gate)
-        {
-            room = _rooms.GetValueOrDefault(Encoding.UTF8.GetString(request.Span[1..]));
-        }
-
+        Room? room = Find(Encoding.UTF8.GetString(request.Span[1..]));
         bool hasChanged = request.Span[0] == PresenceExchange.Changed;
         return new(room?.Exchange.Answer(caller, hasChanged) ?? Presence.NoStates.ToArray());
     }

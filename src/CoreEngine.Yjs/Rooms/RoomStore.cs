@@ -108,8 +108,11 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         return rest;
     }
 
-    internal async Task<bool> HasOwnDeletionsAsync() => Granted(await _fields.ReadAsync().ConfigureAwait(false))!.Keys
+    internal async Task<bool> HasOwnDeletionsAsync() => Granted(await _fields.KeysAsync().ConfigureAwait(false))!
         .Any(key => key.Split('.')[0].EndsWith(DeletionMark, StringComparison.Ordinal));
+
+    internal async Task<bool> IsDeletedAsync() =>
+        (await _fields.CountAsync().ConfigureAwait(false)).Refusal.Code == RefusalCode.DocumentDeleted;
 
     /// <summary>Adds all stored entries, and forgets those that were removed.</summary>
     internal async Task<IReadOnlyDictionary<string, byte[]>> LoadAsync(DocumentRead read, CancellationToken token)

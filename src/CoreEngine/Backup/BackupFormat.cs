@@ -42,6 +42,9 @@ internal static class BackupFormat
     /// <summary>Adds <see cref="ItemHeader.IsBehind"/>. Only a backup that has such an item uses it.</summary>
     internal const byte BehindVersion = 3;
 
+    /// <summary>Named documents may have packed names, which an older build would take for unused.</summary>
+    internal const byte PackedVersion = 4;
+
     internal const int FrameHeadBytes = 5;
     internal const int PayloadBytesMax = SnapshotFormat.ChunkBytesMax + 16;
     internal const int ItemsMax = 1 << 20;

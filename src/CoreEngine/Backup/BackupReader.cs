@@ -73,10 +73,10 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
         }
 
         _version = start[^1];
-        if (_version is < BackupFormat.Version or > BackupFormat.BehindVersion)
+        if (_version is < BackupFormat.Version or > BackupFormat.PackedVersion)
         {
             throw new BackupException(
-                $"The backup has format version {_version}, but this build reads up to {BackupFormat.BehindVersion}. "
+                $"The backup has format version {_version}, but this build reads up to {BackupFormat.PackedVersion}. "
                 + "Use the build that wrote it.");
         }
     }

@@ -19,10 +19,13 @@ internal sealed class BackupWriter(Stream target, BackupSummary info, Cancellati
     private readonly ByteBuffer _frame = new();
     private readonly List<ItemHeader> _items = [];
 
+    internal byte Version { get; private set; }
+
     public void Dispose() => _hash.Dispose();
 
     internal async ValueTask BeginAsync(byte version)
     {
+        Version = version;
         _frame.Raw(BackupFormat.Magic);
         _frame.Byte(version);
         await WriteAsync().ConfigureAwait(false);
@@ -52,13 +55,15 @@ internal sealed class BackupWriter(Stream target, BackupSummary info, Cancellati
         return SealAsync();
     }
 
+    internal ValueTask AddStateAsync(Stream state) =>
+        AddStateAsync((raw, token) => state.ReadAtLeastAsync(raw, raw.Length, throwOnEndOfStream: false, token));
+
     /// <summary>Compresses a state machine's bytes into chunks.</summary>
-    internal async ValueTask AddStateAsync(Stream state)
+    internal async ValueTask AddStateAsync(Func<Memory<byte>, CancellationToken, ValueTask<int>> fill)
     {
         byte[] raw = new byte[SnapshotFormat.ChunkBytesMax];
         byte[] stored = new byte[raw.Length];
-        while (await state.ReadAtLeastAsync(raw, raw.Length, throwOnEndOfStream: false, cancellationToken)
-            .ConfigureAwait(false) is > 0 and int read)
+        while (await fill(raw, cancellationToken).ConfigureAwait(false) is > 0 and int read)
         {
             SnapshotCodec codec = SnapshotCodecs.Compress(SnapshotCodec.Lz4, raw.AsSpan(0, read), stored, out int size);
             await AddChunkAsync(SnapshotSection.Machine, codec, read, stored.AsSpan(0, size)).ConfigureAwait(false);

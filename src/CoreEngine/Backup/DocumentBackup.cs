@@ -71,6 +71,11 @@ internal sealed class DocumentBackup(BackupWriter writer)
             : isComplete ? RefusalCode.None
             : RefusalCode.NoActorNumber;
         EngineBackup.ThrowIfRefused(document.Log, new Refusal(code));
+        if (document.Machine.Directory is { Packing.HasRuns: true } && writer.Version < BackupFormat.PackedVersion)
+        {
+            throw new BackupException("The documents entered a new feature level during the backup. Try again.");
+        }
+
         ulong[] vector = state.Vector.Sequences.TrimEnd(0UL).ToArray();
         int assigned = ((ControlMachine)document.Control.Machine).State.Actors.Count;
         _actors = int.Max(_actors, int.Max(assigned, vector.Length - 1));

@@ -58,10 +58,7 @@ internal static class EngineBackup
 
         // Owners come first, because they keep old versions until they are written.
         using var writer = new BackupWriter(target, info, cancellationToken);
-        byte version = groups.Exists(static group => group.IsBehind) ? BackupFormat.BehindVersion
-            : owned.IsEmpty ? BackupFormat.Version
-            : BackupFormat.OwnedVersion;
-        await writer.BeginAsync(version).ConfigureAwait(false);
+        await writer.BeginAsync(VersionFor(groups, documents, owned)).ConfigureAwait(false);
         await owned.WriteAsync(writer, info.Shards).ConfigureAwait(false);
         foreach (GroupBackup group in groups)
         {
@@ -115,6 +112,22 @@ internal static class EngineBackup
                 Refusal = refusal,
             };
         }
+    }
+
+    /// <summary>The oldest format that can hold the items.</summary>
+    private static byte VersionFor(List<GroupBackup> groups, List<DocumentReplication> documents, OwnerBackup owned)
+    {
+        if (documents.Exists(NamePacking.MayHavePacked))
+        {
+            return BackupFormat.PackedVersion;
+        }
+
+        if (groups.Exists(static group => group.IsBehind))
+        {
+            return BackupFormat.BehindVersion;
+        }
+
+        return owned.IsEmpty ? BackupFormat.Version : BackupFormat.OwnedVersion;
     }
 
     private static async Task<(List<GroupBackup>, List<DocumentReplication>, IGroupOwner[])> SelectAsync(

@@ -321,7 +321,7 @@ public sealed class Document
         // A buffer that doubles and is then copied takes up to three times its content.
         (bool fits, int percent) = (true, 0);
         Predicate<long>? test = _replication.Loop.Shard.Options.Budget is { } budget
-            && !budget.SurelyFits(3 * _replication.Machine.MemoryBytes!.Value)
+            && !budget.SurelyFits(3 * (_replication.Machine.MemoryBytes!.Value + State.Store.FileBytes))
             ? bytes => fits = budget.Fits(bytes, out percent)
             : null;
         Reading<T> reading =

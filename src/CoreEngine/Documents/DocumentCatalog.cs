@@ -76,7 +76,14 @@ public sealed class DocumentCatalog
     {
         byte[] key = KeyOf(name);
         Document partition = await PartitionOfAsync(name, key, cancellationToken).ConfigureAwait(false);
-        return NamedDocuments.Find(partition, name, key, out ulong generation) is null && generation > 0;
+        if (NamedDocuments.Find(partition, name, key, out _) is not null)
+        {
+            return false;
+        }
+
+        ulong last = await NamedDocuments.GenerationAsync(partition, name, key, cancellationToken)
+            .ConfigureAwait(false);
+        return last > 0 && !DocumentDirectory.Exists(last);
     }
 
     /// <summary>Lists the named documents that exist on this replica, sorted by their UTF-8 bytes.</summary>
@@ -154,7 +161,7 @@ public sealed class DocumentCatalog
         for (int shard = home; shard >= 0 && home > 0; shard--)
         {
             Document partition = await PartitionAsync(shard, cancellationToken).ConfigureAwait(false);
-            if (NamedDocuments.WasUsed(partition, name))
+            if (await NamedDocuments.GenerationAsync(partition, name, key, cancellationToken).ConfigureAwait(false) > 0)
             {
                 return partition;
             }

@@ -28,14 +28,17 @@ internal sealed class DocumentDirectory
     /// <summary>The names whose register, and the maps whose entries, the current command has written.</summary>
     private readonly List<byte[]> _changedNames = [];
     private readonly List<byte[]> _lateRoots = [];
+    private readonly ByteBuffer _scratch = new();
     private DocumentState _state = null!;
     private bool _isReplaced;
     private int _scan;
 
+    internal NamePacking Packing { get; } = new();
+
     /// <summary>Called with the root of a generation that has ended.</summary>
     internal Action<byte[]>? Deleted { get; set; }
 
-    /// <summary>Any thread: every name that was ever used.</summary>
+    /// <summary>Any thread: the names that have a register.</summary>
     internal IEnumerable<KeyValuePair<string, Entry>> Entries => _entries;
 
     /// <summary>The path of the map that holds one generation's objects.</summary>
@@ -58,7 +61,7 @@ internal sealed class DocumentDirectory
 
     internal static bool Exists(ulong generation) => (generation & 1) != 0;
 
-    /// <summary>Any thread. Null if the name was never used.</summary>
+    /// <summary>Any thread. Null if the name was never used, or is deleted and packed.</summary>
     internal Entry? Find(string name) => _entries.GetValueOrDefault(name);
 
     /// <summary>Follows a new or restored state.</summary>
@@ -81,7 +84,7 @@ internal sealed class DocumentDirectory
 
         foreach (byte[] name in _changedNames)
         {
-            _ = Update(name);
+            Update(name);
         }
 
         foreach (byte[] root in _lateRoots)
@@ -109,7 +112,8 @@ internal sealed class DocumentDirectory
         int last = 0;
         for (int i = 0; i < store.Changes.Count; i++)
         {
-            int top = store.Changes[i] < 0 ? last : store[store.Changes[i]].Object;
+            int change = store.Changes[i];
+            int top = store[change < 0 ? ~change : change].Object;
             while (objects[top].Parent != 0)
             {
                 top = objects[top].Parent;
@@ -121,46 +125,74 @@ internal sealed class DocumentDirectory
             }
             else if (top != last)
             {
-                RecordIfDeleted(top);
+                Inspect(top);
             }
 
             last = top;
         }
     }
 
-    private void RecordIfDeleted(int top)
+    /// <summary>Notes a run of packed names, or a map that belongs to an ended generation.</summary>
+    private void Inspect(int top)
     {
         ObjectTable objects = _state.Store.Objects;
         var key = new ByteReader(objects.NameOf(top));
-        if (objects[top].Kind == ObjectKind.Map && key.TryVarint(out ulong generation)
-            && generation < GenerationOf(key.Rest))
+        if (objects[top].Kind == DeletedNames.Kind)
+        {
+            Packing.HasRuns = true;
+        }
+        else if (objects[top].Kind == ObjectKind.Map && key.TryVarint(out ulong generation)
+            && generation < KnownGenerationOf(key.Rest))
         {
             _lateRoots.Add(RootOf(key.Rest, generation));
         }
     }
 
-    private ulong GenerationOf(ReadOnlySpan<byte> name)
+    /// <summary>Spares most writes the runs. <see cref="Update"/> handles what the current command deletes.</summary>
+    private ulong KnownGenerationOf(ReadOnlySpan<byte> name)
     {
-        DotStore store = _state.Store;
-        int slot = RegisterRule.Best(store, store.Objects.Find(0, ObjectKind.MaxRegister, name));
-        return slot >= 0 && BinaryPrimitives.TryReadUInt64BigEndian(store.ValueOf(slot), out ulong value) ? value : 0;
+        if (!Packing.HasRuns)
+        {
+            return DeletedNames.Registered(_state.Store, name);
+        }
+
+        Span<char> text = stackalloc char[name.Length];
+        text = text[..Encoding.UTF8.GetChars(name, text)];
+        if (!_isReplaced && _entries.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(text, out Entry? entry))
+        {
+            return entry.Generation;
+        }
+
+        return DeletedNames.GenerationOf(_state.Store, name, _scratch);
     }
 
-    private Entry Update(ReadOnlySpan<byte> name)
+    private void Update(ReadOnlySpan<byte> name)
     {
-        Entry entry = _entries.GetOrAdd(Encoding.UTF8.GetString(name), static _ => new Entry());
-        ulong first = entry.Generation | 1;
+        string text = Encoding.UTF8.GetString(name);
+        ulong generation = DeletedNames.GenerationOf(_state.Store, name, _scratch);
+        Entry? entry = Find(text);
+        ulong before = entry?.Generation ?? 0;
 
         // Published first: a read that finds the objects gone must also find the document deleted.
-        entry.Generation = GenerationOf(name);
-        for (ulong ended = first; ended < entry.Generation; ended += 2)
+        entry ??= _entries[text] = new Entry { Generation = generation };
+        entry.Generation = generation;
+        entry.Scan = _scan;
+        for (ulong ended = before | 1; ended < generation; ended += 2)
         {
             byte[] root = RootOf(name, ended);
             Deleted?.Invoke(root);
             Drop(root);
         }
 
-        return entry;
+        bool hasRegister = DeletedNames.Registered(_state.Store, name) != 0;
+        Packing.Track(text, DeletedNames.BucketOf(name), hasRegister && !Exists(generation));
+
+        // A retired actor's events can be withdrawn and reapplied. Its handles must still see a later deletion.
+        entry.Highest = ulong.Max(entry.Highest, generation);
+        if (!hasRegister && generation == entry.Highest)
+        {
+            _ = _entries.TryRemove(text, out _);
+        }
     }
 
     /// <summary>Rescans the whole state after it has changed without events.</summary>
@@ -171,7 +203,7 @@ internal sealed class DocumentDirectory
         var registers = new List<int>();
         for (int top = objects[0].FirstChild; top != 0; top = objects[top].NextSibling)
         {
-            RecordIfDeleted(top);
+            Packing.HasRuns |= objects[top].Kind == DeletedNames.Kind;
             if (objects[top].Kind == ObjectKind.MaxRegister)
             {
                 registers.Add(top);
@@ -180,13 +212,20 @@ internal sealed class DocumentDirectory
 
         foreach (int register in registers)
         {
-            Update(objects.NameOf(register).ToArray()).Scan = _scan;
+            Update(objects.NameOf(register).ToArray());
         }
 
-        // A retired actor's events can be withdrawn, and with them a name.
-        foreach ((_, Entry entry) in _entries)
+        foreach ((string name, Entry entry) in _entries)
         {
-            entry.Generation = entry.Scan == _scan ? entry.Generation : 0;
+            if (entry.Scan != _scan)
+            {
+                Update(Encoding.UTF8.GetBytes(name));
+            }
+        }
+
+        for (int top = objects[0].FirstChild; top != 0; top = objects[top].NextSibling)
+        {
+            Inspect(top);
         }
     }
 
@@ -221,6 +260,8 @@ internal sealed class DocumentDirectory
             get => Volatile.Read(ref _generation);
             set => Volatile.Write(ref _generation, value);
         }
+
+        internal ulong Highest { get; set; }
 
         /// <summary>The last scan that found it.</summary>
         internal int Scan { get; set; }

@@ -209,7 +209,19 @@ internal sealed class DocumentOpening(
         host.Loop.Post(() => host.Loop.Service<DocumentTurns>().Feed?.Add(link));
     }
 
-    private DocumentMachine CreateMachine() => new(options.EventBytes, options.Types, partition is not null);
+    private async ValueTask<Group> OpenMachineAsync(GroupOptions local)
+    {
+        EngineLoop loop = Shard.Loop;
+        EngineOptions engine = host.Options;
+        ValueFiles? files = engine is { Memory: null, Budget: { } budget } ? new(engine, budget, Identity) : null;
+        var machine = new DocumentMachine(options.EventBytes, options.Types, partition is not null, files?.Placement)
+        {
+            Files = files,
+        };
+        Group log = await host.OpenGroupAsync(name, machine, local, CancellationToken.None).ConfigureAwait(false);
+        files?.Stop = fault => loop.Post(() => loop.Fail(log.Runtime, fault), static () => { });
+        return log;
+    }
 
     private EngineOpenException CannotOpen(string reason) => new($"Cannot open {Identity}: {reason}");
 
@@ -244,17 +256,14 @@ internal sealed class DocumentOpening(
         };
         try
         {
-            return await host.OpenGroupAsync(name, CreateMachine(), local, CancellationToken.None)
-                .ConfigureAwait(false);
+            return await OpenMachineAsync(local).ConfigureAwait(false);
         }
         catch (EngineOpenException corruption) when (corruption.IsCorruption && host.ConfiguredReplicas().Length > 1)
         {
             host.Options.Report(
                 LogEvent.CorruptionFound,
                 $"{Identity} is corrupt here and will be downloaded from the other replicas: {corruption.Message}");
-            return await host
-                .OpenGroupAsync(name, CreateMachine(), local with { DiscardsState = true }, CancellationToken.None)
-                .ConfigureAwait(false);
+            return await OpenMachineAsync(local with { DiscardsState = true }).ConfigureAwait(false);
         }
     }
 

@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine.Documents;
 
@@ -17,16 +18,22 @@ internal static class NamedDocuments
     {
         TimeSpan pause = partition.Replication.Loop.Shard.Options.Heartbeat;
         TimeSpan waited = TimeSpan.Zero;
-        while (true)
+        for (bool isRetry = false; ; isRetry = true)
         {
             if (Find(partition, name, key, out ulong generation) is { } document)
             {
                 return document;
             }
 
+            // A packed name looks unused, so the first attempt is too low for it.
+            if (isRetry)
+            {
+                generation = await GenerationAsync(partition, name, key, cancellationToken).ConfigureAwait(false);
+            }
+
             RequireUnregistered(partition, name);
             DocumentReceipt receipt = await partition
-                .CommitAsync(DocumentDirectory.Raise(key, generation + 1), 1, cancellationToken).ConfigureAwait(false);
+                .CommitAsync(DocumentDirectory.Raise(key, generation | 1), 1, cancellationToken).ConfigureAwait(false);
             if (receipt.Outcome == Outcome.Acknowledged)
             {
                 continue;
@@ -60,7 +67,26 @@ internal static class NamedDocuments
     internal static bool Exists(Document partition, string name) =>
         DocumentDirectory.Exists(DirectoryOf(partition).Find(name)?.Generation ?? 0);
 
-    internal static bool WasUsed(Document partition, string name) => DirectoryOf(partition).Find(name)?.Generation > 0;
+    /// <summary>0 if the name was never used. Unlike <see cref="Find"/>, this knows the packed names too.</summary>
+    internal static async ValueTask<ulong> GenerationAsync(
+        Document partition, string name, byte[] key, CancellationToken cancellationToken)
+    {
+        DocumentDirectory.Entry? entry = DirectoryOf(partition).Find(name);
+        if (entry is not null || !DirectoryOf(partition).Packing.HasRuns)
+        {
+            return entry?.Generation ?? 0;
+        }
+
+        Reading<ulong> packed = await partition.PeekAsync(
+            [], key, static (store, _, bytes) => DeletedNames.GenerationOf(store, bytes), default, cancellationToken)
+            .ConfigureAwait(false);
+        if (packed.Refusal.Code != RefusalCode.None)
+        {
+            throw CannotOpen(name, partition.Fault?.Reason ?? $"{packed.Refusal}", packed.Refusal.IsTransient);
+        }
+
+        return packed.Value;
+    }
 
     internal static IEnumerable<string> List(Document partition, string prefix) =>
         from pair in DirectoryOf(partition).Entries

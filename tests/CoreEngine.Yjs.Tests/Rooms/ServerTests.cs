@@ -44,6 +44,19 @@ public sealed class ServerTests
     }
 
     [Fact]
+    public async Task A_room_that_stays_loaded_for_the_server_is_written_anew_after_its_deletion()
+    {
+        await using Site site = await Site.StartAsync(1);
+        byte[] update = Typing(new string('x', 100_000));
+        for (int round = 0; round < 10; round++)
+        {
+            await site.Engine(1).ApplyYjsUpdateAsync("room", update);
+            Assert.Equal(update, await site.Engine(1).ReadYjsRoomAsync("room"));
+            Assert.Equal(1, (await site.Engine(1).Documents.DeleteAsync("yjs/room")).Result);
+        }
+    }
+
+    [Fact]
     public async Task A_room_takes_no_update_until_its_seed_is_valid()
     {
         byte[] seed = [9];

@@ -103,7 +103,7 @@ internal sealed class PendingChanges(DocumentState state, Mutation mutation)
             if (change < 0 && new Dot(store[~change].Dot) is var dot && (dot.Actor != 0 || dot.Sequence < first))
             {
                 writer ??= new StateWriter(store.Objects);
-                writer.Write(_removed, store[~change], DotEntry.Read(store[~change], store.Arena));
+                writer.Write(_removed, store[~change], store.BytesOf(store[~change]));
             }
         }
 

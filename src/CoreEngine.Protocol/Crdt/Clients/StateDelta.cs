@@ -113,7 +113,7 @@ internal sealed class StateDelta
         var writer = new StateWriter(store.Objects, root);
         foreach (int slot in TryReserve(target, store, root, sent, fits) ? sent : [])
         {
-            writer.Write(target, store[slot], DotEntry.Read(store[slot], store.Arena));
+            writer.Write(target, store[slot], store.BytesOf(store[slot]));
         }
     }
 
@@ -186,7 +186,7 @@ internal sealed class StateDelta
         var writer = new StateWriter(store.Objects, root);
         foreach (int slot in sent)
         {
-            writer.Write(target, store[slot], DotEntry.Read(store[slot], store.Arena));
+            writer.Write(target, store[slot], store.BytesOf(store[slot]));
             bytes += target.Length - start;
             target.Truncate(start);
         }

@@ -40,6 +40,8 @@ internal sealed class ByteArena
     internal bool IsSparse =>
         BytesReserved > FirstPageBytes + (BytesInUse < FirstPageBytes / 2 ? 0 : PageBytes + (4 * BytesInUse));
 
+    internal bool HasFreeBlock(int length) => _free[ClassOf(length).Class] != 0;
+
     /// <summary>Allocates an uninitialized block of less than 1 MiB.</summary>
     internal int Allocate(int length)
     {

@@ -11,7 +11,7 @@ internal partial struct DotEntry
     [UnscopedRef]
     internal Span<byte> Inline => MemoryMarshal.AsBytes(new Span<ulong>(ref Bytes));
 
-    /// <summary>The element followed by the value. Inline bytes are valid only as long as the entry is.</summary>
+    /// <summary>The element and value of an entry in memory. Inline bytes are valid as long as the entry is.</summary>
     internal static ReadOnlySpan<byte> Read(in DotEntry entry, ByteArena arena) => entry.IsInline
         ? MemoryMarshal.AsBytes(new ReadOnlySpan<ulong>(in entry.Bytes))[..entry.Length]
         : arena.Read(entry.Block, entry.Length);

@@ -20,7 +20,7 @@ internal partial struct DotEntry
     [FieldOffset(16)]
     public ulong Dot;
 
-    /// <summary>The element and value, padded with zeros, if they are inline; otherwise their arena handle.</summary>
+    /// <summary>The element and value, padded with zeros, if they are inline; otherwise where they are.</summary>
     [FieldOffset(24)]
     public ulong Bytes;
 
@@ -75,5 +75,12 @@ internal partial struct DotEntry
     public readonly bool IsInline => Length <= InlineBytesMax;
 
     /// <summary>The arena handle of an entry that is not inline.</summary>
-    public readonly int Block => (int)Bytes;
+    public readonly int Block => unchecked((int)Bytes);
+
+    public readonly int BlockLength => Address == 0 ? Length : ElementLength + sizeof(uint);
+
+    /// <summary>For an entry that is not inline, its value's place in the store's file; 0 if it is in memory.</summary>
+    public readonly uint Address => (uint)(Bytes >> 32);
+
+    public readonly bool IsInFile => !IsInline && Address != 0;
 }

@@ -9,9 +9,7 @@ internal sealed partial class DotStore
     /// <summary>A smaller store is not worth compacting.</summary>
     private const long SparseBytesMin = 128 * 1024;
 
-    /// <summary>
-    /// A store with more entries is not compacted, which would block the shard's thread for too long.
-    /// </summary>
+    /// <summary>A store with more entries is compacted only if the copy is small beside it.</summary>
     private const int DenseEntriesMax = 64 * 1024;
 
     /// <summary>During a copy, maps the source store's object rows to rows here; 0 if not mapped yet.</summary>
@@ -90,6 +88,8 @@ internal sealed partial class DotStore
             _ = Remove(dot);
         }
 
+        // The entries that are copied next reuse the space.
+        Commit();
         _toRemove.Clear();
     }
 
@@ -196,14 +196,15 @@ internal sealed partial class DotStore
 
     /// <summary>Whether the store is mostly unused space and can be compacted now.</summary>
     internal bool IsSparse =>
-        (BytesReserved >= SparseBytesMin && Count <= DenseEntriesMax)
+        BytesReserved >= SparseBytesMin
+        && (Count <= DenseEntriesMax || 4 * (Arena.BytesInUse + (2L * EntryBytes * Count)) < BytesReserved)
         && (Count < _entries.Length / 4 || Arena.IsSparse)
         && _views.Count == 0 && _retired.Count == 0 && _changes.Count == 0;
 
-    /// <summary>Returns a compact copy.</summary>
+    /// <summary>Returns a compact copy, which takes over the file.</summary>
     internal DotStore ToDense()
     {
-        var dense = new DotStore();
+        var dense = new DotStore { Placement = Placement, _file = _file };
         dense.BeginCopy(this);
         foreach (DotColumn? column in Columns)
         {
@@ -211,11 +212,12 @@ internal sealed partial class DotStore
             {
                 foreach (int slot in column!.SlotsOf(block))
                 {
-                    dense.Copy(this, slot);
+                    dense.Move(this, slot);
                 }
             }
         }
 
+        _file = null;
         dense.Commit();
         Invariant.Holds(dense.Digest == Digest);
         return dense;

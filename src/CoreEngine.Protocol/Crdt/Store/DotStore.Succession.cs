@@ -28,7 +28,7 @@ internal sealed partial class DotStore
         }
 
         ref DotEntry entry = ref _entries[slot];
-        if (entry.Object != row || entry.Mark != 0 || entry.ValueLength != value.Length
+        if (entry.Object != row || entry.Mark != 0 || entry.ValueLength != value.Length || entry.IsInFile
             || !ElementOf(slot).SequenceEqual(element))
         {
             return false;
@@ -37,11 +37,12 @@ internal sealed partial class DotStore
         // A field's new timestamp can outrank a concurrent removal.
         Objects[row].Visible -= VisibleAt(slot);
         Clients.ExportJournal.OnChanged(this, slot, -1);
-        value.CopyTo(Open(ref entry)[element.Length..]);
+        Span<byte> bytes = Open(ref entry);
+        value.CopyTo(bytes[element.Length..]);
         UInt128 before = entry.Weight;
         entry.Dot = next;
         Objects[row].Visible += VisibleAt(slot);
-        entry.Weight = WeightOf(entry);
+        entry.Weight = WeightOf(entry, bytes);
         Clients.ExportJournal.OnChanged(this, slot, 1);
         Digest = unchecked(Digest - before + entry.Weight);
         _columns[(int)(next >> Dot.SequenceBits)]!.ReplaceDot(dot, next);

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
@@ -81,6 +82,10 @@ internal sealed partial class DotStore
     {
         bool removed = _views.Remove(view);
         Invariant.Holds(removed);
+        if (_isAbandoned)
+        {
+            Abandon();
+        }
     }
 
     /// <summary>Frees the removed entries that no open view needs.</summary>
@@ -134,6 +139,7 @@ internal sealed class StateView(DotStore store, uint epoch, VersionVector vector
 {
     private readonly DotStore _store = store;
     private readonly DotEntry[] _entries = entries;
+    private readonly ByteBuffer? _loaded = store.FileBytes > 0 ? new() : null;
 
     /// <summary>Rises with every view of the store.</summary>
     internal uint Epoch { get; } = epoch;
@@ -151,6 +157,6 @@ internal sealed class StateView(DotStore store, uint epoch, VersionVector vector
         return entry.Dot != 0 && Vector.Covers(entry.Dot) && (entry.Removed == 0 || entry.Removed >= Epoch);
     }
 
-    /// <summary>The element followed by the value. Inline bytes point into <paramref name="entry"/>.</summary>
-    internal ReadOnlySpan<byte> BytesOf(in DotEntry entry) => DotEntry.Read(entry, _store.Arena);
+    /// <summary>The element and the value, valid until the next call and while the entry is.</summary>
+    internal ReadOnlySpan<byte> BytesOf(in DotEntry entry) => _store.BytesOf(entry, _loaded);
 }

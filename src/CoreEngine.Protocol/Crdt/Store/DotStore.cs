@@ -69,7 +69,7 @@ internal sealed partial class DotStore
     internal long PeakSize => (long)_used + Objects.RowsUsed;
 
     /// <summary>Bytes of all names, and of live and kept entries' elements and values.</summary>
-    internal long BytesInUse => Arena.BytesInUse + _inlineBytes;
+    internal long BytesInUse => Arena.BytesInUse + _inlineBytes + FileBytes;
 
     /// <summary>Estimates for any thread: the table's size, which doubles when it is full, and its use.</summary>
     internal (long Bytes, double Load) Table =>
@@ -97,20 +97,6 @@ internal sealed partial class DotStore
     internal ReadOnlySpan<DotColumn?> Columns => _columns.AsSpan(0, _columnCount);
 
     internal ref readonly DotEntry this[int slot] => ref _entries[slot];
-
-    /// <summary>The element of an entry. Valid while the entry is.</summary>
-    internal ReadOnlySpan<byte> ElementOf(int slot)
-    {
-        ref DotEntry entry = ref _entries[slot];
-        return DotEntry.Read(entry, Arena)[..entry.ElementLength];
-    }
-
-    /// <summary>The value of an entry. Valid while the entry is.</summary>
-    internal ReadOnlySpan<byte> ValueOf(int slot)
-    {
-        ref DotEntry entry = ref _entries[slot];
-        return DotEntry.Read(entry, Arena)[entry.ElementLength..];
-    }
 
     /// <summary>The slot of the live entry with a dot; -1 if there is none.</summary>
     internal int Find(ulong dot)
@@ -173,30 +159,9 @@ internal sealed partial class DotStore
 
         // Use a slot beyond those that open views scan, or a view would see the dot twice.
         int fresh = _views.Count > 0 ? TakeNewSlot() : TakeSlot();
-        Fill(fresh, old.Dot, old.Object, DotEntry.Read(old, Arena)[..old.ElementLength], value, mark);
+        Fill(fresh, old.Dot, old.Object, ElementOf(slot), value, mark);
         Retire(slot);
     }
-
-    private UInt128 WeightOf(in DotEntry entry)
-    {
-        ulong lengths = ((ulong)entry.ElementLength << 32) | ((ulong)entry.Mark << 24);
-        ulong bytes = entry.IsInline
-            ? StateHash.Of(entry.Bytes, entry.Length, lengths)
-            : StateHash.Of(Arena.Read(entry.Block, entry.Length), lengths);
-        return StateHash.OfEntry(entry.Dot, Objects[entry.Object].Path, bytes);
-    }
-
-    /// <summary>Allocates storage for the element and value of an entry whose lengths are set.</summary>
-    private Span<byte> Reserve(ref DotEntry entry)
-    {
-        _inlineBytes += entry.IsInline ? entry.Length : 0;
-        entry.Bytes = entry.IsInline ? 0 : (ulong)Arena.Allocate(entry.Length);
-        return Open(ref entry);
-    }
-
-    /// <summary>Element and value of an entry, to be written.</summary>
-    private Span<byte> Open(ref DotEntry entry) =>
-        entry.IsInline ? entry.Inline[..entry.Length] : Arena.Open(entry.Block, entry.Length);
 
     private static uint HashOf(ulong path, ReadOnlySpan<byte> element) =>
         unchecked((uint)StateHash.Of(element, path));
@@ -248,35 +213,30 @@ internal sealed partial class DotStore
         ref DotEntry entry = ref _entries[slot];
         entry.ElementLength = (ushort)element.Length;
         entry.ValueLength = value.Length;
-        Span<byte> bytes = Reserve(ref entry);
-        element.CopyTo(bytes);
-        value.CopyTo(bytes[element.Length..]);
         entry.Object = row;
         entry.Hash = HashOf(row, element);
         entry.Mark = mark;
         entry.Removed = 0;
         entry.Dot = dot;
-        entry.Weight = WeightOf(entry);
-        Objects.Hold(row);
+        StoreBytes(ref entry, element, value);
+        Enter(slot);
+    }
+
+    private void Enter(int slot)
+    {
+        ref DotEntry entry = ref _entries[slot];
+        Objects.Hold(entry.Object);
         Link(slot);
-        if (mark != 0 && TypeRules.IsFolded(Objects[row].Kind))
+        if (entry.Mark != 0 && TypeRules.IsFolded(Objects[entry.Object].Kind))
         {
-            RecordMark(dot);
+            RecordMark(entry.Dot);
         }
     }
 
     private void FreeSlot(int slot)
     {
         ref DotEntry entry = ref _entries[slot];
-        if (entry.IsInline)
-        {
-            _inlineBytes -= entry.Length;
-        }
-        else
-        {
-            Arena.Free(entry.Block, entry.Length);
-        }
-
+        FreeBytes(entry);
         int row = entry.Object;
         entry.Dot = 0;
         entry.Next = _free;

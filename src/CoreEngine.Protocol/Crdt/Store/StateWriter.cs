@@ -57,7 +57,7 @@ internal sealed class StateWriter(ObjectTable objects, int root = 0)
                 foreach (int slot in column!.SlotsOf(block))
                 {
                     ref readonly DotEntry entry = ref store[slot];
-                    writer.Write(target, entry, DotEntry.Read(entry, store.Arena));
+                    writer.Write(target, entry, store.BytesOf(entry));
                 }
             }
         }

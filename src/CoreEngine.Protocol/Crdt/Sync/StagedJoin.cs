@@ -23,7 +23,8 @@ internal static class StagedJoin
         {
             // A new replica adopts the staged store without copying it.
             RemoveKnown(staged.Store, state.Vector);
-            state.Store = staged.Store;
+            store.Abandon();
+            state.Store = staged.TakeStore();
             return;
         }
 

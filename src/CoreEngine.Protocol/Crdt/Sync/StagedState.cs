@@ -27,12 +27,12 @@ internal enum StageKind : byte
 /// Each chunk names its transfer and start position, and is ignored if they do not match. The staged state survives a
 /// restart, and a new transfer resumes from <see cref="Covered"/>.
 /// </remarks>
-internal sealed class StagedState
+internal sealed class StagedState(ValuePlacement? placement = null)
 {
     private readonly ByteBuffer _cuts = new(16);
 
     /// <summary>The entries received.</summary>
-    internal DotStore Store { get; private set; } = new();
+    internal DotStore Store { get; private set; } = new() { Placement = placement };
 
     /// <summary>The transfer ID; 0 if nothing is staged.</summary>
     internal ulong Transfer { get; private set; }
@@ -74,13 +74,21 @@ internal sealed class StagedState
     /// <summary>The peer's cuts, as <see cref="DocumentState.WriteCuts"/> wrote them.</summary>
     internal ReadOnlySpan<byte> Cuts => _cuts.Written;
 
+    /// <summary>Hands over the entries, and keeps none.</summary>
+    internal DotStore TakeStore()
+    {
+        DotStore taken = Store;
+        Store = new DotStore { Placement = placement };
+        return taken;
+    }
+
     internal void Clear()
     {
         Transfer = 0;
         Position = 0;
         MaxTimestamp = 0;
         Writer = 0;
-        Store = new DotStore();
+        TakeStore().Abandon();
         View.Clear();
         Base.Clear();
         Covered.Clear();

@@ -19,6 +19,12 @@ internal static class TypeRules
             return ClientChangeRule.Execute(mutation, types, operation, out result);
         }
 
+        if (operation.Code == OperationCode.Pack)
+        {
+            result = 0;
+            return DeletedNames.Pack(mutation, operation);
+        }
+
         int row = mutation.Object;
         if (mutation.Store.Objects[row].Parent == 0)
         {

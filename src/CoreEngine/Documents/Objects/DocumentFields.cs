@@ -89,6 +89,11 @@ public readonly record struct DocumentFields : IDocumentObject, IHasHandle
         ToDictionaryAsync(
             ObjectScans.AllAsync(Handle.Document, Handle.Path, ObjectScans.Field, read, cancellationToken));
 
+    /// <summary>Reads the names of all fields, sorted by their UTF-8 bytes. It loads no value.</summary>
+    public ValueTask<Reading<IReadOnlyList<string>>> KeysAsync(
+        DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        ObjectScans.AllAsync(Handle.Document, Handle.Path, ObjectScans.Text, read, cancellationToken);
+
     /// <summary>Reads a page of the fields.</summary>
     /// <inheritdoc cref="DocumentMap.KeysPageAsync"/>
     public ValueTask<Reading<DocumentPage<KeyValuePair<string, byte[]>>>> ReadPageAsync(

@@ -39,8 +39,10 @@ internal static class ObjectScans
             (store, row, fits) =>
             {
                 List<int> ids = ObjectItems.Sorted(store, row, null, keepsIndex: false);
-                int width = typeof(T) == typeof(string) ? sizeof(char) : 1;
-                return fits?.Invoke(ids.Sum(id => ItemOverheadBytes + (width * SizeOf(store, row, id)))) == false
+                int BytesOf(int id) => typeof(T) == typeof(string)
+                    ? sizeof(char) * ObjectItems.KeyOf(store, row, id).Length
+                    : SizeOf(store, row, id);
+                return fits?.Invoke(ids.Sum(id => ItemOverheadBytes + BytesOf(id))) == false
                     ? []
                     : ids.ConvertAll(id => item(store, row, id));
             },

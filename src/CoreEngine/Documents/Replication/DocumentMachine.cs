@@ -10,6 +10,7 @@ using CoreEngine.Apply;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
+using CoreEngine.Protocol.Crdt.Types;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Documents;
@@ -33,6 +34,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     private readonly ByteBuffer _reply = new(256);
     private readonly ConcurrentQueue<DocumentSnapshot> _ended = new();
     private readonly long _eventBytesMax;
+    private readonly ValuePlacement? _placement;
     private VersionVector? _frozen;
 
     /// <summary>Guarded by <see cref="Gate"/> as a monitor.</summary>
@@ -43,8 +45,11 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     /// <param name="eventBytesMax">Bytes of events kept for other replicas.</param>
     /// <param name="types">The custom types, with distinct kinds.</param>
     /// <param name="isPartition">The state holds named documents.</param>
-    internal DocumentMachine(long eventBytesMax, IReadOnlyList<IObjectType>? types = null, bool isPartition = false)
+    /// <param name="placement">Null keeps all values in memory.</param>
+    internal DocumentMachine(
+        long eventBytesMax, IReadOnlyList<IObjectType>? types, bool isPartition, ValuePlacement? placement = null)
     {
+        _placement = isPartition && placement is not null ? placement with { ColdKind = DeletedNames.Kind } : placement;
         _eventBytesMax = eventBytesMax;
         Types = types ?? [];
         State = Begin();
@@ -54,6 +59,9 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
 
     /// <summary>Null unless the state holds named documents.</summary>
     internal DocumentDirectory? Directory { get; }
+
+    /// <summary>The files of its values, which close when its log leaves the shard.</summary>
+    internal IDisposable? Files { get; init; }
 
     /// <summary>The custom types.</summary>
     internal IReadOnlyList<IObjectType> Types { get; }
@@ -93,7 +101,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     public bool InlineSafe => true;
 
     /// <summary>An entry takes about 128 bytes in tables and indexes.</summary>
-    public long? MemoryBytes => State.Store.BytesInUse + (128L * State.Store.Count);
+    public long? MemoryBytes => State.Store.BytesInUse - State.Store.FileBytes + (128L * State.Store.Count);
 
     /// <inheritdoc/>
     public ulong StateDigest => unchecked((ulong)State.Store.Digest);
@@ -196,7 +204,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
 
     private DocumentState Begin()
     {
-        var state = new DocumentState(_eventBytesMax, EditBytesMin);
+        var state = new DocumentState(_eventBytesMax, EditBytesMin, _placement);
         foreach (IObjectType type in Types)
         {
             bool isNew = state.Types.TryAdd(type);

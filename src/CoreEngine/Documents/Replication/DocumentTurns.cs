@@ -131,12 +131,20 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     }
 
     /// <summary>Fails the waiting callers after all of the shard's groups have stopped.</summary>
-    internal void End() => _all.ForEach(static document => document.Turn());
+    internal void End()
+    {
+        _all.ForEach(static document => document.Turn());
+        foreach (GroupRuntime group in loop.Groups)
+        {
+            (group.Machine as DocumentMachine)?.Files?.Dispose();
+        }
+    }
 
     public void GroupStopping(GroupRuntime group) => Wake(group.Id);
 
     public void GroupRemoved(GroupRuntime group, int position)
     {
+        (group.Machine as DocumentMachine)?.Files?.Dispose();
         if (_byId.Remove(group.Id, out DocumentReplication? document))
         {
             _ = _all.Remove(document);

@@ -249,10 +249,12 @@ public sealed record SnapshotOptions
 
     /// <summary>The age of the oldest applied entry outside a snapshot that triggers a new one. Zero disables this
     /// trigger. The default is one hour.</summary>
+    /// <remarks>A state above 4 MiB waits 24 times as long, unless the log reaches an eighth of its size.</remarks>
     public TimeSpan Age { get; init; } = TimeSpan.FromHours(1);
 
     /// <summary>The maximum log retained for lagging members after a snapshot. Members that lag further receive the
     /// snapshot. The default is 64 MiB.</summary>
+    /// <remarks>Unless it is zero, a Raft leader keeps up to the size of a snapshot above 4 MiB for them.</remarks>
     public long KeptLogBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>Keeps entries in the log for this long although a snapshot covers them, for change feeds. With

@@ -65,6 +65,10 @@ internal static class SnapshotFormat
     internal static string IncomingOf(uint group) =>
         string.Create(CultureInfo.InvariantCulture, $"{Prefix}{group:x8}{IncomingSuffix}");
 
+    /// <summary>An empty file that a clean stop leaves if a database includes the snapshot. Any release deletes it at
+    /// the next start, as it does unfinished snapshots.</summary>
+    internal static string IncludedMarkOf(string name) => $"{name}.included{TemporarySuffix}";
+
     /// <summary>Whether a name is that of an unfinished snapshot.</summary>
     internal static bool IsUnfinished(string name) => name.StartsWith(Prefix, StringComparison.Ordinal)
         && (name.EndsWith(TemporarySuffix, StringComparison.Ordinal)

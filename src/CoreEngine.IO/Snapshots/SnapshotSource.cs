@@ -45,14 +45,14 @@ internal sealed class SnapshotSource : ISnapshotIo
     internal ReadOnlySpan<byte> Bytes => _slab.GetSpan()[.._length];
 
     /// <summary>Starts a read at a chunk boundary.</summary>
-    internal void Read(long offset)
+    internal void Read(long offset, int bytesMax = SnapshotFormat.SlabBytes)
     {
         Invariant.Holds(IsReady);
         Invariant.Holds(offset < File.Manifest.FileBytes);
         Offset = offset;
         _length = 0;
         _isReading = true;
-        int length = (int)long.Min(_slab.Length, File.Manifest.FileBytes - offset);
+        int length = (int)long.Min(bytesMax, File.Manifest.FileBytes - offset);
         Enqueue(new IoOp(IoKind.Read, IoFlags.Background, _file, offset, _slab.Address, length), ReadCode);
     }
 

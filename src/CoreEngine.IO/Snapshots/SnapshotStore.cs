@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.IO;
 using System.Linq;
 using CoreEngine.IO.Pools;
 using CoreEngine.IO.Ring;
@@ -109,11 +110,14 @@ internal sealed class SnapshotStore : IDisposable
         using var window = new AlignedSlab(SnapshotVerifier.WindowBytes, slabs);
         var verifier = new SnapshotVerifier(io, window);
         bool isChanged = false;
-        foreach (string name in ring.ListFiles())
+        string[] names = [.. ring.ListFiles()];
+        HashSet<string> marks = isReadOnly ? [] : [.. names];
+        foreach (string name in names)
         {
             bool isWhole = SnapshotFormat.TryParse(name, out uint group, out _);
             string? old = SnapshotFormat.IsUnfinished(name) ? name : null;
-            SnapshotVerdict? verdict = isWhole ? verifier.Verify(name) : null;
+            bool skipsState = marks.Contains(SnapshotFormat.IncludedMarkOf(name));
+            SnapshotVerdict? verdict = isWhole ? verifier.Verify(name, skipsState) : null;
             if (verdict is { IsIntact: true, File: { } found })
             {
                 // Names sort by index, so a later one is newer unless the group was reset in between.
@@ -142,6 +146,10 @@ internal sealed class SnapshotStore : IDisposable
 
         return store;
     }
+
+    /// <summary>Lets the next opening leave the state in a snapshot unread.</summary>
+    internal static void MarkIncluded(string directory, SnapshotFile snapshot) =>
+        PrivateFiles.CreateIfMissing(Path.Combine(directory, SnapshotFormat.IncludedMarkOf(snapshot.Name)));
 
     internal SnapshotFile? Newest(uint group) => _newest.GetValueOrDefault(group);
 

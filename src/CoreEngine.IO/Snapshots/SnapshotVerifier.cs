@@ -24,7 +24,8 @@ internal sealed class SnapshotVerifier(BlockingIo io, AlignedSlab window)
     private uint _compressed;
 
     /// <param name="name">A name that <see cref="SnapshotFormat.TryParse"/> accepts.</param>
-    internal SnapshotVerdict Verify(string name)
+    /// <param name="skipsState">Stops at the state machine's section.</param>
+    internal SnapshotVerdict Verify(string name, bool skipsState = false)
     {
         bool isWhole = SnapshotFormat.TryParse(name, out uint group, out ulong index);
         Model.Invariant.Holds(isWhole);
@@ -36,12 +37,12 @@ internal sealed class SnapshotVerifier(BlockingIo io, AlignedSlab window)
         }
 
         _compressed = 0;
-        verdict = VerifyFile(file, verdict);
+        verdict = VerifyFile(file, verdict, skipsState);
         _ = io.Run(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0));
         return verdict with { Compressed = _compressed };
     }
 
-    private SnapshotVerdict VerifyFile(int file, SnapshotVerdict verdict)
+    private SnapshotVerdict VerifyFile(int file, SnapshotVerdict verdict, bool skipsState)
     {
         ReadOnlySpan<byte> head = Read(file, 0, WindowBytes);
         if (!SnapshotManifest.TryRead(head, out SnapshotManifest manifest))
@@ -66,7 +67,7 @@ internal sealed class SnapshotVerifier(BlockingIo io, AlignedSlab window)
             File = new SnapshotFile(manifest, verdict.Name) { Configuration = configuration, Trailer = trailer },
         };
         return isRead
-            ? verdict with { Error = VerifyChunks(file, manifest) }
+            ? verdict with { Error = VerifyChunks(file, manifest, skipsState) }
             : verdict with { Error = "its configuration cannot be read" };
     }
 
@@ -89,7 +90,7 @@ internal sealed class SnapshotVerifier(BlockingIo io, AlignedSlab window)
     }
 
     /// <summary>Verifies each chunk and the manifest's content hash. Returns the first error, or empty.</summary>
-    private string VerifyChunks(int file, in SnapshotManifest manifest)
+    private string VerifyChunks(int file, in SnapshotManifest manifest, bool skipsState)
     {
         long offset = SnapshotFormat.FirstChunk;
         ReadOnlySpan<byte> bytes = default;
@@ -107,6 +108,11 @@ internal sealed class SnapshotVerifier(BlockingIo io, AlignedSlab window)
                 return string.Create(
                     CultureInfo.InvariantCulture,
                     $"chunk {ordinal} of {manifest.Chunks}, at byte {offset}, is corrupt");
+            }
+
+            if (skipsState && chunk.Section == SnapshotSection.Machine)
+            {
+                return string.Empty;
             }
 
             _compressed += chunk.Codec == SnapshotCodec.None ? 0U : 1U;

@@ -14,6 +14,13 @@ namespace CoreEngine.Apply;
 /// <summary>A persistent state machine that keeps no part of a batch, so that commands need not be copied.</summary>
 internal interface IBorrowsCommands;
 
+/// <summary>A state machine that can have several views at once, while a journal holds the later changes.</summary>
+internal interface IJournaledViews
+{
+    /// <summary>Any thread.</summary>
+    long JournalBytes { get; }
+}
+
 /// <summary>Drives an <see cref="IPersistentStateMachine"/>.</summary>
 /// <remarks>
 /// After a restart the log is replayed from the snapshot as for any group, which rebuilds the session table. Up to
@@ -52,6 +59,9 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
     /// <summary>The database has outlived its data directory, and has deleted the records of the entries that the
     /// group sends next.</summary>
     internal bool HasOutlivedLog => group.Shard.Options.Join && group.Frontiers.Applied + 1 < _replayableFrom;
+
+    /// <summary>The database already included the last snapshot that it was given.</summary>
+    internal bool HasSkippedSnapshot { get; private set; }
 
     internal bool IsOpen => ResumeIndex != ulong.MaxValue;
 
@@ -119,7 +129,8 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
     {
         await OpenAsync().ConfigureAwait(false);
         _page.Clear();
-        if (index <= _stored && !_isPartlyRestored)
+        HasSkippedSnapshot = index <= _stored && !_isPartlyRestored;
+        if (HasSkippedSnapshot)
         {
             return;
         }

@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Apply;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
@@ -11,13 +12,13 @@ using CoreEngine.Recovery;
 
 namespace CoreEngine.Backup;
 
-/// <summary>Copies a fresh snapshot of one group into a backup.</summary>
+/// <summary>Copies a fresh snapshot or view of one group into a backup.</summary>
 internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDisposable
 {
     private const int OpenAttemptsMax = 16;
 
     private SnapshotResult _taken;
-    private StaleBackup? _stale;
+    private StreamedBackup? _streamed;
 
     internal bool IsBehind { get; private set; }
 
@@ -29,7 +30,7 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
         : group.Options.Keys is not null ? ItemKind.SignedRaft
         : ItemKind.Raft;
 
-    public void Dispose() => _stale?.Dispose();
+    public void Dispose() => _streamed?.Dispose();
 
     internal async ValueTask PrepareAsync(bool allowStale, CancellationToken cancellationToken)
     {
@@ -38,8 +39,7 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
         EngineBackup.ThrowIfRefused(group, isWitness ? new Refusal(RefusalCode.WitnessServesNothing) : default);
         if (allowStale && Kind == ItemKind.HotStuff)
         {
-            _stale = new StaleBackup(shard.Loop, group);
-            await _stale.CaptureAsync(cancellationToken).ConfigureAwait(false);
+            await StreamAsync(cancellationToken).ConfigureAwait(false);
             return;
         }
 
@@ -53,6 +53,12 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
             EngineBackup.ThrowIfRefused(group, read.Refusal);
         }
 
+        if (!allowStale && Kind != ItemKind.HotStuff && group.Machine is IJournaledViews)
+        {
+            await StreamAsync(cancellationToken).ConfigureAwait(false);
+            return;
+        }
+
         _taken = await handle.SnapshotAsync(cancellationToken).ConfigureAwait(false);
         EngineBackup.ThrowIfRefused(group, _taken.Refusal);
         if (IsBehind)
@@ -63,10 +69,10 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
 
     internal async Task WriteAsync(BackupWriter writer, CancellationToken cancellationToken)
     {
-        if (_stale is not null)
+        if (_streamed is not null)
         {
-            var item = new ItemHeader(Kind, Id, shard.Number, Name, Contract.HotStuff.Fingerprint());
-            await _stale.WriteAsync(writer, item).ConfigureAwait(false);
+            var item = new ItemHeader(Kind, Id, shard.Number, Name, group.Contract.Fingerprint());
+            await _streamed.WriteAsync(writer, item).ConfigureAwait(false);
             return;
         }
 
@@ -88,6 +94,12 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group) : IDis
             int read = io.Run(new IoOp(IoKind.Read, IoFlags.None, file, offset, buffer.Address, buffer.Length));
             return buffer.GetSpan()[..int.Max(read, 0)];
         }
+    }
+
+    private Task StreamAsync(CancellationToken cancellationToken)
+    {
+        _streamed = new StreamedBackup(shard.Loop, group);
+        return _streamed.CaptureAsync(cancellationToken);
     }
 
     private async Task CopyAsync(Func<long, ReadOnlySpan<byte>> readAt, BackupWriter writer)

@@ -47,6 +47,9 @@ internal sealed class ShardStorage : IDisposable
     /// <summary>Opens a second, read-only ring on the same files. Any thread.</summary>
     internal required Func<IIoRing> OpenReader { get; init; }
 
+    /// <summary>Null if the storage is in memory.</summary>
+    internal string? FullPath { get; init; }
+
     internal SegmentedLog Log => _log!;
 
     internal SnapshotStore Snapshots => _snapshots!;
@@ -151,6 +154,7 @@ internal sealed class ShardStorage : IDisposable
             Medium = volume.VolatileKind is null ? MediumClass.Power : MediumClass.Os,
             Uring = ring as UringIoRing,
             OpenReader = () => PortableIoRing.OpenReadOnly(fullPath),
+            FullPath = fullPath,
             IsDiskFallback = options.DiskRing == DiskRing.Auto && ring is not UringIoRing,
         };
         bool isOpen = false;

@@ -245,7 +245,8 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         }
 
         _ledger = ledger;
-        _comparison.Restored(ledger, _group.Options.Protocol.CertifiesSnapshots ? 0 : _group.CopiedAt);
+        ulong copiedAt = _group.Options.Protocol.CertifiesSnapshots ? 0 : _group.CopiedAt;
+        _comparison.Restored(ledger, copiedAt, _applier.Store?.HasSkippedSnapshot == true);
         Publish();
         if (ledger.Version > _version)
         {

@@ -3,6 +3,7 @@ using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Protocol.Releases;
+using CoreEngine.Snapshots;
 
 namespace CoreEngine.Releases;
 
@@ -38,6 +39,9 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     /// <summary>The state was restored or replayed, and has not been compared since.</summary>
     private bool _isUnchecked = true;
 
+    /// <summary>The state is a large database that the last start only opened.</summary>
+    private bool _isResumed;
+
     /// <summary>The index of the last snapshot that a Raft leader sent; 0 if none.</summary>
     private ulong _copiedAt;
 
@@ -59,9 +63,12 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     internal void Count(int commands) => (_commands, HasData) = (_commands + commands, HasData || commands > 0);
 
     /// <param name="copiedAt">The index of the last snapshot that a Raft leader sent, or 0.</param>
-    internal void Restored(ReleaseLedger ledger, ulong copiedAt)
+    /// <param name="isResumed">A database has kept its state, so nothing was restored into it.</param>
+    internal void Restored(ReleaseLedger ledger, ulong copiedAt, bool isResumed)
     {
         Cancel();
+        _stateBytes = _shard.Snapshots.Newest(group.Id)?.Manifest.MachineBytes ?? 0;
+        _isResumed = isResumed && _stateBytes > SnapshotSchedule.SmallStateBytes;
         (HasData, _isUnchecked, _probe, IsDisputed) = (true, true, null, false);
         (_copiedAt, _isCopy) = (copiedAt, copiedAt != 0);
         TrackCopy(ledger);
@@ -214,7 +221,8 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
         _isUnchecked &= HasData;
         if (_isUnchecked || _commands == 0)
         {
-            return _isUnchecked && outbox.HasReached(_comparedNs + (SecondNs / 4));
+            bool isPlainRestart = _isResumed && !_isCopy && ledger.ChangedAt <= ledger.ComparedAt;
+            return _isUnchecked && outbox.HasReached(_comparedNs + (isPlainRestart ? PauseNs : SecondNs / 4));
         }
 
         long waitNs = _commands < group.Options.DigestEvery ? QuietNs : 0;

@@ -10,12 +10,14 @@ using CoreEngine.Diagnostics;
 using CoreEngine.Documents;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
+using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
 using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Protocol.Time;
 using CoreEngine.Recovery;
 using CoreEngine.Rpc;
+using CoreEngine.Snapshots;
 using CoreEngine.Threading;
 
 namespace CoreEngine.Shards;
@@ -30,6 +32,7 @@ internal sealed class EngineShard : IEngineShard
     private readonly GroupOpenings _openings;
     private readonly Thread _thread;
     private readonly EngineMeter _meter;
+    private readonly string? _directory;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _stopping;
 
@@ -49,6 +52,7 @@ internal sealed class EngineShard : IEngineShard
         Recovery = storage.Recovery;
         RecoveryText = storage.Report;
         OpenReader = storage.OpenReader;
+        _directory = storage.FullPath;
         _openings = new GroupOpenings(Loop, storage.Recovery, Admit);
         Loop.Services.Add(new GroupCatalog(Loop, storage.Recovery, Remove));
         Loop.Services.Add(new GroupReplay(Loop.Shard, Loop.Requests, storage.Recovery, storage.OpenReader));
@@ -214,6 +218,7 @@ internal sealed class EngineShard : IEngineShard
                 if (Closing.IsDrained(Loop) || now >= closeDeadline)
                 {
                     Closing.Seal(Loop);
+                    Guard(MarkIncludedSnapshots);
                     return;
                 }
             }
@@ -226,6 +231,19 @@ internal sealed class EngineShard : IEngineShard
             else if (!spin.TrySpin(now))
             {
                 Loop.Park();
+            }
+        }
+    }
+
+    private void MarkIncludedSnapshots()
+    {
+        foreach (GroupRuntime group in Loop.Groups)
+        {
+            bool hasDatabase = group is { Applier.Store.IsOpen: true, Fault: null, Snapshots.IsInstalling: false };
+            SnapshotFile? newest = Loop.Shard.Snapshots.Newest(group.Id);
+            if (hasDatabase && _directory is not null && newest?.Manifest.FileBytes > SnapshotSchedule.SmallStateBytes)
+            {
+                SnapshotStore.MarkIncluded(_directory, newest);
             }
         }
     }

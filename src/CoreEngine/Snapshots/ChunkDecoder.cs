@@ -50,6 +50,18 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
         }
     }
 
+    /// <summary>Accounts for a chunk of the state machine by its header. It must not be the last.</summary>
+    internal void Skip(in SnapshotChunk chunk)
+    {
+        _ordinal++;
+        _content = chunk.ChainTo(_content);
+        _machineBytes += chunk.Raw;
+    }
+
+    /// <summary>The next chunk belongs to the state machine, and so does the one after it.</summary>
+    internal bool IsInsideState =>
+        _machineBytes > 0 && _machineBytes + SnapshotFormat.ChunkBytesMax < manifest.MachineBytes;
+
     /// <summary>Whether the checksum and the section sizes match the manifest.</summary>
     internal bool IsWhole => IsAtEnd
         && _content == manifest.Content

@@ -26,6 +26,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     private bool _isUnsupported;
     private bool _isRequested;
     private bool _isTrimHeld;
+    private long _stateBytes;
     private SnapshotSchedule _schedule;
     private SnapshotRetry _retry;
 
@@ -35,11 +36,19 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>Set once, if the group has keys.</summary>
     internal SignedSnapshots? Signed { get; set; }
 
+    /// <summary>Null until a backup streams a view.</summary>
+    internal StateExports? Exports { get; set; }
+
+    /// <summary>Any thread: the state's size in the newest snapshot, and the bytes of the log after it.</summary>
+    internal (long State, long Log) Sizes => (_stateBytes, _schedule.UncoveredBytes);
+
     /// <summary>Null unless the group retains its log by age or size.</summary>
     internal LogRetention? Retention { get; } = LogRetention.For(shard, group, applier.Sessions);
 
     /// <summary>A snapshot is being restored, or is about to be.</summary>
     internal bool IsInstalling => _arrived is not null || _restoring is not null;
+
+    internal bool IsTaking => _taking is not null;
 
     /// <summary>False once the state machine has shown that it has no snapshots.</summary>
     internal bool IsSupported => !_isUnsupported;
@@ -52,7 +61,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     /// <summary>Blocks commands and queries while the state machine is being captured or restored.</summary>
     public bool HoldsApply => _restoring is not null || _taking is { HoldsApply: true }
-        || Signed?.Export is { HoldsApply: true };
+        || Exports is { HoldsApply: true };
 
     /// <summary>A snapshot is due. Until it is captured, the applied index must not pass the durable index.</summary>
     public bool IsDue { get; private set; }
@@ -60,7 +69,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>Work is pending or in flight, so the group takes part in every turn.</summary>
     public bool IsBusy => _taking is not null || _restoring is not null || _arrived is not null
         || _requests.HasNew || IsDue || Transfer.IsBusy || Signed?.IsBusy == true
-        || (ReclaimIndex > 0 && !_isRequested);
+        || (ReclaimIndex > 0 && !_isRequested) || Exports is { IsEmpty: false };
 
     /// <summary>The number of snapshots taken here that became durable.</summary>
     internal long Taken { get; private set; }
@@ -151,8 +160,10 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return StepTaking() | any;
         }
 
-        if (Signed is { } signed && signed.StepExport())
+        if (Exports?.Step() == true)
         {
+            // An agreed snapshot is skipped meanwhile.
+            Signed?.Agreement?.Point = 0;
             return any;
         }
 
@@ -162,7 +173,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>Trims what has been released, and begins a snapshot if one is due.</summary>
     private bool StepIdle()
     {
-        ReplaceLost();
+        _isRequested |= !_isUnsupported && !TrimRule.TryTrimLost(shard, group);
         TrimRule.TrimReleased(shard, group, Transfer, Retention, ref _isTrimHeld);
         IsDue = group.Pause is null && IsWanted();
         bool any = Signed?.Agreement is { } agreement && BeginIfAgreed(agreement);
@@ -181,7 +192,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         Transfer.Stop();
         _taking?.Cancel();
         _restoring?.Cancel();
-        Signed?.Export?.Cancel();
+        Exports?.Cancel();
         var refusal = new Refusal(group.IsClosing ? RefusalCode.Closing : RefusalCode.GroupFaulted);
         _requests.Close(refusal);
         Refuse(refusal);
@@ -314,6 +325,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
         Taken++;
         LastTaken = ended.File;
+        _stateBytes = ended.File.Manifest.MachineBytes;
         shard.Counters.SnapshotBytesWritten += ended.File.Manifest.FileBytes;
         shard.Counters.SnapshotBytesCaptured += ended.File.Manifest.RawBytes;
         Trim(ended.File);
@@ -331,35 +343,6 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         {
             group.Core.Trim(proof, group.Outputs);
         }
-    }
-
-    /// <summary>
-    /// Covers applied entries that are unreadable, and that no reachable peer can supply, with a local snapshot. Until
-    /// then this replica could neither apply nor acknowledge later entries.
-    /// </summary>
-    private void ReplaceLost()
-    {
-        LogHoles holes = group.Suffix.Holes;
-        ulong applied = group.Frontiers.Applied;
-        if (_isUnsupported || holes.Count == 0 || !group.Core.Status.Repair.IsUnavailable)
-        {
-            return;
-        }
-
-        ulong last = holes.Wanted(applied).Last;
-        if (last > applied)
-        {
-            return;
-        }
-
-        SnapshotFile? newest = shard.Snapshots.Newest(group.Id);
-        if (newest is null || newest.Manifest.Index < last)
-        {
-            _isRequested = true;
-            return;
-        }
-
-        group.Core.Trim(newest.Manifest.Certificate with { Index = last }, group.Outputs);
     }
 
     private bool Install()
@@ -418,6 +401,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         Installed += _isFromPeer ? 1 : 0;
         _schedule = default;
         SnapshotManifest manifest = ended.File.Manifest;
+        _stateBytes = manifest.MachineBytes;
         applier.Sessions.Restore(ended.Sessions);
         bool isValid = ended.AreSessionsValid;
         isValid &= Signed?.TryRestore(ended.Checkpoints.Span, manifest.Index) ?? true;

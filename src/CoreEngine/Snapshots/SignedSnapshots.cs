@@ -15,30 +15,9 @@ internal sealed class SignedSnapshots(CheckpointLedger ledger, SnapshotAgreement
     /// <summary>The unfinished leaf at the newest snapshot. Proofs of later entries need it after a trim.</summary>
     internal HistoryLeaf? Tail { get; private set; }
 
-    /// <summary>The capture for a stale backup that is in progress, or null.</summary>
-    internal StateExport? Export { get; set; }
-
     internal uint[] Signers => [.. ledger.Signers.Ring.Members.Select(static member => member.Replica)];
 
-    internal bool IsBusy => Export is not null || agreement?.IsPending == true;
-
-    /// <returns>True while an export has the state machine. An agreed snapshot is skipped meanwhile.</returns>
-    internal bool StepExport()
-    {
-        if (Export is { IsOver: true })
-        {
-            Export.Cancel();
-            Export = null;
-        }
-
-        bool isExporting = Export?.Step() == true;
-        if (isExporting)
-        {
-            agreement!.Point = 0;
-        }
-
-        return isExporting;
-    }
+    internal bool IsBusy => agreement?.IsPending == true;
 
     internal ReadOnlyMemory<byte> Capture()
     {

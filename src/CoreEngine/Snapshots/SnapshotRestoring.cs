@@ -44,6 +44,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private bool _isRestored;
     private bool _isCompleted;
     private bool _isReading;
+    private bool _isSkipping;
 
     internal SnapshotRestoring(
         ShardContext shard, GroupContext group, PersistentStore? store, ShardWaker waker, SnapshotFile file)
@@ -188,15 +189,25 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         if (!_isReading)
         {
             _isReading = true;
-            _source.Read(_next);
+            bool isUnwanted = Volatile.Read(ref _isRestored) && _store?.HasSkippedSnapshot == true;
+            _isSkipping = isUnwanted && _decoder.IsInsideState;
+            _source.Read(_next, _isSkipping ? SnapshotChunk.HeaderBytes : SnapshotFormat.SlabBytes);
             return true;
         }
 
         _isReading = false;
         ReadOnlySpan<byte> bytes = _source.Bytes;
-        if (!SnapshotChunk.TryReadHeader(bytes, out SnapshotChunk chunk) || chunk.Size > bytes.Length)
+        long available = _isSkipping ? File.Manifest.FileBytes - _next - 1 : bytes.Length;
+        if (!SnapshotChunk.TryReadHeader(bytes, out SnapshotChunk chunk) || chunk.Size > available)
         {
             Fail(new InvalidDataException($"no chunk starts at byte {_next}"));
+            return true;
+        }
+
+        if (_isSkipping)
+        {
+            _decoder.Skip(chunk);
+            _next += chunk.Size;
             return true;
         }
 
@@ -238,7 +249,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         return true;
     }
 
-    private void Fail(Exception error, string remedy = "restore this replica from its peers")
+    private void Fail(Exception error, string remedy = "restart this replica, to restore it from its peers")
     {
         Cancel();
         remedy = error is OutOfMemoryException ? "nothing was deleted, so raise the heap limit and restart" : remedy;

@@ -1,3 +1,4 @@
+using System;
 using CoreEngine.Context;
 
 namespace CoreEngine.Snapshots;
@@ -12,7 +13,14 @@ internal struct SnapshotSchedule
     internal const long SlotNs = 4_000_000_000;
 
     /// <summary>A snapshot of this size costs little more than its fsyncs.</summary>
-    private const long SmallStateBytes = 4 * 1024 * 1024;
+    internal const long SmallStateBytes = 4 * 1024 * 1024;
+
+    /// <summary>A larger state waits so many periods of Age, unless the log reaches one such part of it.</summary>
+    private const int QuietPeriods = 24;
+    private const int StateParts = 8;
+
+    /// <summary>The size of the newest snapshot when a trigger was last reached; 0 if it is small.</summary>
+    private long _stateBytes;
 
     /// <summary>The bytes of the applied entries that no snapshot covers.</summary>
     private long _bytes;
@@ -23,10 +31,24 @@ internal struct SnapshotSchedule
     /// <summary>When the awaited slot begins, or 0. Monotonic nanoseconds.</summary>
     private long _slotAtNs;
 
+    internal readonly long UncoveredBytes => _bytes;
+
     /// <summary>When time alone next changes <see cref="IsDue"/>. Monotonic nanoseconds.</summary>
-    internal readonly long DeadlineFor(SnapshotOptions options) => _slotAtNs != 0 ? _slotAtNs
-        : options.Age.Ticks > 0 && _sinceNs != 0 ? _sinceNs + ShardContext.Nanoseconds(options.Age)
-        : long.MaxValue;
+    internal readonly long DeadlineFor(SnapshotOptions options)
+    {
+        if (_slotAtNs != 0)
+        {
+            return _slotAtNs;
+        }
+
+        if (options.Age.Ticks <= 0 || _sinceNs == 0)
+        {
+            return long.MaxValue;
+        }
+
+        Int128 periods = _bytes < _stateBytes / StateParts ? QuietPeriods : 1;
+        return long.CreateSaturating(_sinceNs + (periods * ShardContext.Nanoseconds(options.Age)));
+    }
 
     internal void Applied(int bytes, long nowNs)
     {
@@ -38,10 +60,14 @@ internal struct SnapshotSchedule
     internal bool IsDue(GroupContext group, bool isStaggered)
     {
         SnapshotOptions options = group.Options.Snapshots;
+        if (_bytes >= options.LogBytes || group.Shard.Now >= DeadlineFor(options))
+        {
+            long lastBytes = group.Shard.Snapshots.Newest(group.Id)?.Manifest.RawBytes ?? 0;
+            _stateBytes = lastBytes > SmallStateBytes ? lastBytes : 0;
+        }
 
         // Writing a large state again for less log than its size would multiply the bytes that reach the disk.
-        long lastBytes = _bytes < options.LogBytes ? 0 : group.Shard.Snapshots.Newest(group.Id)?.Manifest.RawBytes ?? 0;
-        long dueBytes = long.Max(options.LogBytes, lastBytes > SmallStateBytes ? lastBytes : 0);
+        long dueBytes = long.Max(options.LogBytes, _stateBytes);
         bool isLarge = options.LogBytes > 0 && _bytes >= dueBytes;
         bool isTriggered = isLarge || group.Shard.Now >= DeadlineFor(options);
         if (!isTriggered || !isStaggered)

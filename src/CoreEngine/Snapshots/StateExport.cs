@@ -9,9 +9,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Snapshots;
 
-/// <summary>Captures what a replica knows to be committed, for a backup that needs no other member.</summary>
-/// <remarks>A HotStuff replica stores only snapshots that a quorum has signed, so this one goes to no file. It is
-/// created and stepped on the shard's thread, and excludes other snapshots until it is disposed.</remarks>
+/// <summary>Captures what a replica knows to be committed, for a backup that writes no snapshot.</summary>
+/// <remarks>It is created and stepped on the shard's thread.</remarks>
 internal sealed class StateExport(GroupContext group, Applier applier) : IThreadPoolWorkItem, IDisposable
 {
     private const int PauseBytes = 512 * 1024;
@@ -36,19 +35,32 @@ internal sealed class StateExport(GroupContext group, Applier applier) : IThread
 
     internal PipeReader Machine => _pipe.Reader;
 
+    /// <summary>It excludes snapshots until it is disposed, and not only while it captures.</summary>
+    internal bool IsExclusive => group.Machine is not IJournaledViews;
+
     internal bool HoldsApply => _hasBegun && !Captured.IsCompleted;
 
     internal bool IsOver => _isDisposed && (Producer is null || Captured.IsCompleted);
 
     /// <summary>Any thread: the backup has ended.</summary>
-    public void Dispose() => _isDisposed = true;
+    public void Dispose()
+    {
+        _isDisposed = true;
+        group.Control.RequestArrived();
+    }
 
-    /// <returns>True from when the state machine is reserved for the capture.</returns>
+    /// <returns>True while the state machine is reserved.</returns>
     internal bool Step()
     {
         if (Producer is not null || Captured.IsCompleted)
         {
-            return _hasBegun;
+            return IsExclusive ? _hasBegun : HoldsApply;
+        }
+
+        if (group.Pause is { } pause)
+        {
+            _captured.SetResult(pause.Refusal);
+            return false;
         }
 
         bool isApplied = group.Frontiers.Applied >= _committed;
@@ -82,6 +94,7 @@ internal sealed class StateExport(GroupContext group, Applier applier) : IThread
         Sections.Add(SnapshotSection.Releases, _releases);
         _ = _captured.TrySetResult(new Refusal(
             error is not null ? RefusalCode.SnapshotFailed : Producer.HasView ? default : RefusalCode.NoSnapshots));
+        group.Control.RequestArrived();
     }
 
     private void Begin()

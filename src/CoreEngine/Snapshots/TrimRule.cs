@@ -8,10 +8,10 @@ namespace CoreEngine.Snapshots;
 internal static class TrimRule
 {
     /// <summary>
-    /// Trims no further than the snapshot or the slowest member's log. A lagging member pins at most KeptLogBytes and
-    /// then needs the snapshot (Raft S42). During a transfer, the entries after the snapshot being sent are kept, up to
-    /// a snapshot's or a segment's size, whichever is larger. Otherwise the member would never catch up if snapshots
-    /// were taken faster than they are sent.
+    /// Trims no further than the snapshot or the slowest member's log. A lagging member pins at most KeptLogBytes, or
+    /// at a Raft leader a large snapshot's size, and then needs the snapshot (Raft S42). During a transfer, the entries
+    /// after the snapshot being sent are kept, up to a snapshot's or a segment's size, whichever is larger. Otherwise
+    /// the member would never catch up if snapshots were taken faster than they are sent.
     /// </summary>
     /// <returns>Default if nothing can be trimmed.</returns>
     internal static TrimCertificate Certify(
@@ -27,6 +27,13 @@ internal static class TrimRule
         ulong kept = keptBytes == 0
             ? manifest.Index
             : shard.Log.Index.IndexBefore(group.Id, manifest.Index, (ulong)keptBytes);
+        bool knowsNeeds = !group.Options.Protocol.CertifiesSnapshots && group.Core.Status.Leader == shard.Replica;
+        if (knowsNeeds && keptBytes != 0 && manifest.FileBytes > SnapshotSchedule.SmallStateBytes)
+        {
+            ulong cheaper = shard.Log.Index.IndexBefore(group.Id, manifest.Index, (ulong)manifest.FileBytes);
+            kept = ulong.Min(kept, ulong.Max(transfer.SlowestNeed, cheaper));
+        }
+
         long transferBytes = long.Max(manifest.FileBytes, shard.Options.SegmentBytes);
         ulong sent = ulong.Max(
             transfer.OldestSent, shard.Log.Index.IndexBefore(group.Id, manifest.Index, (ulong)transferBytes));
@@ -46,6 +53,35 @@ internal static class TrimRule
         {
             TrimThrough(shard, group, Certify(shard, group, transfer, retention, newest.Manifest).Index);
         }
+    }
+
+    /// <summary>
+    /// Trims applied entries that are unreadable, and that no reachable peer can supply. Until then this replica could
+    /// neither apply nor acknowledge later entries.
+    /// </summary>
+    /// <returns>False if a snapshot must cover them first.</returns>
+    internal static bool TryTrimLost(ShardContext shard, GroupContext group)
+    {
+        if (group.Suffix.Holes.Count == 0 || !group.Core.Status.Repair.IsUnavailable)
+        {
+            return true;
+        }
+
+        ulong applied = group.Frontiers.Applied;
+        ulong last = group.Suffix.Holes.Wanted(applied).Last;
+        if (last > applied)
+        {
+            return true;
+        }
+
+        SnapshotFile? newest = shard.Snapshots.Newest(group.Id);
+        if (newest is null || newest.Manifest.Index < last)
+        {
+            return false;
+        }
+
+        group.Core.Trim(newest.Manifest.Certificate with { Index = last }, group.Outputs);
+        return true;
     }
 
     /// <summary>Trims up to an index, or as far as the newest snapshot allows, whatever other members need.</summary>

@@ -18,7 +18,7 @@ namespace CoreEngine;
 /// <remarks>The application provides the driver, such as Microsoft.Data.Sqlite. Each replica and group needs its own
 /// file, which nothing else may write. Dispose the state machine after the engine.</remarks>
 public abstract class SqliteStateMachine<TCommand, TReply>
-    : PersistentStateMachine<TCommand, TReply>, IDisposable, IBorrowsCommands
+    : PersistentStateMachine<TCommand, TReply>, IDisposable, IBorrowsCommands, IJournaledViews
 {
     /// <summary>The index of a progress row that only a file with nothing but its initial content has.</summary>
     private const long Unused = -1;
@@ -27,6 +27,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
     private CommandRunner? _runner;
     private SchemaRecord? _record;
     private bool _isRecorded;
+    private bool _releasesPages;
 
     /// <summary>Whether the connection was reset after the last open, restore or lenient batch.</summary>
     private bool _isReset;
@@ -68,6 +69,8 @@ public abstract class SqliteStateMachine<TCommand, TReply>
     internal CommandRunner Runner =>
         _runner ?? throw new InvalidOperationException("The database is not open. Use it in Apply or a query.");
 
+    long IJournaledViews.JournalBytes => _runner?.Checkpoints.FileBytes ?? 0;
+
     private SchemaRecord Record => _record ??= new(Schema, SchemaMigrations);
 
     /// <inheritdoc/>
@@ -105,6 +108,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
             LogWarning(exposure);
         }
 
+        _releasesPages = FreePages.Prepare(Connection, isNew);
         if (Connection.Column<string>("PRAGMA journal_mode = WAL") is not ["wal"])
         {
             throw new NotSupportedException("Snapshots need SQLite's WAL mode. Use a file on a local disk.");
@@ -151,6 +155,11 @@ public abstract class SqliteStateMachine<TCommand, TReply>
             else
             {
                 await ApplyBatchAsync(batch, cancellationToken).ConfigureAwait(false);
+            }
+
+            if (_releasesPages)
+            {
+                FreePages.Release(Connection);
             }
 
             Runner.ExecutePrepared(

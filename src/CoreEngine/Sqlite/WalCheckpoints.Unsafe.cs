@@ -24,6 +24,9 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
     /// <summary>The connection for the next checkpoint, which serves all readers that have ended by then.</summary>
     private DbConnection? _next;
 
+    /// <inheritdoc cref="WalTruncation.FileBytes"/>
+    internal long FileBytes => _truncation.FileBytes;
+
     /// <summary>On the writer's thread. <see cref="EndRead"/> must follow.</summary>
     internal void BeginRead() => Interlocked.Increment(ref _readers);
 

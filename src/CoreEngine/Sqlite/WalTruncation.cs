@@ -21,6 +21,9 @@ internal sealed class WalTruncation(DbConnection writer)
 
     private long _limitBytes;
 
+    /// <summary>Any thread: the size of the WAL.</summary>
+    internal long FileBytes => new FileInfo(_file.FullName) is { Exists: true } file ? file.Length : 0;
+
     /// <summary>On the writer's thread.</summary>
     internal void BeforeBatch()
     {

@@ -1,7 +1,7 @@
 using System;
-using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Apply;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -9,12 +9,21 @@ using CoreEngine.Snapshots;
 
 namespace CoreEngine.Backup;
 
-/// <summary>Streams the state of one HotStuff replica into a backup, without a quorum or disk space.</summary>
-internal sealed class StaleBackup(EngineLoop loop, GroupRuntime group) : IDisposable
+/// <summary>Streams one replica's state into a backup, without writing a snapshot.</summary>
+/// <remarks>That spares a database a second copy, and a HotStuff replica the quorum that signs snapshots.</remarks>
+internal sealed class StreamedBackup(EngineLoop loop, GroupRuntime group) : IDisposable
 {
-    private StateExport? _export;
+    /// <summary>A journal may grow by this much, or by the state's size, while the view waits for the target.</summary>
+    private const long JournalBytesMin = 64 * 1024 * 1024;
 
-    public void Dispose() => _export?.Dispose();
+    private StateExport? _export;
+    private ViewReader? _state;
+
+    public void Dispose()
+    {
+        _export?.Dispose();
+        _state?.Dispose();
+    }
 
     internal async Task CaptureAsync(CancellationToken cancellationToken)
     {
@@ -27,6 +36,12 @@ internal sealed class StaleBackup(EngineLoop loop, GroupRuntime group) : IDispos
         }
 
         EngineBackup.ThrowIfRefused(group, refusal);
+        _state = new ViewReader(_export.Machine.AsStream());
+        if (group.Machine is IJournaledViews database && group.EngineOptions.Memory is null)
+        {
+            long limit = database.JournalBytes + long.Max(JournalBytesMin, group.Snapshots.Sizes.State);
+            _state.SpoolWhen(() => database.JournalBytes > limit, group.EngineOptions.Directory);
+        }
     }
 
     internal async Task WriteAsync(BackupWriter writer, ItemHeader item)
@@ -45,8 +60,8 @@ internal sealed class StaleBackup(EngineLoop loop, GroupRuntime group) : IDispos
 
         try
         {
-            using Stream state = export.Machine.AsStream();
-            await writer.AddStateAsync(state).ConfigureAwait(false);
+            using ViewReader state = _state!;
+            await writer.AddStateAsync(state.FillAsync).ConfigureAwait(false);
         }
         catch (Exception error) when (error == export.Producer.Error)
         {
@@ -58,8 +73,8 @@ internal sealed class StaleBackup(EngineLoop loop, GroupRuntime group) : IDispos
     {
         bool hasStopped = group.Fault is not null || group.IsClosing;
         EngineBackup.ThrowIfRefused(group, new Refusal(hasStopped ? RefusalCode.GroupFaulted : RefusalCode.None));
-        SignedSnapshots signed = group.Snapshots.Signed!;
-        if (signed.Export is { IsOver: false })
+        StateExports exports = group.Snapshots.Exports ??= new();
+        if (exports.IsTaken)
         {
             throw new BackupException($"Cannot back up {group.Context.Identity} during another stale backup; retry.")
             {
@@ -67,10 +82,10 @@ internal sealed class StaleBackup(EngineLoop loop, GroupRuntime group) : IDispos
             };
         }
 
-        signed.Export?.Cancel();
-        signed.Export = new StateExport(group.Context, group.Applier);
+        var export = new StateExport(group.Context, group.Applier);
+        exports.Add(export);
         loop.Activate(group);
-        return signed.Export;
+        return export;
     }
 
     private BackupException Failure(Exception error) =>

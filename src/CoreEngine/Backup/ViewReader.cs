@@ -1,0 +1,62 @@
+using System;
+using System.Diagnostics.CodeAnalysis;
+using System.IO;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.IO.Ring;
+
+namespace CoreEngine.Backup;
+
+/// <summary>Reads a view's bytes at a backup's pace, or moves the rest to a file so that the view can close.</summary>
+[SuppressMessage("Usage", "CA2213", Justification = "the semaphore has no wait handle, and the source no timer")]
+internal sealed class ViewReader(Stream view) : IDisposable
+{
+    private const int PollMs = 250;
+
+    private readonly SemaphoreSlim _gate = new(1);
+    private readonly CancellationTokenSource _disposed = new();
+    private Task<Stream> _source = Task.FromResult(view);
+
+    public void Dispose() => _disposed.Cancel();
+
+    internal void SpoolWhen(Func<bool> isTooCostly, string directory) => _ = WatchAsync(isTooCostly, directory);
+
+    /// <returns>Fewer bytes than fit only at the end.</returns>
+    internal async ValueTask<int> FillAsync(Memory<byte> target, CancellationToken token)
+    {
+        await _gate.WaitAsync(token).ConfigureAwait(false);
+        try
+        {
+            Stream source = await _source.WaitAsync(token).ConfigureAwait(false);
+            return await source.ReadAtLeastAsync(target, target.Length, throwOnEndOfStream: false, token)
+                .ConfigureAwait(false);
+        }
+        finally
+        {
+            _ = _gate.Release();
+        }
+    }
+
+    private async Task WatchAsync(Func<bool> isTooCostly, string directory)
+    {
+        while (!isTooCostly())
+        {
+            await Task.Delay(PollMs, _disposed.Token).ConfigureAwait(false);
+        }
+
+        await _gate.WaitAsync(_disposed.Token).ConfigureAwait(false);
+        _source = SpoolAsync(directory);
+        _ = _gate.Release();
+    }
+
+    private async Task<Stream> SpoolAsync(string directory)
+    {
+        FileStream file = PrivateFiles.CreateScratch(directory);
+
+        // Closing the handle flushes nothing, so it cannot fail on a full disk.
+        _ = _disposed.Token.Register(file.SafeFileHandle.Dispose);
+        await view.CopyToAsync(file, _disposed.Token).ConfigureAwait(false);
+        file.Position = 0;
+        return file;
+    }
+}

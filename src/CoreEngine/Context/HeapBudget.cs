@@ -15,6 +15,7 @@ internal sealed class HeapBudget(long? configuredBytes)
     internal const int FullPercent = 100;
 
     private const int WarningPercent = 85;
+    private const double SnapshotShare = 0.8;
     private const long MiB = 1024 * 1024;
     private const long SampleBytes = 256 * 1024;
     private const int WriteOverheadBytes = 128;
@@ -38,6 +39,7 @@ internal sealed class HeapBudget(long? configuredBytes)
     private static readonly long ShareCeilingBytes = CeilingBytes - (24 * MiB);
 
     private readonly Lock _gate = new();
+    private readonly bool _isDefault = configuredBytes is null;
     private long _used;
     private long _reserved;
     private long _unmeasured = SampleBytes;
@@ -58,6 +60,12 @@ internal sealed class HeapBudget(long? configuredBytes)
 
     /// <summary>Estimates the heap that the engine's data takes.</summary>
     internal Func<long>? DataBytes { get; set; }
+
+    /// <summary>Estimates the further heap that snapshots will take.</summary>
+    internal Func<long>? CopyBytes { get; set; }
+
+    /// <summary>The last measurement was raised to leave space for snapshots.</summary>
+    internal bool IsLimitedByCopies { get; private set; }
 
     /// <summary>The operator chose the budget, or it also guards data that <see cref="DataBytes"/> omits.</summary>
     internal bool CountsWholeHeap { get; set; } = configuredBytes is not null;
@@ -124,9 +132,11 @@ internal sealed class HeapBudget(long? configuredBytes)
         {
             long used = GC.GetTotalMemory(forceFullCollection: false);
             _lowest = long.Min(_lowest, used);
-            if (PercentOf(used + Expected) >= AmplePercent)
+            long copies = CountsWholeHeap && _isDefault ? CopyBytes?.Invoke() ?? 0 : 0;
+            long needed = WithCopies(used, copies);
+            if (PercentOf(needed + Expected) >= AmplePercent)
             {
-                long share = CountsWholeHeap || DataBytes is null ? used : DataParts * DataBytes();
+                long share = CountsWholeHeap || DataBytes is null ? needed : DataParts * DataBytes();
                 if (used > ShareCeilingBytes || PercentOf(share + Expected) >= AmplePercent)
                 {
                     used = long.Min(used, MeasureLive(isShort: PercentOf(_used + Expected) >= WarningPercent));
@@ -135,9 +145,11 @@ internal sealed class HeapBudget(long? configuredBytes)
                 used = used > ShareCeilingBytes ? used : long.Min(used, share);
             }
 
-            Volatile.Write(ref _used, used);
+            needed = WithCopies(used, copies);
+            IsLimitedByCopies = needed > used;
+            Volatile.Write(ref _used, needed);
             Volatile.Write(ref _unmeasured, 0);
-            return used;
+            return needed;
         }
     }
 
@@ -147,6 +159,13 @@ internal sealed class HeapBudget(long? configuredBytes)
         GCMemoryInfo blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
         GCMemoryInfo background = GC.GetGCMemoryInfo(GCKind.Background);
         return (blocking.Index > background.Index ? blocking : background).PromotedBytes;
+    }
+
+    /// <summary>Scales the heap to fill the budget when a snapshot would reach its share of the limit.</summary>
+    private long WithCopies(long heap, long copies)
+    {
+        double peak = heap + long.Min(copies, 2 * heap);
+        return copies == 0 ? heap : long.Max(heap, (long)(Bytes * peak / (SnapshotShare * HeapLimit.Bytes)));
     }
 
     private bool Fits(long heap, long bytes) =>

@@ -24,6 +24,8 @@ internal static class MemoryWatch
     {
         HeapBudget budget = host.Options.Budget!;
         budget.DataBytes = () => GroupsOf(host).Sum(static it => (it.Machine.MemoryBytes ?? 0) + KeyBytesOf(it));
+        var copies = new SnapshotCopies(host);
+        budget.CopyBytes = copies.Estimate;
         var growth = new KeyTableGrowth(host, calls);
         using IDisposable growthHandler = growth.Serve(budget);
         using IDisposable handler = host.Shards[0].Rpc!.Handlers.Register(Service, (peer, report, _) =>
@@ -42,6 +44,7 @@ internal static class MemoryWatch
         {
             growth.Poll();
             int percent = budget.PercentOf(budget.Measure());
+            copies.Refine(budget, percent);
             hasWarned &= percent >= HeapBudget.AmplePercent || budget.Problem is not null;
             if (!hasWarned && budget.Problem is { } problem)
             {

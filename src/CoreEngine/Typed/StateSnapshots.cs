@@ -6,7 +6,6 @@ using System.IO;
 using System.IO.Pipelines;
 using System.Linq;
 using System.Text;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
@@ -153,7 +152,10 @@ internal sealed class StateSnapshots<TState>
                 + "0.2.0. Upgrade and start all members, without EngineOptions.FeatureLevel");
         }
 
-        return new View(this, bytes.WrittenMemory, text, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
+        // The text stays in memory while a copy of the state is read back from it.
+        bool isWasteful = bytes.FreeCapacity > int.Max(JsonTree.LargeBytes, bytes.WrittenCount / 4);
+        ReadOnlyMemory<byte> written = isWasteful ? bytes.WrittenSpan.ToArray() : bytes.WrittenMemory;
+        return new View(this, written, text, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
     }
 
     private sealed class DeferredView(Func<View> serialize) : IComparableState
@@ -206,7 +208,7 @@ internal sealed class StateSnapshots<TState>
             ulong hash = 0;
             ISerializer<TState> hasher = owner._format!.With((_, _) => { }, bytes =>
             {
-                hash = unchecked(hash + tree.Hash(JsonElement.Parse(bytes, JsonTree.Deep), json.Contract.Shape));
+                hash = unchecked(hash + tree.Hash(bytes, json.Contract.Shape));
                 return owner._initial;
             });
             var outer = new ArrayBufferWriter<byte>();

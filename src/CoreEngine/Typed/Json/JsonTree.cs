@@ -6,6 +6,7 @@ using System.Linq;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using System.Threading;
 
 namespace CoreEngine.Typed.Json;
@@ -15,6 +16,9 @@ namespace CoreEngine.Typed.Json;
 /// changes nothing.</remarks>
 internal sealed class JsonTree(bool includesComputed = false, CancellationToken cancellationToken = default)
 {
+    /// <summary>A longer text is worth some time to avoid a copy.</summary>
+    internal const int LargeBytes = 1024 * 1024;
+
     /// <summary>The serializer has its own limit, and this is the writer's.</summary>
     internal static JsonDocumentOptions Deep => new() { MaxDepth = 1000 };
 
@@ -23,6 +27,10 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
 
     internal static bool HasText(JsonElement value, string? text) =>
         text is not null && Ascii.Equals(JsonMarshal.GetRawUtf8Value(value), text);
+
+    /// <summary>Space for a similar text. A writer asks for more than it fills, and a full buffer doubles.</summary>
+    internal static int CapacityFor(ReadOnlySpan<byte> json) =>
+        (int)long.Min((json.Length * 17L / 16) + 256, Array.MaxLength);
 
     internal static bool IsEmpty(string? text) => text is null or "null" or "0" or "false" or "\"\"" or "[]" or "{}";
 
@@ -61,9 +69,21 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
     /// <param name="isOld">The bytes must be equal, since 0.2.0 may omit a value that is not the initial one.</param>
     internal static string? FindLoss(ReadOnlySpan<byte> json, object? copy, JsonContract contract, bool isOld = false)
     {
-        var again = new ArrayBufferWriter<byte>(json.Length + 256);
-        JsonOutput.Write(again, copy, isOld ? contract.Original : contract.Writing);
+        JsonTypeInfo type = isOld ? contract.Original : contract.Writing;
+        if (json.Length > LargeBytes && IsWrittenAs(json, copy, type))
+        {
+            return null;
+        }
+
+        var again = new ArrayBufferWriter<byte>(CapacityFor(json));
+        JsonOutput.Write(again, copy, type);
         if (json.SequenceEqual(again.WrittenSpan))
+        {
+            return null;
+        }
+
+        var whole = new JsonTree(includesComputed: true);
+        if (!isOld && whole.Hash(json, contract.Shape) == whole.Hash(again.WrittenSpan, contract.Shape))
         {
             return null;
         }
@@ -83,48 +103,72 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
                 + "or a constructor parameter that keeps the value, and use a list instead of a stack.";
     }
 
-    internal ulong Hash(JsonElement value, Shape shape)
+    internal ulong Hash(JsonElement value, Shape shape) => Hash(JsonMarshal.GetRawUtf8Value(value), shape);
+
+    internal ulong Hash(ReadOnlySpan<byte> json, Shape shape)
+    {
+        var value = new JsonCursor(json);
+        return Hash(ref value, shape);
+    }
+
+    internal ulong Hash(JsonProperty property, Shape owner)
+    {
+        var value = new JsonCursor(JsonMarshal.GetRawUtf8Value(property.Value));
+        return HashMember(JsonMarshal.GetRawUtf8PropertyName(property), ref value, owner);
+    }
+
+    private ulong Hash(ref JsonCursor value, Shape shape)
     {
         cancellationToken.ThrowIfCancellationRequested();
         ulong hash = 0;
-        if (value.ValueKind == JsonValueKind.Array)
+        if (value.Kind == JsonValueKind.Array)
         {
-            IsConclusive &= shape.IsCollection || value.GetArrayLength() < 2;
-            foreach (JsonElement item in value.EnumerateArray())
+            for (int index = 0; value.NextItem(); index++)
             {
-                ulong part = Hash(item, shape.Item);
+                IsConclusive &= shape.IsCollection || index == 0;
+                ulong part = Hash(ref value, shape.Item);
                 hash = shape.Kind == Shape.Set ? unchecked(hash + Mix(0, part)) : Mix(hash, part);
             }
         }
-        else if (value.ValueKind == JsonValueKind.Object)
+        else if (value.Kind == JsonValueKind.Object)
         {
-            shape = shape.CaseOf(value) ?? Shape.Any;
-            foreach (JsonProperty member in value.EnumerateObject())
+            shape = value.CaseIn(shape) ?? Shape.Any;
+            while (value.NextMember(out ReadOnlySpan<byte> name))
             {
-                hash = unchecked(hash + Hash(member, shape));
+                hash = unchecked(hash + HashMember(name, ref value, shape));
             }
         }
-        else if (JsonMarshal.GetRawUtf8Value(value) is var text && !IsZero(text))
+        else if (value.Take() is var text && !IsZero(text))
         {
-            hash = Hash(WithoutZone(text.Trim((byte)'"'), shape)) ^ (ulong)value.ValueKind;
+            hash = Hash(WithoutZone(text.Trim((byte)'"'), shape)) ^ (ulong)value.Kind;
         }
 
         return hash;
     }
 
-    internal ulong Hash(JsonProperty property, Shape owner)
+    private ulong HashMember(scoped ReadOnlySpan<byte> name, ref JsonCursor value, Shape owner)
     {
-        ShapeMember? member = owner.Members.Count == 0 ? null : owner.Members.GetValueOrDefault(property.Name);
+        ShapeMember? member =
+            owner.Members.Count == 0 ? null : owner.Members.GetValueOrDefault(JsonCursor.Unescape(name));
         if (member is { IsComputed: true } && !includesComputed)
         {
+            _ = value.Take();
             return 0;
         }
 
-        ulong hash = Hash(property.Value, owner.ValueOf(member));
-        bool isUnused = member is not null && (IsComposite(property.Value)
+        bool isComposite = value.Kind is JsonValueKind.Object or JsonValueKind.Array;
+        ulong hash = Hash(ref value, owner.ValueOf(member));
+        bool isUnused = member is not null && (isComposite
             ? hash == 0
-            : HasText(property.Value, member.Initial) || (hash == 0 && IsEmpty(member.Initial)));
-        return isUnused ? 0 : Mix(Hash(WithoutZone(JsonMarshal.GetRawUtf8PropertyName(property), owner.Key)), hash);
+            : Ascii.Equals(value.Take(), member.Initial) || (hash == 0 && IsEmpty(member.Initial)));
+        return isUnused ? 0 : Mix(Hash(WithoutZone(name, owner.Key)), hash);
+    }
+
+    private static bool IsWrittenAs(ReadOnlySpan<byte> json, object? value, JsonTypeInfo type)
+    {
+        using var again = new HashingWriter();
+        JsonOutput.Write(again, value, type);
+        return again.Matches(json);
     }
 
     private static bool IsZero(ReadOnlySpan<byte> text) =>

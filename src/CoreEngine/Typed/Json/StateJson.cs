@@ -86,13 +86,19 @@ internal sealed class StateJson
         {
             JsonNode? state = migrations.Aggregate(
                 JsonNode.Parse(json, null, JsonTree.Deep), static (node, migrate) => migrate(node));
-            json = Encoding.UTF8.GetBytes(state?.ToJsonString(new() { MaxDepth = JsonTree.Deep.MaxDepth }) ?? "null");
+            var migrated = new ArrayBufferWriter<byte>(JsonTree.CapacityFor(json));
+            JsonOutput.Write(migrated, state, static (writer, node) => node?.WriteTo(writer));
+            json = state is null ? "null"u8 : migrated.WrittenSpan;
         }
 
         JsonContract contract = shape is [] ? new(Contract.Original, JsonUse.OldState, _comparers) : Contract;
-        var adapted = new ArrayBufferWriter<byte>(json.Length + 256);
-        JsonOutput.Write(adapted, JsonElement.Parse(json, JsonTree.Deep), (writer, root) =>
-            new Adapter(writer, shape is []).Write(root, contract.Shape, Shape.Parse(shape) ?? Shape.Any, _initial));
+        var adapted = new ArrayBufferWriter<byte>(JsonTree.CapacityFor(json));
+        using (var writer = new Utf8JsonWriter(adapted))
+        {
+            var root = new JsonCursor(json);
+            new Adapter(writer, shape is []).Write(ref root, contract.Shape, Shape.Parse(shape) ?? Shape.Any, _initial);
+        }
+
         try
         {
             return contract.Read<object?>(adapted.WrittenSpan);
@@ -155,40 +161,40 @@ internal sealed class StateJson
     {
         private readonly Stack<string> _path = [];
 
-        internal void Write(JsonElement value, Shape own, Shape stored, JsonElement initial)
+        internal void Write(ref JsonCursor value, Shape own, Shape stored, JsonElement initial)
         {
-            if (value.ValueKind == JsonValueKind.Object && own.Kind is Shape.Object or Shape.Map
-                && own.CaseOf(value) is { } actual)
+            if (value.Kind == JsonValueKind.Object && own.Kind is Shape.Object or Shape.Map
+                && value.CaseIn(own) is { } actual)
             {
                 bool isSame = initial.ValueKind == JsonValueKind.Object && own.CaseOf(initial) == actual;
-                stored = stored.CaseOf(value) ?? Shape.Any;
+                stored = value.CaseIn(stored) ?? Shape.Any;
                 writer.WriteStartObject();
-                WriteMembers(value, actual, stored, isSame ? initial : null, own.Discriminator);
+                WriteMembers(ref value, actual, stored, isSame ? initial : null, own.Discriminator);
                 writer.WriteEndObject();
             }
-            else if (value.ValueKind == JsonValueKind.Array && own.IsCollection)
+            else if (value.Kind == JsonValueKind.Array && own.IsCollection)
             {
                 writer.WriteStartArray();
-                foreach (JsonElement item in value.EnumerateArray())
+                while (value.NextItem())
                 {
-                    Write(item, own.Item, stored.Item, default);
+                    Write(ref value, own.Item, stored.Item, default);
                 }
 
                 writer.WriteEndArray();
             }
             else
             {
-                writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
+                writer.WriteRawValue(value.Take(), skipInputValidation: true);
             }
         }
 
-        private void WriteMembers(JsonElement value, Shape own, Shape stored, JsonElement? initial, string tag)
+        private void WriteMembers(ref JsonCursor value, Shape own, Shape stored, JsonElement? initial, string tag)
         {
             Dictionary<string, JsonElement>? missing = own.Kind == Shape.Map ? null : initial?.EnumerateObject()
                 .ToDictionary(static each => each.Name, static each => each.Value, own.Members.Comparer);
-            foreach (JsonProperty property in value.EnumerateObject())
+            while (value.NextMember(out ReadOnlySpan<byte> written))
             {
-                string name = property.Name;
+                string name = JsonCursor.Unescape(written);
                 ShapeMember? member = own.Members.GetValueOrDefault(name), old = stored.Members.GetValueOrDefault(name);
                 JsonElement first = default;
                 _ = missing?.Remove(name, out first);
@@ -196,11 +202,15 @@ internal sealed class StateJson
                 if (own.Kind == Shape.Map || name == tag || (member is null ? own.IsOpen : !member.IsComputed))
                 {
                     writer.WritePropertyName(name);
-                    Write(property.Value, own.ValueOf(member), stored.ValueOf(old), first);
+                    Write(ref value, own.ValueOf(member), stored.ValueOf(old), first);
                 }
                 else if (member is null || old is not null)
                 {
-                    RequireUnused(property.Value, old);
+                    RequireUnused(JsonElement.Parse(value.Take(), JsonTree.Deep), old);
+                }
+                else
+                {
+                    _ = value.Take();
                 }
 
                 _ = _path.Pop();

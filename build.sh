@@ -321,6 +321,7 @@ main() {
             [ "${1:-}" != crdt-peers ] || crdt_peers "${@:2}"
             [ "${1:-}" != regions ] || regions "${@:2}"
             [[ ! ${1:-} =~ ^(cache|redis)$ ]] || want "Redis cannot be measured" redis-server:redis-server
+            [ "${1:-}" != growth ] || want "traffic cannot be counted" ss:iproute2
             [ "${1:-}" != http ] || want "the web services cannot be loaded" wrk:wrk
             build
             exec "$root/bench/CoreEngine.Load/bin/$configuration/$framework/CoreEngine.Load" "$@"

@@ -145,6 +145,13 @@ internal static class FeatureCommands
             CatchUpRows.RunAsync,
             MiBOf("state, and of log")),
         Of(
+            "growth",
+            "disk, network and memory costs of old data, at a size and at a tenth of it",
+            GrowthRows.RunAsync,
+            Size("--mb", "MB in SQLite, a quarter of the MB in rooms, and a 2,000th of the deleted names", 500),
+            GrowthRows.Rows,
+            GrowthNode.Cgroup),
+        Of(
             "heal",
             "time until a wiped replica votes again, against its snapshot's transfer, with default options",
             HealRows.RunAsync,

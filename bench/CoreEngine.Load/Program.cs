@@ -33,6 +33,7 @@ internal static class Program
 
         root.Subcommands.Add(ReplicaCommandLine.Create());
         root.Subcommands.Add(Features.PauseReplica.Create());
+        root.Subcommands.Add(Features.GrowthReplica.Create());
         root.Subcommands.Add(DotNextNode.Create());
 
         // A cancelled run still closes its replicas and removes its directories.

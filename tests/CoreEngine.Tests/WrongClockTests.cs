@@ -7,7 +7,6 @@ using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
 using CoreEngine.Tests.Support;
-using CoreEngine.TestSupport;
 using Xunit;
 
 namespace CoreEngine.Tests;

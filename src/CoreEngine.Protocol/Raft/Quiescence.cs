@@ -406,13 +406,18 @@ internal static class Quiescence
             && HasQuorumAlive(state);
         for (int i = 0; isDone && i < state.Peers.Length; i++)
         {
-            Progress peer = state.Peers[i];
-            bool hasAll = peer.Match == state.LastIndex && peer.CommitSent == state.CommitIndex;
-            bool awaitsVote = state.Configuration.Members[i].IsPromoted && ((state.HeldBack >> i) & 1) == 0;
-            isDone = i == state.Self || peer.IsNodeSilent || (hasAll && !awaitsVote);
+            isDone = i == state.Self || state.Peers[i].IsNodeSilent || NeedsNothing(state, i);
         }
 
         return isDone;
+    }
+
+    private static bool NeedsNothing(RaftState state, int member)
+    {
+        Progress peer = state.Peers[member];
+        bool hasAll = peer.Match == state.LastIndex && peer.CommitSent == state.CommitIndex;
+        bool awaitsVote = state.Configuration.Members[member].IsPromoted && ((state.HeldBack >> member) & 1) == 0;
+        return hasAll && !awaitsVote;
     }
 
     /// <summary>Whether repair, a transfer, a lease or closed timestamps need ticks.</summary>

@@ -1,5 +1,3 @@
-using CoreEngine.Model;
-
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>Lets the target of an automatic handover show that it can be elected, while the leader still serves.

@@ -3,7 +3,6 @@ using System.Linq;
 using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.Loop;
-using CoreEngine.Typed;
 
 namespace CoreEngine.Shards;
 

@@ -6,7 +6,6 @@ using CoreEngine.IO;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
-using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Snapshots;
 

@@ -4,7 +4,6 @@ using System.Security.Cryptography;
 using CoreEngine.IO.Fabric;
 using CoreEngine.IO.Tests.Transport;
 using CoreEngine.IO.Transport;
-using CoreEngine.Model;
 using Xunit;
 using NativeMethods = CoreEngine.IO.Ring.NativeMethods;
 

@@ -2,7 +2,6 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Security.Cryptography;
-using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Types;

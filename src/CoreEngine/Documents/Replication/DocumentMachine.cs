@@ -157,6 +157,13 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         Moved?.Invoke();
     }
 
+    /// <summary>In the document's turn: proposes the commands that no caller asks for.</summary>
+    internal void ProposeUpkeep(DocumentReplication document)
+    {
+        Directory?.Packing.Turn(document);
+        ReplayGuard.Record(document);
+    }
+
     /// <summary>The state's version vector, for a token. Any thread that may read the state.</summary>
     internal FrozenVector FreezeVector() => FrozenVector.Of(State.Vector, ref _frozen);
 

@@ -194,7 +194,7 @@ public sealed class BackupTests
 
         await AssertRefusedAsync([.. backup, 0], options, "follows its end");
         await AssertRefusedAsync([.. "SQLite format 3"u8], options, "not a CoreEngine backup");
-        await AssertRefusedAsync([.. "CoreEngine backup\n"u8, 4], options, "version 4");
+        await AssertRefusedAsync([.. "CoreEngine backup\n"u8, 5], options, "version 5");
         await AssertRefusedAsync(backup, options with { Cluster = new ClusterId(9, 9) }, $"from cluster {Cluster.Id}");
         using Stream unseekable = PipeReader.Create(new System.Buffers.ReadOnlySequence<byte>(backup)).AsStream();
         await Assert.ThrowsAsync<BackupException>(

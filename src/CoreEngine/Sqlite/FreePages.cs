@@ -3,17 +3,21 @@ using System.Data.Common;
 namespace CoreEngine.Sqlite;
 
 /// <summary>Returns the pages of deleted rows to the file system.</summary>
-internal static class FreePages
+internal sealed class FreePages(DbConnection writer)
 {
     private const long Incremental = 2;
 
     /// <summary>So many pages, or one such part of the file, stay free for new rows.</summary>
     private const long KeptPages = 1024;
     private const long FileParts = 8;
+    private const long StepPages = 1000;
+    private const int StepsMax = 8;
+    private const int RetryBatches = 100;
 
-    /// <summary>Chooses a new file's layout, unless the factory has. Returns whether its pages can be released.
-    /// </summary>
-    internal static bool Prepare(DbConnection writer, bool isNew)
+    private long _pausedBatches;
+
+    /// <summary>Chooses a new file's layout, unless the factory has. Null if the file cannot shrink.</summary>
+    internal static FreePages? Prepare(DbConnection writer, bool isNew)
     {
         if (isNew && writer.Column<long>("PRAGMA auto_vacuum") is [0])
         {
@@ -21,23 +25,40 @@ internal static class FreePages
             _ = writer.Execute($"PRAGMA auto_vacuum = {Incremental}; VACUUM");
         }
 
-        return writer.Column<long>("PRAGMA auto_vacuum") is [Incremental];
+        return writer.Column<long>("PRAGMA auto_vacuum") is [Incremental] ? new(writer) : null;
     }
 
-    /// <summary>Runs in each batch's transaction, so it moves about as many pages as the batch has freed.</summary>
-    internal static void Release(DbConnection writer)
+    /// <summary>Runs after a batch. Each step commits, so the WAL stays small; later batches do what is left.</summary>
+    internal void Release()
     {
-        long free = writer.Column<long>("PRAGMA freelist_count")[0];
-        if (free <= KeptPages)
+        if (--_pausedBatches > 0)
         {
             return;
         }
 
-        long used = writer.Column<long>("PRAGMA page_count")[0] - free;
-        long excess = free - long.Max(KeptPages, used / FileParts);
-        if (excess > 0)
+        try
         {
-            _ = writer.Execute($"PRAGMA incremental_vacuum({excess})");
+            for (int step = 0; step < StepsMax && CountExcess() is > 0 and long excess; step++)
+            {
+                _ = writer.Execute($"PRAGMA incremental_vacuum({long.Min(excess, StepPages)})");
+            }
         }
+        catch (DbException)
+        {
+            // Moving pages needs space, and no command depends on it. A broken disk fails the next batch too.
+            _pausedBatches = RetryBatches;
+        }
+    }
+
+    private long CountExcess()
+    {
+        long free = writer.Column<long>("PRAGMA freelist_count")[0];
+        if (free <= KeptPages)
+        {
+            return 0;
+        }
+
+        long used = writer.Column<long>("PRAGMA page_count")[0] - free;
+        return free - long.Max(KeptPages, used / FileParts);
     }
 }

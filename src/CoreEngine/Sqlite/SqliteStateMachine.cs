@@ -27,7 +27,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
     private CommandRunner? _runner;
     private SchemaRecord? _record;
     private bool _isRecorded;
-    private bool _releasesPages;
+    private FreePages? _freePages;
 
     /// <summary>Whether the connection was reset after the last open, restore or lenient batch.</summary>
     private bool _isReset;
@@ -108,7 +108,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
             LogWarning(exposure);
         }
 
-        _releasesPages = FreePages.Prepare(Connection, isNew);
+        _freePages = FreePages.Prepare(Connection, isNew);
         if (Connection.Column<string>("PRAGMA journal_mode = WAL") is not ["wal"])
         {
             throw new NotSupportedException("Snapshots need SQLite's WAL mode. Use a file on a local disk.");
@@ -157,11 +157,6 @@ public abstract class SqliteStateMachine<TCommand, TReply>
                 await ApplyBatchAsync(batch, cancellationToken).ConfigureAwait(false);
             }
 
-            if (_releasesPages)
-            {
-                FreePages.Release(Connection);
-            }
-
             Runner.ExecutePrepared(
                 """
                 REPLACE INTO coreengine_progress VALUES ($1, $2);
@@ -183,6 +178,11 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         finally
         {
             Runner.ExecutePrepared(SqlCommands.EndTransaction);
+        }
+
+        if (Runner.Checkpoints.AreAutomatic)
+        {
+            _freePages?.Release();
         }
 
         // Queries must not see what the last command has left on the connection.

@@ -24,6 +24,9 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
     /// <summary>The connection for the next checkpoint, which serves all readers that have ended by then.</summary>
     private DbConnection? _next;
 
+    /// <summary>On the writer's thread: whether its commits keep the WAL small.</summary>
+    internal bool AreAutomatic => _pages > 0 && !_isPaused;
+
     /// <inheritdoc cref="WalTruncation.FileBytes"/>
     internal long FileBytes => _truncation.FileBytes;
 

@@ -14,7 +14,7 @@ namespace CoreEngine.Tests.Sqlite;
 
 /// <summary>The work for a database of 6 MB follows its changes, not its size.</summary>
 [Trait("Category", "Slow")]
-public sealed class SqlGrowthTests : IAsyncDisposable
+public sealed class SqlGrowthTests : IAsyncLifetime
 {
     private const string Schema = "CREATE TABLE t (n)";
     private const string Fill = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 600) "
@@ -24,7 +24,9 @@ public sealed class SqlGrowthTests : IAsyncDisposable
     private readonly SqlReplica?[] _databases = new SqlReplica?[4];
     private SnapshotOptions _snapshots = new() { KeptLogBytes = 1 };
 
-    public async ValueTask DisposeAsync()
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public async Task DisposeAsync()
     {
         await Task.WhenAll(_cluster.Running.ToArray().Select(StopAsync));
         await _cluster.DisposeAsync();
@@ -46,6 +48,21 @@ public sealed class SqlGrowthTests : IAsyncDisposable
         Assert.Equal("10000", await replica.SendAsync("SELECT length(n) FROM t"));
         replica.Dispose();
         Assert.InRange(new FileInfo($"{replicas.Root}/x.db").Length, 1, 5_000_000);
+    }
+
+    [Fact]
+    public async Task Dropping_old_data_moves_the_rest_through_a_small_WAL()
+    {
+        using var replicas = new SqlReplicas();
+        SqlReplica replica = await replicas.OpenAsync(Schema, "x");
+        for (int i = 0; i < 10; i++)
+        {
+            _ = await replica.SendAsync(i == 5 ? $"ALTER TABLE t RENAME TO old; {Schema}; {Fill}" : Fill);
+        }
+
+        Assert.Equal("", await replica.SendAsync("DROP TABLE old"));
+        Assert.InRange(new FileInfo($"{replicas.Root}/x.db-wal").Length, 1, 12_000_000);
+        Assert.InRange(new FileInfo($"{replicas.Root}/x.db").Length, 30_000_000, 42_000_000);
     }
 
     [Fact]

@@ -146,6 +146,15 @@ internal sealed class HeapBudget(long? configuredBytes)
             }
 
             needed = WithCopies(used, copies);
+            bool wasRefusing = IsLimitedByCopies && PercentOf(_used) >= FullPercent;
+            if (needed > used && PercentOf(needed) >= FullPercent && !wasRefusing)
+            {
+                // The last collection may have seen a snapshot's copies, which would then count twice.
+                GC.Collect();
+                used = SurvivedBytes();
+                needed = WithCopies(used, copies);
+            }
+
             IsLimitedByCopies = needed > used;
             Volatile.Write(ref _used, needed);
             Volatile.Write(ref _unmeasured, 0);

@@ -284,6 +284,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return false;
         }
 
+        // An upper bound, which stays if the snapshot fails.
+        _stateBytes += _schedule.UncoveredBytes;
         IsDue = false;
         _schedule = default;
         _taking = new SnapshotTaking(shard, group, applier, Waker(), configuration, Signed)

@@ -266,7 +266,10 @@ internal sealed class LogOpener : IDisposable
                 && sequence < _superblock.Chosen.OldestSegment;
             bool isTemporary = name is LogFormat.SegmentTemporary or LogFormat.SuperblockTemporary
                 or LogFormat.CompressionTemporary;
-            if (isTrimmed || isTemporary || Snapshots.SnapshotFormat.IsUnfinished(name))
+
+            // The snapshot store reads its marks before it deletes them.
+            isTemporary |= Snapshots.SnapshotFormat.IsUnfinished(name) && !Snapshots.SnapshotFormat.IsMark(name);
+            if (isTrimmed || isTemporary)
             {
                 names.Add(name);
             }

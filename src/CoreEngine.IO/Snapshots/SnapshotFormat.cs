@@ -51,6 +51,7 @@ internal static class SnapshotFormat
 
     private const string Prefix = "snap-";
     private const string TemporarySuffix = ".tmp";
+    private const string MarkSuffix = ".included" + TemporarySuffix;
     private const string IncomingSuffix = ".in";
 
     /// <summary>The name of a complete snapshot.</summary>
@@ -67,7 +68,9 @@ internal static class SnapshotFormat
 
     /// <summary>An empty file that a clean stop leaves if a database includes the snapshot. Any release deletes it at
     /// the next start, as it does unfinished snapshots.</summary>
-    internal static string IncludedMarkOf(string name) => $"{name}.included{TemporarySuffix}";
+    internal static string IncludedMarkOf(string name) => name + MarkSuffix;
+
+    internal static bool IsMark(string name) => name.EndsWith(MarkSuffix, StringComparison.Ordinal);
 
     /// <summary>Whether a name is that of an unfinished snapshot.</summary>
     internal static bool IsUnfinished(string name) => name.StartsWith(Prefix, StringComparison.Ordinal)

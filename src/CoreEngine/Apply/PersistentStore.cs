@@ -56,9 +56,13 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
     private ulong? _pruned;
     private ulong _replayableFrom;
 
-    /// <summary>The database has outlived its data directory, and has deleted the records of the entries that the
-    /// group sends next.</summary>
-    internal bool HasOutlivedLog => group.Shard.Options.Join && group.Frontiers.Applied + 1 < _replayableFrom;
+    /// <summary>The database has outlived its data directory or its snapshot, and has deleted the records of the
+    /// entries that the group sends next.</summary>
+    internal bool HasOutlivedLog =>
+        group.Frontiers.Applied + 1 < _replayableFrom && (group.Shard.Options.Join || HasLostSnapshot);
+
+    private bool HasLostSnapshot =>
+        group.Shard.Snapshots.CorruptOf(group.Id) is not null && group.Configuration.Members.Length > 1;
 
     /// <summary>The database already included the last snapshot that it was given.</summary>
     internal bool HasSkippedSnapshot { get; private set; }

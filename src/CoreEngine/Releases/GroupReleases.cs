@@ -144,7 +144,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         Rise = null;
         if (_applier.Store is { HasOutlivedLog: true })
         {
-            _ = Rebuild(_applier.ResumeIndex, "because its database is from an earlier data directory");
+            _ = Rebuild(_applier.ResumeIndex, "because its database is from an earlier data directory or snapshot");
             WakeUp();
             count = 0;
             return default;

@@ -118,6 +118,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
                 _group.Machine is ITypedMachine
                     ? "nothing was deleted. Deploy a release that reads it, or if the other replicas are fine, start "
                         + $"this one with {_group.Options.RebuildAdvice}"
+                    : _group.Options.IsLocal && _machineError is IOException ? "nothing was deleted"
                     : "the state machine threw and nothing was deleted, so fix RestoreAsync and restart");
             return true;
         }

@@ -62,7 +62,7 @@ internal sealed partial class DotStore
     /// <summary>Stores the bytes of an entry whose other fields are set, and computes its weight.</summary>
     private void StoreBytes(ref DotEntry entry, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value)
     {
-        if (value.Length >= Placement?.ValueBytesMin && TryStoreInFile(ref entry, element, value))
+        if (value.Length >= Placement?.ValueBytesMin && !entry.IsInline && TryStoreInFile(ref entry, element, value))
         {
             return;
         }
@@ -79,7 +79,7 @@ internal sealed partial class DotStore
     {
         bool isCold = Objects[entry.Object].Parent == 0 && Objects[entry.Object].Kind == Placement!.ColdKind;
         bool fits = Arena.BytesReserved < Placement!.ResidentBytes || Arena.HasFreeBlock(entry.Length);
-        if (entry.IsInline || (fits && !isCold))
+        if (fits && !isCold)
         {
             return false;
         }

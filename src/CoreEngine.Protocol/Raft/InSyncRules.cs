@@ -14,17 +14,14 @@ internal static class InSyncRules
     /// <returns>The new rows of some overdue voters. The core promotes them once they keep up.</returns>
     internal static ConfigurationMember[] FindDemotion(Configuration now, ulong overdue, ulong inSync, int votersMin)
     {
-        // Fixed quorum sizes would not shrink, and a promotion restores neither a weight nor a witness.
-        if (overdue == 0 || now is not { ElectionSize: 0, CommitSize: 0 })
+        if (overdue == 0)
         {
             return [];
         }
 
-        ulong voters = QuorumSystem.MaskOf(now, static row => row.Kind == MemberKind.Voter);
-        foreach (ulong some in Choices(overdue & voters & QuorumSystem.MaskOf(now, static row => row.Weight == 1)))
+        foreach (ulong some in Choices(overdue & DemotableOf(now)))
         {
-            if (BitOperations.PopCount(voters & ~some) >= votersMin && Works(now, Switch(now, some), inSync)
-                && KeepsLayout(now, some))
+            if (MayDemote(now, some, inSync, votersMin))
             {
                 return RowsOf(now, some);
             }
@@ -33,12 +30,21 @@ internal static class InSyncRules
         return [];
     }
 
+    internal static bool MayDemote(Configuration now, ulong some, ulong inSync, int votersMin)
+    {
+        ulong voters = QuorumSystem.MaskOf(now, static row => row.Kind == MemberKind.Voter);
+        return BitOperations.PopCount(voters & ~some) >= votersMin && Works(now, Switch(now, some), inSync)
+            && KeepsLayout(now, some);
+    }
+
+    internal static bool MayPromote(Configuration now, ulong some) => KeepsLayout(now, some);
+
     /// <returns>The new rows of some ready learners. If all learners are ready, there are always some.</returns>
     internal static ConfigurationMember[] FindPromotion(Configuration now, ulong ready)
     {
         foreach (ulong some in Choices(ready))
         {
-            if (KeepsLayout(now, some))
+            if (MayPromote(now, some))
             {
                 return RowsOf(now, some);
             }
@@ -57,12 +63,11 @@ internal static class InSyncRules
             return [];
         }
 
-        foreach (ulong some in Choices(candidates & ~LearnersOf(now)))
+        foreach (ulong some in Choices(candidates & DemotableOf(now)))
         {
-            ConfigurationMember[] rows = FindDemotion(now, some, inSync, votersMin);
-            if (rows.Length == BitOperations.PopCount(some) && KeepsLayout(now, some, LearnersOf(now)))
+            if (MayDemote(now, some, inSync, votersMin) && KeepsLayout(now, some, LearnersOf(now)))
             {
-                return rows;
+                return RowsOf(now, some);
             }
         }
 
@@ -109,6 +114,11 @@ internal static class InSyncRules
 
         static ulong Lowest(ulong mask) => 1UL << BitOperations.TrailingZeroCount(mask);
     }
+
+    /// <summary>Fixed quorum sizes would not shrink, and a promotion restores neither a weight nor a witness.</summary>
+    private static ulong DemotableOf(Configuration now) => now is { ElectionSize: 0, CommitSize: 0 }
+        ? QuorumSystem.MaskOf(now, static row => row is { Kind: MemberKind.Voter, Weight: 1 })
+        : 0;
 
     private static ulong LearnersOf(Configuration now) => now.GridFailures is null
         ? QuorumSystem.MaskOf(now, static row => row.IsPromoted)

@@ -76,7 +76,10 @@ public sealed class InSyncRulesTests
         ulong all = (1UL << zones.Length) - 1;
         ulong[] zoneMasks = MasksOf(zones);
         ulong[] areas = [.. zoneMasks.Union(MasksOf(zones.Select(static zone => zone[..1])))];
-        HashSet<ulong> seen = [all];
+
+        // The replicas of a zone are alike, so its voters are always its first ones.
+        HashSet<ulong> unseen = [.. Enumerable.Range(0, (int)all).Select(static it => (ulong)it)
+            .Where(it => zoneMasks.All(zone => (((it & zone) >> 1) & zone & ~it) == 0))];
         for (Stack<ulong> open = new([all]); open.TryPop(out ulong voters);)
         {
             string where = $"[{string.Join(' ', zones)}], grid {grid}, voters {voters:b}";
@@ -86,20 +89,16 @@ public sealed class InSyncRulesTests
             Assert.Empty(InSyncRules.FindBalance(now, voters, all, votersMin: 1));
             Assert.True(voters == all || InSyncRules.FindPromotion(now, all & ~voters).Length > 0, where);
 
-            // Whatever a larger set yields, that result's own members yield too. So known targets need no search.
-            for (ulong some = 1; some <= all; some++)
+            foreach (ulong next in unseen.Where(it => MayChange(now, voters, it ^ voters)).ToArray())
             {
-                ConfigurationMember[] rows = seen.Contains(voters ^ some) ? []
-                    : (some & voters) == some ? InSyncRules.FindDemotion(now, some, all, votersMin: 1)
-                    : (some & voters) == 0 ? InSyncRules.FindPromotion(now, some)
-                    : [];
-                ulong next = rows.Aggregate(voters, static (mask, row) => mask ^ (1UL << ((int)row.Replica - 1)));
-                if (seen.Add(next))
-                {
-                    open.Push(next);
-                }
+                _ = unseen.Remove(next);
+                open.Push(next);
             }
         }
+
+        bool MayChange(Configuration now, ulong voters, ulong some) => (some & voters) == some
+            ? InSyncRules.MayDemote(now, some, all, votersMin: 1)
+            : (some & voters) == 0 && InSyncRules.MayPromote(now, some);
 
         bool Elects(ulong voters, ulong up) => Has(voters, up, zoneMasks.Count(zone => (zone & voters) != 0) - grid);
 

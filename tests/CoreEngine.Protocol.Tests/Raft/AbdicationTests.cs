@@ -1,6 +1,7 @@
 using System;
 using System.Linq;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Tests.Harness;
 using Xunit;
 
@@ -88,6 +89,24 @@ public sealed class AbdicationTests
 
         Assert.Equal(Role.Leader, cluster[1].Role);
         Assert.Equal(term, cluster[1].State.Term);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Abdication_SlowLeaderStaysIfItsSuccessorWouldNeedItsDisk(bool areFollowersApart)
+    {
+        var cluster = new Cluster(3);
+        cluster.Elect(1);
+        if (areFollowersApart)
+        {
+            cluster.Block(2, 3);
+            cluster.Block(3, 2);
+        }
+
+        cluster[1].Turn((_, outputs) => LeaderTransfer.Yield(cluster[1].State, 2, StepDownCause.SlowFlush, outputs));
+        cluster.Run(3000);
+        Assert.Equal(Role.Leader, cluster[areFollowersApart ? 1u : 2u].Role);
     }
 
     [Fact]

@@ -113,13 +113,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
         if (isRestored && _machineError is not null && !(MayLeaveToRebuild && _store?.Fault is null))
         {
-            Fail(
-                _machineError,
-                _group.Machine is ITypedMachine
-                    ? "nothing was deleted. Deploy a release that reads it, or if the other replicas are fine, start "
-                        + $"this one with {_group.Options.RebuildAdvice}"
-                    : _group.Options.IsLocal && _machineError is IOException ? "nothing was deleted"
-                    : "the state machine threw and nothing was deleted, so fix RestoreAsync and restart");
+            Fail(_machineError, RemedyFor(_machineError));
             return true;
         }
 
@@ -171,6 +165,20 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
         Volatile.Write(ref _job, Done);
         _waker.Wake();
+    }
+
+    private string RemedyFor(Exception error)
+    {
+        if (_group.Machine is ITypedMachine)
+        {
+            return "nothing was deleted. Deploy a release that reads it, or if the other replicas are fine, start "
+                + $"this one with {_group.Options.RebuildAdvice}";
+        }
+
+        // A document's error has its own remedy.
+        return _group.Options.IsLocal && error is IOException
+            ? "nothing was deleted"
+            : "the state machine threw and nothing was deleted, so fix RestoreAsync and restart";
     }
 
     private bool Feed()

@@ -113,7 +113,9 @@ public class FailingSinkTests
             {
                 if (batch[0].Key == "x")
                 {
-                    _ = token.Register(() => throw new InvalidOperationException("A callback throws."));
+                    // If this thread started after the timeout, Register throws at once. The call must block even so.
+                    _ = Record.Exception(
+                        () => token.Register(() => throw new InvalidOperationException("A callback throws.")));
                     _ = Interlocked.Increment(ref blocked);
                     release.Wait(CancellationToken.None);
                 }

@@ -32,6 +32,8 @@ internal static class FollowerAppend
             return state.Quorum.IndexOf(header.From) < 0 ? ReceiveResult.Stranger : ReceiveResult.Contradiction;
         }
 
+        // A read round whose own heartbeat was lost still needs its echo.
+        bool isNotice = (header.Flags & Replication.NoticeFlag) != 0 && header.Sequence <= state.RoundSeen;
         Follow(state, header, outputs);
         SlowHeartbeats.Accept(state, header);
         SuccessorTrial.OnAppend(state, header.Flags, outputs);
@@ -56,7 +58,7 @@ internal static class FollowerAppend
         }
 
         Commit(state, body.Proof, outputs);
-        if (result == ReceiveResult.Accepted && written == state.NextTicket)
+        if (result == ReceiveResult.Accepted && written == state.NextTicket && !isNotice)
         {
             // Nothing was written, so reply now. Otherwise the acknowledgement follows the fsync.
             Reply(state, header.From, AppendVerdict.Fits, 0, outputs);

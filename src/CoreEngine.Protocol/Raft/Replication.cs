@@ -7,6 +7,10 @@ namespace CoreEngine.Protocol.Raft;
 /// <summary>The leader's side of log replication (Raft paper, 5.3).</summary>
 internal static class Replication
 {
+    /// <summary>On an empty append: it only carries the commit index, so a follower that accepts it need not reply.
+    /// </summary>
+    internal const ushort NoticeFlag = 0x2000;
+
     /// <summary>
     /// Appends as many proposals as the limits allow, and sends them in parallel with the local fsync.
     /// </summary>
@@ -149,8 +153,8 @@ internal static class Replication
     /// Sends the commit index to followers that lack it: at once if a caller there waits, otherwise after a delay.
     /// </summary>
     /// <remarks>
-    /// Under load the next append carries the certificate anyway. A separate message and reply per commit would double
-    /// the traffic and delay the next proposal.
+    /// Under load the next append carries the certificate anyway. A separate message per commit would add
+    /// traffic and delay the next proposal.
     /// </remarks>
     internal static void SendNotices(RaftState state, Outputs outputs)
     {
@@ -160,7 +164,7 @@ internal static class Replication
             Progress peer = state.Peers[i];
             if (i != state.Self && peer.CommitSent < state.CommitIndex && (isDue || peer.CommitSent < peer.Awaited))
             {
-                SendEmpty(state, i, outputs);
+                SendEmpty(state, i, outputs, peer.State == ProgressState.Replicate ? NoticeFlag : default);
             }
         }
 
@@ -445,18 +449,18 @@ internal static class Replication
     /// <summary>
     /// Sends an append without entries. It can overtake appends in flight, so it must not depend on them.
     /// </summary>
-    internal static void SendEmpty(RaftState state, int member, Outputs outputs)
+    internal static void SendEmpty(RaftState state, int member, Outputs outputs, ushort flags = 0)
     {
         Progress peer = state.Peers[member];
         ulong next = peer.State == ProgressState.Probe ? peer.Next : peer.Match + 1;
 
         // Terms before the log's base are unknown, but index 0 matches every log.
         next = next - 1 < state.Log.BaseIndex ? 1 : next;
-        SendAppend(state, member, next, 0, EntrySource.None, outputs);
+        SendAppend(state, member, next, 0, EntrySource.None, outputs, flags);
     }
 
     private static void SendAppend(
-        RaftState state, int member, ulong first, int count, EntrySource source, Outputs outputs)
+        RaftState state, int member, ulong first, int count, EntrySource source, Outputs outputs, ushort flags = 0)
     {
         Invariant.Holds(state.Role == Role.Leader);
         ulong prev = first - 1;
@@ -464,7 +468,7 @@ internal static class Replication
         ref OutboundMessage message = ref outputs.Send();
         message.Header = state.HeaderTo(MessageType.AppendEntries, member, state.Round) with
         {
-            Flags = (ushort)(SlowHeartbeats.Offer(state, state.Peers[member]) | trial),
+            Flags = (ushort)(SlowHeartbeats.Offer(state, state.Peers[member]) | trial | flags),
         };
         new AppendEntriesBody(prev, state.Log.TermAt(prev), count, state.CommitProof).Write(message.Body);
         message.BodyLength = AppendEntriesBody.Bytes;

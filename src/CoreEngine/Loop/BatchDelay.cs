@@ -36,6 +36,15 @@ internal sealed class BatchDelay(EngineLoop loop)
     private long _takenAt;
     private AdaptiveWait _round;
 
+    /// <summary>When a write of proposals, or their completion, last ended.</summary>
+    private long _endedAt;
+
+    /// <summary>The last proposal came alone, after a pause that no delay would have bridged. Delays would then only
+    /// cost wake-ups.</summary>
+    private bool _isSparse;
+
+    private bool MayPayOff => !_isSparse && loop.Schedule.LedAwake <= GroupsMax;
+
     /// <summary>The shard may sleep through small proposals: a timer or an acknowledgement will wake it.</summary>
     internal bool IsTimed => loop.Shard.Now < _configuredUntil || (_round.Lasts(loop.Shard.Now) && AnyInLog);
 
@@ -70,17 +79,22 @@ internal sealed class BatchDelay(EngineLoop loop)
         }
 
         bool isOver = !AnyInLog && loop.Shard.Completions.AreAllTaken;
-        bool isWorthwhile = isWritten && !isOver && loop.Schedule.LedAwake <= GroupsMax;
+        bool isWorthwhile = isWritten && !isOver && MayPayOff;
         long most = isWorthwhile ? long.Min(WritesWaited * (loop.Shard.Now - _takenAt), WaitNsMax) : 0;
         _round.Turned(loop.Shard.Now, most, isOver);
-        _takenAt = isWritten ? 0 : _takenAt;
+        if (isWritten)
+        {
+            _takenAt = 0;
+            _endedAt = loop.Shard.Now;
+        }
     }
 
     /// <summary>Proposals completed in this turn, and their callers resume at its end.</summary>
     /// <remarks>This never extends a running delay, or an exhausted thread pool would hold up all proposals.</remarks>
     internal void ProposalsCompleted()
     {
-        if (loop.Shard.Now >= _resumedUntil && loop.Schedule.LedAwake <= GroupsMax)
+        _endedAt = loop.Shard.Now;
+        if (loop.Shard.Now >= _resumedUntil && MayPayOff)
         {
             _resumedUntil = loop.Shard.Now + CallersNs;
         }
@@ -92,6 +106,7 @@ internal sealed class BatchDelay(EngineLoop loop)
         if (_hasTaken)
         {
             _configuredUntil = loop.Shard.Now + _configuredNs;
+            _isSparse = loop.Proposals.InLog <= 1 && loop.Shard.Now - _endedAt > WaitNsMax;
             _takenAt = loop.Shard.Now;
             _hasTaken = false;
         }

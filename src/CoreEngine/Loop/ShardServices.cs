@@ -9,6 +9,7 @@ namespace CoreEngine.Loop;
 /// <summary>Calls a shard's services in the order in which they were added.</summary>
 internal sealed class ShardServices : IPeerObserver
 {
+    private readonly IShardService?[] _handlers = new IShardService?[byte.MaxValue + 1];
     private IShardService[] _all = [];
     private IShardService[] _running = [];
 
@@ -30,6 +31,7 @@ internal sealed class ShardServices : IPeerObserver
     {
         _all = [.. _all, service];
         _running = [.. _running, service];
+        AssignHandlers();
     }
 
     /// <summary>Adds state that the stages of all groups share, and that needs no turns.</summary>
@@ -41,21 +43,14 @@ internal sealed class ShardServices : IPeerObserver
         Array.Find(_all, static service => service is T) as T
         ?? throw new InvariantException($"the shard has no {typeof(T).Name}");
 
-    internal void StopTrustingPeers() => _running = Array.FindAll(_running, static service => !service.TrustsPeers);
+    internal void StopTrustingPeers()
+    {
+        _running = Array.FindAll(_running, static service => !service.TrustsPeers);
+        AssignHandlers();
+    }
 
     /// <returns>Null if frames of this type belong to a group.</returns>
-    internal IShardService? HandlerOf(MessageType type)
-    {
-        foreach (IShardService service in _running)
-        {
-            if (service.Handles(type))
-            {
-                return service;
-            }
-        }
-
-        return null;
-    }
+    internal IShardService? HandlerOf(MessageType type) => _handlers[(byte)type];
 
     internal bool Turn()
     {
@@ -102,6 +97,14 @@ internal sealed class ShardServices : IPeerObserver
         foreach (IShardService service in _running)
         {
             (service as IPeerObserver)?.PeerRemoved(replica);
+        }
+    }
+
+    private void AssignHandlers()
+    {
+        foreach (MessageType type in Enum.GetValues<MessageType>())
+        {
+            _handlers[(byte)type] = Array.Find(_running, service => service.Handles(type));
         }
     }
 }

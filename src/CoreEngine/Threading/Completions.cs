@@ -165,7 +165,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         chunk.Next = _running;
         Volatile.Write(ref _running, chunk);
         _filling = null;
-        IsWaiting = true;
+        IsWaiting |= !chunk.IsSingle;
         chunk.Start(workers);
     }
 
@@ -246,6 +246,9 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
 
         internal Chunk? Next { get; set; }
 
+        /// <summary>Nobody can be stuck behind its only caller.</summary>
+        internal bool IsSingle => _count == 1;
+
         internal bool IsFull => _count == ChunkLength;
 
         /// <summary>The callers are few, and all may resume on the shard's thread.</summary>
@@ -299,7 +302,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         /// <returns>True while some caller has not been taken.</returns>
         internal bool HelpIfStuck(IWorkers workers, long now, long timeoutNs)
         {
-            if (Volatile.Read(ref _cursor) >= _count)
+            if (IsSingle || IsTaken)
             {
                 return false;
             }

@@ -36,7 +36,7 @@ public static class DashboardEndpointExtensions
         var history = new ChartHistory();
         IHostApplicationLifetime lifetime = services.GetRequiredService<IHostApplicationLifetime>();
         _ = lifetime.ApplicationStarted.Register(
-            () => _ = history.RecordAsync(services.GetRequiredService<Engine>(), lifetime.ApplicationStopping));
+            () => history.Record(services.GetRequiredService<Engine>()));
         IEndpointConventionBuilder builder = endpoints.MapGet(pattern, context => ServeAsync(context, history));
         builder.Finally(endpoint => Protect(endpoint, services));
         return builder.WithDisplayName("CoreEngine dashboard");

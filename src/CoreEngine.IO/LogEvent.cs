@@ -60,6 +60,7 @@ internal enum LogEvent
     LogLinesDropped = 2300,
     ShutdownIncomplete = 2301,
     TestMode = 2302,
+    CheckFailed = 2303,
     MemoryFilling = 2480,
 
     GroupFaulted = 3000,

@@ -35,7 +35,7 @@ public sealed partial class Engine : IAsyncDisposable
     {
         (_host, Calls) = (host, new PeerCalls(host.Shards[0].Rpc!));
         RemoteGroups.Serve(host);
-        _ = MemoryWatch.RunAsync(host, Calls);
+        MemoryWatch.Start(host, Calls);
     }
 
     /// <summary>The implementation, for tests and benchmarks.</summary>

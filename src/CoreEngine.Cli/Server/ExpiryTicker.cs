@@ -3,6 +3,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Model;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Cli.Server;
 
@@ -28,7 +29,8 @@ internal static class ExpiryTicker
         {
             try
             {
-                await WatchAsync(server.Group, server.Machine.Store, server.Engine.Host.Replica, stop);
+                await WatchAsync(server.Group, server.Machine.Store, server.Engine.Host.Host.Housekeeping, stop);
+                return;
             }
             catch (OperationCanceledException)
             {
@@ -42,22 +44,33 @@ internal static class ExpiryTicker
         }
     }
 
-    private static async Task WatchAsync(Group group, KeyValueStore store, uint replica, CancellationToken stop)
+    private static async Task WatchAsync(Group group, KeyValueStore store, Housekeeping idle, CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(Period);
         (long LogMs, long SeenAtMs) last = default;
-        while (await timer.WaitForNextTickAsync(stop))
+        while (IsDueSoon() || await idle.UntilAsync(IsDueSoon, stop))
         {
-            // After a clock jump, log time can be ahead of every wall clock.
-            last = store.NowMs == last.LogMs ? last : (store.NowMs, Environment.TickCount64);
-            long nowMs = long.Max(WallMs, last.LogMs + Environment.TickCount64 - last.SeenAtMs);
+            await Task.Delay(Period, stop);
             uint leader = group.Status.Leader;
-            bool isDue = leader != 0 && store.Deadlines.NextMs <= nowMs - (leader == replica ? 0 : FollowerDelayMs);
+            int delayMs = leader == group.Replica ? 0 : FollowerDelayMs;
+            bool isDue = leader != 0 && store.Deadlines.NextMs <= NowMs() - delayMs;
             while (isDue)
             {
                 Receipt receipt = await TickAsync(group, stop);
                 isDue = receipt.Token.IsValid && store.Deadlines.NextMs <= store.NowMs;
             }
+        }
+
+        bool IsDueSoon() => store.Deadlines.NextMs <= NowMs() + Housekeeping.PeriodMs;
+
+        // After a clock jump, log time can be ahead of every wall clock.
+        long NowMs()
+        {
+            if (store.NowMs != last.LogMs)
+            {
+                last = (store.NowMs, Environment.TickCount64);
+            }
+
+            return long.Max(WallMs, last.LogMs + Environment.TickCount64 - last.SeenAtMs);
         }
     }
 }

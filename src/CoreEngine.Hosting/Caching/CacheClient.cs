@@ -22,7 +22,6 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan TermCheckInterval = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan TickInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>At most one for each write that was ever in flight at once.</summary>
     private readonly ConcurrentQueue<Writer> _idleWriters = new();
@@ -146,13 +145,15 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     /// <summary>The leader commits ticks while entries are due, so that they are freed without other writes.</summary>
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        using var timer = new PeriodicTimer(TickInterval);
-        while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
+        bool IsDue(long time) => machine.NextDeadline <= time && group.Status.Leader == group.Replica;
+
+        Housekeeping idle = group.Runtime.Context.Shard.Housekeeping!;
+        while (await idle.UntilAsync(() => IsDue(long.Max(WallTime, LogTime)), stoppingToken).ConfigureAwait(false))
         {
             try
             {
                 long time = long.Max(WallTime, LogTime);
-                while (machine.NextDeadline <= time && group.Status.Leader == group.Replica)
+                while (IsDue(time))
                 {
                     time = await WriteAsync(new(CacheOperation.Tick, ""), default, CacheCall.Async(stoppingToken))
                         .ConfigureAwait(false);

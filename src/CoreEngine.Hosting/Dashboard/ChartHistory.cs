@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.Diagnostics;
 using System.Linq;
 using System.Threading;
-using System.Threading.Tasks;
 using CoreEngine.Context;
 
 namespace CoreEngine.Hosting.Dashboard;
@@ -23,23 +22,23 @@ internal sealed class ChartHistory
     /// <summary>Oldest first. The array is replaced, never changed.</summary>
     internal ChartPoint[] Points { get; private set; } = [];
 
-    internal async Task RecordAsync(Engine engine, CancellationToken stopping)
+    /// <summary>Records until the engine stops.</summary>
+    internal void Record(Engine engine)
     {
         ShardContext[] shards = [.. engine.Host.Shards.ToArray().Select(static shard => shard.Loop.Shard)];
-        using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1));
-        using CancellationTokenRegistration stop = stopping.Register(timer.Dispose);
         Array.ForEach(shards, shard => shard.Monitor!.Publisher.ProposalTimed += AddLatency);
         var clock = Stopwatch.StartNew();
         var before = Totals();
-        while (await timer.WaitForNextTickAsync(CancellationToken.None).ConfigureAwait(false))
+        engine.Host.Housekeeping.Add(() =>
         {
             var now = Totals();
-            double seconds = double.Max(now.Time - before.Time, 0.001);
-            AddPoint(now.Time, (now.Applied - before.Applied) / seconds, (now.Failed - before.Failed) / seconds);
-            before = now;
-        }
-
-        Array.ForEach(shards, shard => shard.Monitor!.Publisher.ProposalTimed -= AddLatency);
+            double seconds = now.Time - before.Time;
+            if (seconds >= 0.9)
+            {
+                AddPoint(now.Time, (now.Applied - before.Applied) / seconds, (now.Failed - before.Failed) / seconds);
+                before = now;
+            }
+        });
 
         (double Time, long Applied, long Failed) Totals() => (
             clock.Elapsed.TotalSeconds,

@@ -366,7 +366,7 @@ internal sealed class Applier(
         _state = Running;
         _offloading?.WorkerStarting();
         shard.Calls.Begin(this, "Apply or a query", group);
-        shard.Workers.Run(this);
+        shard.RunStateMachine(this);
         return true;
     }
 

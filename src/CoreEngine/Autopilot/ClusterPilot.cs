@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO;
@@ -9,6 +10,7 @@ using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Raft;
 using CoreEngine.Reconfiguration;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Autopilot;
 
@@ -31,15 +33,22 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
     private long? _blockedSinceNs;
     private (string? Status, long SinceNs) _progress;
 
+    /// <summary>The last step found nothing to do or to report.</summary>
+    private bool _isIdle;
+
     private bool Asks => host.Standing.Asks;
 
     private long Now => host.Loop.Shard.FreshNow();
 
-    internal async Task RunAsync(Task stopped)
+    internal async Task RunAsync(Task stopped, Housekeeping housekeeping)
     {
         while (!stopped.IsCompleted)
         {
-            await Task.Delay(TimeSpan.FromTicks(IntentExchange.PeriodNs / 200)).ConfigureAwait(false);
+            Task pause = _isIdle
+                ? housekeeping.UntilAsync(() => !IsIdle(MakePlan()), CancellationToken.None)
+                : Task.Delay(TimeSpan.FromTicks(IntentExchange.PeriodNs / 200));
+            await pause.ConfigureAwait(false);
+            _isIdle = false;
             try
             {
                 await (host.Loop.Fault is null ? StepAsync() : stopped).ConfigureAwait(false);
@@ -81,7 +90,12 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
         ReportSlowChange(plan);
         _intents.Obstacles = plan.Obstacles;
         Publish(Describe(plan));
+        _isIdle = IsIdle(plan);
     }
+
+    private bool IsIdle(MembershipPlan plan) => !Asks && _running is null && changes.Pending is null
+        && host.Standing.Obstacle is null && !plan.Add.Concat(plan.Retire).Any() && Describe(plan) is null
+        && !Array.Exists(_intents.Current, static it => it.Asks);
 
     /// <summary>The members, under the incarnations of their directories.</summary>
     private ConfigurationMember[] RowsFor(Intent[] running) => Array.ConvertAll(host.Roster.Rows, row =>

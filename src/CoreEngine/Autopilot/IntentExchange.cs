@@ -29,8 +29,9 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
     private readonly ShardContext _shard = loop.Shard;
     private readonly long _startedNs = loop.Shard.FreshNow();
     private volatile ImmutableSortedDictionary<uint, Intent> _heard = ImmutableSortedDictionary<uint, Intent>.Empty;
+    private long _dueNs;
 
-    public long NextDeadline { get; private set; }
+    public long NextDeadline => _dueNs + _shard.BeatWaitNs;
 
     public bool TrustsPeers => true;
 
@@ -90,12 +91,12 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
 
     public bool Turn()
     {
-        if (_shard.Now < NextDeadline)
+        if (!_shard.IsDueWithBeat(_dueNs))
         {
             return false;
         }
 
-        NextDeadline = _shard.Now + PeriodNs;
+        _dueNs = _shard.Now + PeriodNs;
         for (uint replica = 1; replica <= Limits.ReplicasMax; replica++)
         {
             if (loop.Peers.IsLinked(replica))

@@ -20,10 +20,14 @@ internal sealed class ShardContext
 {
     private const long CommitStallNsMin = 2_000_000_000;
 
+    /// <summary>The thread pool takes a turn's further jobs, because it runs many with one wake-up.</summary>
+    private const int LoneJobsPerTurnMax = 2;
+
     /// <summary>Returns monotonic nanoseconds; simulated time in the simulator.</summary>
     private readonly Func<long> _clock;
 
     private readonly Action<EngineFault> _stop;
+    private int _jobsInTurn;
 
     internal ShardContext(LoopSetup setup, Completions completions, Action<EngineFault> stop)
     {
@@ -117,6 +121,12 @@ internal sealed class ShardContext
     /// <summary>The turn's wall-clock time in nanoseconds since 1970. It may jump, so no timeout uses it.</summary>
     internal long WallNs { get; private set; }
 
+    /// <summary>The time of the last turn that sent node heartbeats; 0 before the first.</summary>
+    internal long BeatNs { get; set; }
+
+    /// <summary>The longest that <see cref="IsDueWithBeat"/> waits: somewhat more than the default heartbeat.</summary>
+    internal long BeatWaitNs => BeatNs == 0 ? 0 : 60_000_000;
+
     /// <summary>Some link holds frames that <see cref="ITransport.Flush"/> has not pushed out.</summary>
     internal bool FlushNeeded { get; set; }
 
@@ -149,6 +159,9 @@ internal sealed class ShardContext
     /// <summary>Shared by the engine's shards. Null in the simulator.</summary>
     internal Roster? Roster { get; set; }
 
+    /// <inheritdoc cref="Roster"/>
+    internal Housekeeping? Housekeeping { get; set; }
+
     /// <summary>A replica's address from the engine's options, or else from the roster; null if unknown.</summary>
     internal EndPoint? AddressOf(uint replica)
     {
@@ -174,6 +187,23 @@ internal sealed class ShardContext
         (Now, WallNs) = (monotonicNs, wallNs);
         (Log.Now, Log.WallClockNs) = (monotonicNs, wallNs);
         Counters.Turns++;
+        _jobsInTurn = 0;
+    }
+
+    /// <summary>Whether a periodic message is due. It waits for a node heartbeat, whose packet it then shares.
+    /// </summary>
+    internal bool IsDueWithBeat(long dueNs) => Now >= dueNs && (BeatNs == Now || Now >= dueNs + BeatWaitNs);
+
+    internal void RunStateMachine(IThreadPoolWorkItem job)
+    {
+        if (_jobsInTurn++ < LoneJobsPerTurnMax)
+        {
+            Workers.RunAlone(job);
+        }
+        else
+        {
+            Workers.Run(job);
+        }
     }
 
     /// <summary>Queues a frame for the next flush. If the link is down or full, counts it as dropped.</summary>

@@ -1,5 +1,4 @@
 using System;
-using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
@@ -13,7 +12,7 @@ internal static class BlockedShard
         "a continuation is blocking the shard's own thread (Resumption.Inline), or the computer is overloaded; if it "
         + "is not, propose with Resumption.Pool, or await Task.Yield() before blocking or computing";
 
-    private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
+    private const long BlockedNs = 1_000_000_000;
 
     /// <summary>Names the application code on the shard's thread; null if there is none.</summary>
     internal static string? Describe(ShardContext shard) =>
@@ -25,20 +24,19 @@ internal static class BlockedShard
         + "overloaded; until it returns, no call on this shard completes or times out. Check CPU load and swapping. A "
         + "state machine of your own that can block must return false from InlineSafe";
 
-    /// <summary>Logs each call that blocks for a second or more, once.</summary>
-    internal static Timer Watch(ShardContext shard)
+    /// <summary>A periodic check that logs each call that blocks for a second or more, once.</summary>
+    internal static Action Watch(ShardContext shard)
     {
         long reported = 0;
-        return new Timer(Check, null, Period, Period);
-
-        void Check(object? state)
+        return () =>
         {
             long since = shard.Calls.Inline?.InlineSince ?? shard.Completions.InlineSince;
-            if (since != 0 && MonotonicClock.Now() - since >= ShardContext.Nanoseconds(Period)
-                && Interlocked.Exchange(ref reported, since) != since && Describe(shard) is { } text)
+            bool isBlocked = since != 0 && MonotonicClock.Now() - since >= BlockedNs;
+            if (isBlocked && since != reported && Describe(shard) is { } text)
             {
+                reported = since;
                 shard.Options.Report(LogEvent.ApplicationBlocked, text);
             }
-        }
+        };
     }
 }

@@ -60,7 +60,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
 
     public bool Turn()
     {
-        if (shard.Now < _nextNs)
+        if (!shard.IsDueWithBeat(_nextNs))
         {
             return false;
         }

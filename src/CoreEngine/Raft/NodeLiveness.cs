@@ -242,6 +242,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     private void Beat()
     {
         _nextBeatNs = _loop.Shard.Now + _periodNs;
+        _loop.Shard.BeatNs = _loop.Shard.Now;
         _round++;
         Faulted.Notify();
         Span<byte> body = stackalloc byte[NodeBeatBody.Bytes];

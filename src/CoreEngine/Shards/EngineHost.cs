@@ -22,6 +22,7 @@ using CoreEngine.Model;
 using CoreEngine.Raft;
 using CoreEngine.Reconfiguration;
 using CoreEngine.Recovery;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Shards;
 
@@ -66,8 +67,11 @@ internal sealed class EngineHost : IEngineHost
         Roster = new(options, stored) { Fence = id => Standing!.StopSecondCluster(id), WasRestored = wasRestored };
         Standing = new ReplicaStanding(this);
         Histories = new HistoryList(this, Documents);
+        Housekeeping = new(error => options.Report(LogEvent.CheckFailed, $"a periodic check failed: {error}"));
         foreach (EngineShard shard in shards)
         {
+            Housekeeping.Add(BlockedShard.Watch(shard.Loop.Shard));
+            shard.Loop.Shard.Housekeeping = Housekeeping;
             shard.Loop.Shard.Roster = Roster;
             shard.Loop.Services.Add(new ExclusionNotices(shard.Loop, Standing));
         }
@@ -93,6 +97,8 @@ internal sealed class EngineHost : IEngineHost
     public ReplicaStanding Standing { get; }
 
     internal HistoryList Histories { get; }
+
+    internal Housekeeping Housekeeping { get; }
 
     internal ReplicaChanges Changes { get; }
 
@@ -352,9 +358,10 @@ internal sealed class EngineHost : IEngineHost
 
         // A release that added the first document may have been rolled back before the control group formed.
         bool isControlUnused = storages[0].Recovery.Peek(ControlGroup.Id) is { IsUnused: true };
-        _piloting = Pilot?.RunAsync(_shards[0].Stopped) ?? Task.CompletedTask;
+        _piloting = Pilot?.RunAsync(_shards[0].Stopped, Housekeeping) ?? Task.CompletedTask;
         Array.ForEach(_shards, static shard => shard.Start());
         undo.Keep();
+        Housekeeping.Start();
         _log.Flush();
         Changes.Start();
         bool hasPartitions = _placement.Contains(DocumentPartitions.IdOf(0));
@@ -447,6 +454,7 @@ internal sealed class EngineHost : IEngineHost
     private async Task EndAsync()
     {
         await Task.WhenAll(_shards.Select(static shard => shard.Stopped)).ConfigureAwait(false);
+        Housekeeping.Stop();
 
         // These write to the directory, which the caller may delete or open again.
         await Task.WhenAll(Documents.Recording, _piloting).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -178,7 +178,6 @@ internal sealed class EngineShard : IEngineShard
         try
         {
             CpuAffinity.Pin(Loop.Shard.Options, Number);
-            using Timer watchdog = BlockedShard.Watch(Loop.Shard);
             TurnUntilStopped();
             if (Loop.Fault is { } fault)
             {

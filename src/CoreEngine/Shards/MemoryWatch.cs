@@ -2,7 +2,6 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Linq;
-using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Loop;
@@ -16,19 +15,18 @@ internal static class MemoryWatch
     internal const long KeyBytes = 80;
 
     private const string Service = "coreengine.memory";
-    private const int IntervalMs = 500;
     private const int ReportLifetimeMs = 3000;
 
     /// <summary>Runs until the engine is disposed.</summary>
-    internal static async Task RunAsync(EngineHost host, PeerCalls calls)
+    internal static void Start(EngineHost host, PeerCalls calls)
     {
         HeapBudget budget = host.Options.Budget!;
         budget.DataBytes = () => GroupsOf(host).Sum(static it => (it.Machine.MemoryBytes ?? 0) + KeyBytesOf(it));
         var copies = new SnapshotCopies(host);
         budget.CopyBytes = copies.Estimate;
         var growth = new KeyTableGrowth(host, calls);
-        using IDisposable growthHandler = growth.Serve(budget);
-        using IDisposable handler = host.Shards[0].Rpc!.Handlers.Register(Service, (peer, report, _) =>
+        _ = growth.Serve(budget);
+        _ = host.Shards[0].Rpc!.Handlers.Register(Service, (peer, report, _) =>
         {
             if (BinaryPrimitives.TryReadInt32LittleEndian(report.Span, out int percent))
             {
@@ -40,7 +38,9 @@ internal static class MemoryWatch
         });
         bool hasWarned = false;
         string? evictions = null;
-        for (; !host.IsDisposed; await Task.Delay(IntervalMs).ConfigureAwait(false))
+        host.Housekeeping.Add(Check);
+
+        void Check()
         {
             growth.Poll();
             int percent = budget.PercentOf(budget.Measure());

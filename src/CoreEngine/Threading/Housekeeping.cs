@@ -1,0 +1,96 @@
+using System;
+using System.Collections.Immutable;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.IO.Ring;
+
+namespace CoreEngine.Threading;
+
+/// <summary>Runs all of an engine's periodic checks in one wake-up of one thread. Thread-safe.</summary>
+/// <remarks>A timer for each would wake the application's thread pool, which then spins. A check must neither block
+/// nor run application code.</remarks>
+/// <param name="report">Receives what a check throws. The check runs again in the next period.</param>
+internal sealed class Housekeeping(Action<Exception> report)
+{
+    internal const int PeriodMs = 500;
+
+    private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Its word is 1 once the engine has stopped.</summary>
+    private readonly Futex _sleep = new();
+    private ImmutableArray<Action> _checks = [];
+
+    internal void Start() => new Thread(Run) { IsBackground = true, Name = "coreengine-watch" }.UnsafeStart();
+
+    internal void Stop()
+    {
+        _ = _stopped.TrySetResult();
+        Volatile.Write(ref _sleep.Word, 1);
+        _sleep.Wake(1);
+    }
+
+    internal void Add(Action check) => ImmutableInterlocked.Update(ref _checks, all => all.Add(check));
+
+    /// <summary>Checks a condition in each period, and continues on the thread pool once it holds.</summary>
+    /// <returns>False if the engine has stopped.</returns>
+    internal async Task<bool> UntilAsync(Func<bool> condition, CancellationToken cancellationToken)
+    {
+        var met = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        void Check()
+        {
+            if (!met.Task.IsCompleted && condition())
+            {
+                _ = met.TrySetResult();
+            }
+        }
+
+        Add(Check);
+        try
+        {
+            _ = await Task.WhenAny(met.Task, _stopped.Task).WaitAsync(cancellationToken).ConfigureAwait(false);
+            return !_stopped.Task.IsCompleted;
+        }
+        finally
+        {
+            _ = ImmutableInterlocked.Update(ref _checks, all => all.Remove(Check));
+            _ = met.TrySetResult();
+        }
+    }
+
+    private void Run()
+    {
+        while (TrySleep())
+        {
+            foreach (Action check in _checks)
+            {
+                try
+                {
+                    Run(check);
+                }
+                catch (OutOfMemoryException)
+                {
+                    // Not even the report fits. That must not end the process, and the next period tries again.
+                }
+            }
+        }
+    }
+
+    private bool TrySleep()
+    {
+        _sleep.Wait(0, PeriodMs * 1_000_000L);
+        return !_stopped.Task.IsCompleted;
+    }
+
+    private void Run(Action check)
+    {
+        try
+        {
+            check();
+        }
+        catch (Exception error)
+        {
+            // A background thread: the error is logged, and the other checks still run.
+            report(error);
+        }
+    }
+}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Redis, etcd, dotNext and CoreEngine under the same load on this machine; see docs/performance.md.
+# Redis, etcd, dotNext, Kommander and CoreEngine under the same load on this machine; see docs/performance.md.
 #   bench/peers.sh [--seconds S] [--repetitions N] [--payloads B...] [--outstanding N...] [--json FILE]
 #   bench/peers.sh redis [--repetitions N]
 # Without arguments it runs both. Redis is conda-forge's if micromamba is present, or else Debian's.
@@ -47,4 +47,7 @@ else
     printf 'peers.sh: found no etcd newer than %s; set ETCD_CURRENT to measure one\n' "$(version_of etcd)" >&2
 fi
 
-exec "$root/build.sh" bench peers "$@"
+kommander=$root/bench/CoreEngine.Kommander
+"$root/build.sh"
+dotnet build "$kommander" -c Release --no-dependencies --disable-build-servers --nologo -v q >&2
+exec "$root/build.sh" bench peers --kommander "$kommander/bin/Release/net10.0/CoreEngine.Kommander.dll" "$@"

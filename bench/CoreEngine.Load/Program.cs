@@ -21,6 +21,7 @@ internal static class Program
         root.Subcommands.Add(GatesCommand.Create());
         root.Subcommands.Add(PeersCommand.Create());
         root.Subcommands.Add(RedisCommand.Create());
+        root.Subcommands.Add(Cost.CostCommand.Create());
         root.Subcommands.Add(Failover.Create());
         root.Subcommands.Add(Regions.RegionsCommand.Create());
         root.Subcommands.Add(HostsCommand.Create());

@@ -24,7 +24,7 @@ internal static class HttpRows
     private const int WarmUpRounds = 7;
     private const string Bare = "without the engine";
     private const string Replicated = "replicated";
-    private const string Web = "bench/CoreEngine.Web/bin/Release/net10.0/CoreEngine.Web.dll";
+    internal const string Web = "bench/CoreEngine.Web/bin/Release/net10.0/CoreEngine.Web.dll";
 
     private static readonly Service[] Known =
     [
@@ -134,15 +134,21 @@ internal static class HttpRows
         })];
     }
 
-    private static async Task<IPEndPoint[]> StartAsync(
-        FeatureRun run, ProcessGroup servers, string program, Func<int, string[]> settings)
+    internal static string PathOf(string program)
     {
         string path = Path.GetFullPath(Path.Combine(AppContext.BaseDirectory, "..", "..", "..", "..", "..", program));
         if (!File.Exists(path))
         {
-            throw new IOException($"{path} is missing; run ./build.sh bench http, which builds it");
+            throw new IOException($"{path} is missing; run ./build.sh, which builds it");
         }
 
+        return path;
+    }
+
+    private static async Task<IPEndPoint[]> StartAsync(
+        FeatureRun run, ProcessGroup servers, string program, Func<int, string[]> settings)
+    {
+        string path = PathOf(program);
         IPEndPoint[] addresses = FreePorts.Addresses(Servers);
         for (int i = 0; i < Servers; i++)
         {

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.ComponentModel;
 using System.Diagnostics;
 using System.IO;
@@ -24,7 +25,10 @@ internal sealed class EtcdCluster(string directory, CancellationToken stop) : ID
     private const int ConnectionsMax = 100;
 
     private readonly ProcessGroup _servers = new(directory);
-    private IPEndPoint _leader = new(IPAddress.Loopback, 0);
+
+    internal IPEndPoint Leader { get; private set; } = new(IPAddress.Loopback, 0);
+
+    internal IReadOnlyList<ChildProcess> Processes => _servers.Members;
 
     /// <summary>The version that the program reports, such as 3.4.23.</summary>
     /// <exception cref="IOException">It is not installed.</exception>
@@ -68,7 +72,7 @@ internal sealed class EtcdCluster(string directory, CancellationToken stop) : ID
         }
 
         using var http = new HttpClient();
-        _leader = await _servers.FindLeaderAsync("etcd", ports[Members..], client => IsLeaderAsync(http, client), stop);
+        Leader = await _servers.FindLeaderAsync("etcd", ports[Members..], client => IsLeaderAsync(http, client), stop);
     }
 
     /// <summary>A closed loop of so many callers at the leader.</summary>
@@ -76,7 +80,7 @@ internal sealed class EtcdCluster(string directory, CancellationToken stop) : ID
     {
         int connections = int.Min(key.Outstanding, ConnectionsMax);
         GrpcChannel[] channels =
-            [.. Enumerable.Range(0, connections).Select(_ => new GrpcChannel(_leader, EtcdCaller.Method))];
+            [.. Enumerable.Range(0, connections).Select(_ => new GrpcChannel(Leader, EtcdCaller.Method))];
         try
         {
             EtcdCaller[] callers = [.. Enumerable.Range(0, key.Outstanding)

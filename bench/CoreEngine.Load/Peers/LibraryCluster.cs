@@ -11,29 +11,30 @@ using DotNext.Net.Cluster.Consensus.Raft;
 
 namespace CoreEngine.Load.Peers;
 
-/// <summary>Three <see cref="DotNextNode"/> processes on loopback and one disk.</summary>
-internal sealed class DotNextCluster : IDisposable
+/// <summary>Three <see cref="LibraryNode"/> processes on loopback and one disk.</summary>
+internal sealed class LibraryCluster : IDisposable
 {
     private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly ProcessGroup _nodes;
+    private readonly string _durability;
 
     /// <param name="directory">Belongs to this cluster alone; removed at the end.</param>
     /// <param name="callers">The most callers that a row will have.</param>
-    internal DotNextCluster(string directory, int callers)
+    /// <param name="command">Starts a node, given its settings.</param>
+    /// <param name="durability">What the library has stored when it acknowledges a write.</param>
+    internal LibraryCluster(string directory, int callers, string[] command, string durability)
     {
+        _durability = durability;
         _nodes = new ProcessGroup(directory);
         int[] ports = FreePorts.Find(LoadCluster.Replicas);
         for (int i = 0; i < ports.Length; i++)
         {
-            var settings = new DotNextSettings(i, ports, Path.Combine(directory, $"node-{i}"), callers);
-            _nodes.Start(ProcessGroup.OwnCommand(DotNextNode.CommandName, JsonSerializer.Serialize(settings)), new());
+            var settings = new NodeSettings(i, ports, Path.Combine(directory, $"node-{i}"), callers);
+            _nodes.Start([.. command, JsonSerializer.Serialize(settings)], new());
         }
     }
-
-    /// <summary>The package's version.</summary>
-    internal static string Version => typeof(RaftCluster).Assembly.GetName().Version!.ToString(3);
 
     /// <summary>The nodes.</summary>
     internal IReadOnlyList<ChildProcess> Processes => _nodes.Members;
@@ -47,13 +48,11 @@ internal sealed class DotNextCluster : IDisposable
         timeout.CancelAfter(LeaderTimeout + TimeSpan.FromSeconds(warmSeconds + seconds));
         try
         {
-            var load = new DotNextLoad(key.Payload, key.Outstanding, warmSeconds, seconds);
+            var load = new NodeLoad(key.Payload, key.Outstanding, warmSeconds, seconds);
             ChildProcess leader = await StartOnLeaderAsync(load, timeout.Token);
             Counters before = ProcessGroup.CostsOf(Processes);
             ReplicaRun run = JsonSerializer.Deserialize<ReplicaRun>(await ReadAsync(leader, timeout.Token))!;
-
-            // Seen with strace: the leader syncs before it commits, but followers reply before they write.
-            return run.ToMeasurement(key, "leader/power") with
+            return run.ToMeasurement(key, _durability) with
             {
                 BytesPerOp = run.Costs.AllocatedBytes / double.Max(1, run.Committed),
                 CpuUsPerOp = ProcessGroup.CostsOf(Processes).Since(before).CpuUs / (run.Rate * seconds),
@@ -62,7 +61,7 @@ internal sealed class DotNextCluster : IDisposable
         }
         catch (OperationCanceledException error) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new IOException($"dotNext has no leader or did not finish {key} in time", error);
+            throw new IOException($"the cluster has no leader or did not finish {key} in time", error);
         }
     }
 
@@ -70,16 +69,16 @@ internal sealed class DotNextCluster : IDisposable
 
     private static async Task<string> ReadAsync(ChildProcess node, CancellationToken cancellationToken) =>
         await node.ReadLineAsync().WaitAsync(cancellationToken)
-        ?? throw new IOException("a dotNext node has exited; its error is above");
+        ?? throw new IOException("a node has exited; its error is above");
 
-    private async Task<ChildProcess> StartOnLeaderAsync(DotNextLoad load, CancellationToken cancellationToken)
+    private async Task<ChildProcess> StartOnLeaderAsync(NodeLoad load, CancellationToken cancellationToken)
     {
         while (true)
         {
             foreach (ChildProcess node in Processes)
             {
                 node.WriteLine(JsonSerializer.Serialize(load));
-                if (await ReadAsync(node, cancellationToken) == DotNextNode.Measuring)
+                if (await ReadAsync(node, cancellationToken) == LibraryNode.Measuring)
                 {
                     return node;
                 }

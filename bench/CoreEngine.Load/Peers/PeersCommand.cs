@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.CommandLine;
 using System.IO;
 using System.Linq;
+using System.Reflection;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
@@ -11,7 +12,7 @@ using CoreEngine.Load.Resp;
 namespace CoreEngine.Load.Peers;
 
 /// <summary>
-/// <c>peers</c>: the same load on etcd, dotNext and this engine, one cluster after the other within each repetition.
+/// <c>peers</c>: the same load on other systems and this engine, one cluster after the other within each repetition.
 /// Each has three members on one machine and one disk.
 /// </summary>
 internal sealed class PeersCommand(BenchRun run)
@@ -19,12 +20,13 @@ internal sealed class PeersCommand(BenchRun run)
     private const string Etcd = "etcd";
     private const string CurrentEtcd = "etcd-current";
     private const string DotNext = "dotnext";
+    private const string Kommander = "kommander";
     private const string Served = "coreengine-resp";
     private const string Embedded = "coreengine";
     private const int WarmOutstanding = 64;
 
     private static readonly (string Ours, string Theirs)[] Compared =
-        [(Served, Etcd), (Served, CurrentEtcd), (Embedded, Etcd), (Embedded, DotNext)];
+        [(Served, Etcd), (Served, CurrentEtcd), (Embedded, Etcd), (Embedded, DotNext), (Embedded, Kommander)];
 
     private static readonly Option<double> Seconds = Options.Of("--seconds", "seconds per row", 5.0);
     private static readonly Option<int> Repetitions = Options.Of("--repetitions", "repetitions; medians are shown", 3);
@@ -36,8 +38,11 @@ internal sealed class PeersCommand(BenchRun run)
         Options.Of<string>("--etcd-current", "path of a second, newer etcd executable, which gets rows of its own");
 
     private static readonly Option<string[]> Peers = Options.List(
-        "--peers", "etcd (compared with the RESP server), dotnext (compared with the embedded engine)", [Etcd, DotNext])
-        .AcceptOnlyFromAmong(Etcd, DotNext);
+        "--peers", "etcd is compared with the RESP server too; kommander needs --kommander", [Etcd, DotNext, Kommander])
+        .AcceptOnlyFromAmong(Etcd, DotNext, Kommander);
+
+    private static readonly Option<FileInfo> KommanderPath =
+        Options.Of<FileInfo>("--kommander", "path of CoreEngine.Kommander.dll, which bench/peers.sh builds");
 
     private readonly double _seconds = double.Clamp(run.Get(Seconds), 0.2, 600);
     private readonly int[] _payloads = run.Get(Payloads)!;
@@ -50,10 +55,10 @@ internal sealed class PeersCommand(BenchRun run)
         _payloads.SelectMany(_ => _outstanding, static (payload, outstanding) => (payload, outstanding));
 
     internal static Command Create() => BenchRun.Bind(
-        new Command("peers", "etcd and dotNext under the same load on the same machine")
+        new Command("peers", "etcd, dotNext and Kommander under the same load on the same machine")
         {
             Seconds, Repetitions, Payloads, Outstanding, EtcdPath, CurrentEtcdPath, Peers, Options.Json, Options.Resp,
-            Options.Home, Options.AllowMemory,
+            KommanderPath, Options.Home, Options.AllowMemory,
         },
         static run => new PeersCommand(run).RunAsync());
 
@@ -107,7 +112,16 @@ internal sealed class PeersCommand(BenchRun run)
 
         if (run.Get(Peers)!.Contains(DotNext))
         {
-            Add(DotNext, $"dotNext {DotNextCluster.Version}", DotNextAsync);
+            // Seen with strace: the leader syncs before it commits, but followers reply before they write.
+            string[] node = ProcessGroup.OwnCommand(DotNextNode.CommandName);
+            Add(DotNext, $"dotNext {DotNextNode.Version}", () => LibraryAsync(DotNext, node, "leader/power"));
+        }
+
+        if (run.Get(KommanderPath) is { } program && run.Get(Peers)!.Contains(Kommander))
+        {
+            Version version = AssemblyName.GetAssemblyName($"{program.DirectoryName}/Kommander.dll").Version!;
+            string[] node = ["dotnet", program.FullName];
+            Add(Kommander, $"Kommander {version.ToString(3)}", () => LibraryAsync(Kommander, node, "quorum/power"));
         }
 
         Add(Embedded, "embedded", EmbeddedAsync);
@@ -132,12 +146,12 @@ internal sealed class PeersCommand(BenchRun run)
             layer, key => cluster.MeasureAsync(key, key == first ? WarmSeconds : WarmSeconds / 2, _seconds));
     }
 
-    private async Task<List<Measurement>> DotNextAsync()
+    private async Task<List<Measurement>> LibraryAsync(string layer, string[] command, string durability)
     {
-        using var cluster = new DotNextCluster(run.PathOf(DotNext), _outstanding.Max());
-        var warm = new RowKey(DotNext, _payloads[0], _outstanding.Max());
+        using var cluster = new LibraryCluster(run.PathOf(layer), _outstanding.Max(), command, durability);
+        var warm = new RowKey(layer, _payloads[0], _outstanding.Max());
         await JitWarmUp.RunAsync(cluster.Processes, () => cluster.MeasureAsync(warm, 0, WarmSeconds, run.Stop));
-        return await MeasureAsync(DotNext, key => cluster.MeasureAsync(key, WarmSeconds / 2, _seconds, run.Stop));
+        return await MeasureAsync(layer, key => cluster.MeasureAsync(key, WarmSeconds / 2, _seconds, run.Stop));
     }
 
     private async Task<List<Measurement>> ServedAsync(string tool)

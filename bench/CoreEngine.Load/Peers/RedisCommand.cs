@@ -16,7 +16,7 @@ using CoreEngine.Load.Resp;
 namespace CoreEngine.Load.Peers;
 
 /// <summary><c>redis</c>: SETs on three servers, against a Redis primary with two replicas.</summary>
-internal sealed class RedisCommand(BenchRun run, RespCluster ours, RedisServers redis)
+internal sealed class RedisCommand(BenchRun run, RespCluster ours, RedisServers redis, int rounds)
 {
     private const string Ours = "CoreEngine";
     private const string Theirs = "Redis";
@@ -37,6 +37,14 @@ internal sealed class RedisCommand(BenchRun run, RespCluster ours, RedisServers 
         },
         RunAsync);
 
+    internal async Task CompareUnpipelinedAsync()
+    {
+        foreach ((string flags, int requests) in Loads[1..3])
+        {
+            await CompareAsync(flags, server => BenchmarkAsync(server, flags, requests / 2));
+        }
+    }
+
     private static async Task<bool> RunAsync(BenchRun run)
     {
         string tool = Options.RespTool(run.Get(Options.Resp))
@@ -47,7 +55,7 @@ internal sealed class RedisCommand(BenchRun run, RespCluster ours, RedisServers 
         string banner = (await ChildProcess.RunAsync(["redis-server", "--version"])).RequireSuccess();
         var version = Version.Parse(banner.Split("v=")[1].Split(' ')[0]);
         run.Print($"peer:    Redis {version}");
-        var command = new RedisCommand(run, ours, redis);
+        var command = new RedisCommand(run, ours, redis, int.Clamp(run.Get(Rounds), 1, 100));
         foreach ((string flags, int requests) in Loads)
         {
             await command.CompareAsync(flags, server => BenchmarkAsync(server, flags, requests));
@@ -107,7 +115,7 @@ internal sealed class RedisCommand(BenchRun run, RespCluster ours, RedisServers 
     private async Task CompareAsync(string name, Func<IPEndPoint, Task<(double Rate, long Count)>> load)
     {
         await JitWarmUp.RunAsync(ours.Processes, () => load(ours.Leader));
-        var runner = new Runner<Throughput>(int.Clamp(run.Get(Rounds), 1, 100));
+        var runner = new Runner<Throughput>(rounds);
         runner.Add(Ours, () => MeasureAsync(ours.Leader, ours.Processes));
         runner.Add(Theirs, () => MeasureAsync(redis.Primary, redis.Processes));
         await runner.RunAsync(run.Stop);

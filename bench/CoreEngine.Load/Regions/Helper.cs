@@ -39,7 +39,7 @@ internal sealed class Helper : IDisposable
     internal static string Compile(string directory, string name, params string[] libraries)
     {
         string program = Path.Combine(directory, name);
-        using (Stream source = typeof(Helper).Assembly.GetManifestResourceStream(typeof(Helper), $"{name}.c")!)
+        using (Stream source = typeof(Helper).Assembly.GetManifestResourceStream($"{name}.c")!)
         using (FileStream copy = File.Create($"{program}.c"))
         {
             source.CopyTo(copy);

@@ -32,20 +32,13 @@ internal static class FollowerAppend
             return state.Quorum.IndexOf(header.From) < 0 ? ReceiveResult.Stranger : ReceiveResult.Contradiction;
         }
 
-        // A read round whose own heartbeat was lost still needs its echo.
-        bool isNotice = (header.Flags & Replication.NoticeFlag) != 0 && header.Sequence <= state.RoundSeen;
+        bool isNotice = NeedsNoReply(state, header);
         Follow(state, header, outputs);
         SlowHeartbeats.Accept(state, header);
         SuccessorTrial.OnAppend(state, header.Flags, outputs);
         if (body.PrevIndex > state.LastIndex || !state.Log.IsAt(body.PrevIndex, body.PrevTerm))
         {
-            if (body.PrevIndex <= Floor(state))
-            {
-                return ReceiveResult.Contradiction;
-            }
-
-            Reply(state, header.From, AppendVerdict.Rejected, body.PrevIndex, outputs, body.PrevTerm);
-            return ReceiveResult.Accepted;
+            return Reject(state, header.From, body, outputs);
         }
 
         ulong written = state.NextTicket;
@@ -120,6 +113,21 @@ internal static class FollowerAppend
         {
             Reply(state, state.Leader, AppendVerdict.Fits, 0, outputs, flags: CommitStall.OverdueFlag);
         }
+    }
+
+    /// <summary>A notice still gets a reply if it brings a read round whose own heartbeat was lost.</summary>
+    private static bool NeedsNoReply(RaftState state, in MessageHeader header) =>
+        (header.Flags & Replication.NoticeFlag) != 0 && header.Sequence <= state.RoundSeen;
+
+    private static ReceiveResult Reject(RaftState state, uint leader, in AppendEntriesBody body, Outputs outputs)
+    {
+        if (body.PrevIndex <= Floor(state))
+        {
+            return ReceiveResult.Contradiction;
+        }
+
+        Reply(state, leader, AppendVerdict.Rejected, body.PrevIndex, outputs, body.PrevTerm);
+        return ReceiveResult.Accepted;
     }
 
     private static void Follow(RaftState state, in MessageHeader header, Outputs outputs)

@@ -23,8 +23,6 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
     private const long SilenceNs = 3_000_000_000;
     private const long ReturnsKeptNs = 86_400_000_000_000;
     private const int ObstacleBytesMax = 1024;
-    private const ushort AsksFlag = 1;
-    private const ushort ExcludesFlag = 2;
 
     private readonly ShardContext _shard = loop.Shard;
     private readonly long _startedNs = loop.Shard.FreshNow();
@@ -68,23 +66,25 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
 
     public ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (header.From > Limits.ReplicasMax || header.Sequence is 0 or > Limits.ReplicasMax
-            || body.Length > ObstacleBytesMax || header.Correlation != loop.Peers.LinkedIncarnation(header.From))
+        var intent = IntentHeader.Of(header);
+        if (header.From > Limits.ReplicasMax || intent.Replicas is 0 or > Limits.ReplicasMax
+            || body.Length > ObstacleBytesMax || intent.SenderIncarnation != loop.Peers.LinkedIncarnation(header.From))
         {
             return ReceiveResult.Malformed;
         }
 
         Intent? last = _heard.GetValueOrDefault(header.From);
-        (bool asks, bool isSame) = ((header.Flags & AsksFlag) != 0, last?.Incarnation == header.Correlation);
+        bool isSame = last?.Incarnation == intent.SenderIncarnation;
         ImmutableArray<long> returns = last?.Returns ?? [];
-        _heard = _heard.SetItem(header.From, new(header.From, header.Correlation, (int)header.Sequence, asks)
+        var heard = new Intent(header.From, intent.SenderIncarnation, (int)intent.Replicas, intent.Asks)
         {
-            Excludes = (header.Flags & ExcludesFlag) != 0 && header.Term == _shard.Log.Identity.Incarnation,
+            Excludes = intent.Excludes && intent.ReceiverIncarnation == _shard.Log.Identity.Incarnation,
             Obstacle = Encoding.UTF8.GetString(body),
             HeardNs = _shard.Now,
             AloneSinceNs = isSame ? last!.AloneSinceNs : _shard.Now,
             Returns = isSame || last is null ? returns : WithReturn(returns, header.From),
-        });
+        };
+        _heard = _heard.SetItem(header.From, heard);
         _shard.Roster!.WasExcluded |= Asks && _heard[header.From].Excludes;
         return ReceiveResult.Accepted;
     }
@@ -123,10 +123,8 @@ internal sealed class IntentExchange(EngineLoop loop, int replicas, ReplicaStand
     private void Send(uint replica, ulong incarnation)
     {
         bool excludes = _shard.Roster!.Excludes(replica, incarnation);
-        ushort flags = (ushort)((Asks ? AsksFlag : 0) | (excludes ? ExcludesFlag : 0));
-        var header = new FrameHeader(
-            (byte)MessageType.Intent, flags, 0, _shard.Replica, replica, incarnation, (ulong)replicas,
-            _shard.Log.Identity.Incarnation);
+        var intent = new IntentHeader(_shard.Log.Identity.Incarnation, incarnation, (ulong)replicas, Asks, excludes);
+        FrameHeader header = intent.ToFrame(_shard.Replica, replica);
         byte[] text = Encoding.UTF8.GetBytes(Obstacles.GetValueOrDefault(replica, ""));
         _ = _shard.TrySend(Lane.Control, header, text.AsSpan(0, int.Min(text.Length, ObstacleBytesMax)));
     }

@@ -13,18 +13,14 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Loop;
 
 /// <summary>Tracks which peers a shard hears from, for status reports, and measures their round trips.</summary>
-/// <remarks>Followers and idle groups exchange nothing, so each link gets a keep-alive: a call credit of zero, which
-/// older builds ignore. Its term field holds the sender's time, which the peer echoes. An echo's group field holds
-/// the peer's Unix time in seconds, and a ping's a hash of its zone. An echo ends with a <see cref="ClockReading"/>.
-/// It needs no deadline, because the shard turns at least once a second.</remarks>
+/// <remarks>Followers and idle groups exchange nothing, so each link gets a <see cref="KeepAlive"/>. An echo ends with
+/// a <see cref="ClockReading"/>. It needs no deadline, because the shard turns at least once a second.</remarks>
 internal sealed class PeerMonitor(ShardContext shard) : IShardService
 {
     private const long PeriodNs = 500_000_000;
     private const long SilenceNs = 3_000_000_000;
     private const long SecondNs = 1_000_000_000;
     private const long ClockLifetimeNs = 60 * SecondNs;
-    private const ushort Ping = 1;
-    private const ushort Echo = 2;
 
     /// <summary>A new connection is pinged back to back this often, to fill the estimator.</summary>
     private const int FirstPings = 3;
@@ -52,7 +48,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
             contact.Clock.Reconnect();
             contact.RecordContact(shard.Now);
             (contact.EchoedNs, contact.PingsOwed) = (shard.Now - 1, FirstPings - 1);
-            Send(change.Peer, Ping, (ulong)shard.Now);
+            Ping(change.Peer);
         }
 
         Find(change.Peer)?.IsConnected = change.Connected;
@@ -71,7 +67,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         {
             _nextNs = shard.Now + PeriodNs;
             contact.EndPeriod(shard.Now);
-            Send(contact.Replica, Ping, (ulong)shard.Now);
+            Ping(contact.Replica);
         }
 
         return false;
@@ -83,20 +79,21 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         Contact? contact = Find(header.From);
         contact?.RecordContact(shard.Now);
         contact?.PeriodBytes += FrameCodec.HeaderBytes + body.Length;
-        if (header is not { Type: (byte)MessageType.Call, Sequence: 0, Correlation: 0 })
+        var message = new KeepAlive(header);
+        if (!message.IsValid)
         {
             return false;
         }
 
-        if (header.Flags == Ping)
+        if (message.IsPing)
         {
-            contact?.ZoneHash = header.Group;
-            Send(header.From, Echo, header.Term);
+            contact?.ZoneHash = message.ZoneHash;
+            Send(message.Echo(shard.Replica, uint.CreateSaturating(shard.WallNs / SecondNs)));
         }
-        else if (header.Flags == Echo && contact is not null)
+        else if (message.IsEcho && contact is not null)
         {
-            Measure(contact, header.Term, body);
-            contact.ClockOffsetNs = header.Group == 0 ? null : (header.Group * SecondNs) - shard.Now;
+            Measure(contact, message.SentNs, body);
+            contact.ClockOffsetNs = message.UnixSeconds == 0 ? null : (message.UnixSeconds * SecondNs) - shard.Now;
             CompareClocks();
         }
 
@@ -172,18 +169,18 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         if (contact.PingsOwed > 0)
         {
             contact.PingsOwed--;
-            Send(contact.Replica, Ping, (ulong)shard.Now);
+            Ping(contact.Replica);
         }
     }
 
-    private void Send(uint replica, ushort kind, ulong sentNs)
+    private void Ping(uint replica) => Send(KeepAlive.Ping(shard.Replica, replica, shard.Now, _zoneHash));
+
+    private void Send(in KeepAlive message)
     {
-        uint extra = kind == Echo ? uint.CreateSaturating(shard.WallNs / SecondNs) : _zoneHash;
-        var header = new FrameHeader((byte)MessageType.Call, kind, extra, shard.Replica, replica, sentNs, 0, 0);
         Span<byte> reading = stackalloc byte[ClockReading.Bytes];
         ReadClocks().Write(reading);
-        shard.FlushNeeded |=
-            shard.Transport.TrySend(replica, Lane.Control, header, CallBody.Credit, kind == Echo ? reading : default);
+        shard.FlushNeeded |= shard.Transport.TrySend(
+            message.Frame.To, Lane.Control, message.Frame, CallBody.Credit, message.IsEcho ? reading : default);
     }
 
     /// <summary>The turn's time may precede the frame that is being handled.</summary>

@@ -55,6 +55,9 @@ public readonly struct CommandResult<TReply>
         _ => _error,
     };
 
+    /// <summary>Whether the command had an idempotency key, which makes a retry safe.</summary>
+    internal bool HasKey { get; init; }
+
     /// <summary>Formats the status with the reply or error.</summary>
     public override string ToString() => Status == CommandStatus.Applied ? $"{Status}: {_reply}" : $"{Status}: {Error}";
 }

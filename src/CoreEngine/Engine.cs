@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Linq;
@@ -276,6 +277,7 @@ public sealed partial class Engine : IAsyncDisposable
     /// <summary>Includes a component in backups and in changes of the cluster's replicas.</summary>
     /// <returns>Disposing it ends the registration.</returns>
     /// <exception cref="ArgumentException">The name is empty, longer than 64 bytes or already registered.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public IDisposable Register(IGroupOwner owner)
     {
         ArgumentNullException.ThrowIfNull(owner);

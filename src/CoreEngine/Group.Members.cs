@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Runtime.CompilerServices;
@@ -58,6 +59,7 @@ public sealed partial class Group
     /// <param name="bytes">The most that will be allocated. Less than 1 MiB is always granted.</param>
     /// <returns>Null if there is no space. Otherwise dispose it once the memory is allocated.</returns>
     /// <exception cref="ArgumentOutOfRangeException">The size is negative.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public IDisposable? TryReserveMemory(long bytes)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(bytes);

@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.ComponentModel;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -6,6 +7,7 @@ namespace CoreEngine;
 
 /// <summary>A component that creates and places groups of its own, such as a sharded store. The engine leaves those
 /// groups to it in operations on the whole cluster. See <see cref="Engine.Register"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IGroupOwner
 {
     /// <summary>The component's permanent name, equal on all replicas.</summary>

@@ -51,6 +51,17 @@ public readonly record struct IdempotencyKey
         return new IdempotencyKey(digest.First, digest.Second, retention, entries);
     }
 
+    /// <summary>Creates the same key as from the text's UTF-8 bytes.</summary>
+    /// <param name="id">Identifies the request.</param>
+    /// <param name="retention">As for the constructor.</param>
+    /// <exception cref="ArgumentException">The ID is empty or not valid Unicode, or the retention is too short or too
+    /// long.</exception>
+    public static IdempotencyKey Of(string id, TimeSpan retention)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(id);
+        return Of(StrictUtf8.GetBytes(id), retention);
+    }
+
     /// <summary>Creates a key from a GUID.</summary>
     /// <param name="name">Unique to the command.</param>
     /// <param name="retention">As for the constructor.</param>

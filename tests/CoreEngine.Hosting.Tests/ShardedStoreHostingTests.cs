@@ -1,5 +1,6 @@
 using System;
 using System.IO;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
@@ -70,5 +71,28 @@ public sealed class ShardedStoreHostingTests
     {
         await using var cluster = new HostCluster(1, static builder => builder.AddShardedStore().AddShardedStore());
         _ = await Assert.ThrowsAsync<ArgumentException>(() => cluster.StartAsync(1));
+    }
+
+    [Fact]
+    public async Task Typed_values_are_shared_by_the_store_its_transactions_and_snapshots()
+    {
+        var options = new ShardedStoreOptions { Timeout = TimeSpan.FromMinutes(1) };
+        await using var cluster = new HostCluster(1, builder => builder.AddShardedStore(options: options));
+        await cluster.StartAllAsync();
+        ShardedStore store = cluster[1].GetRequiredService<ShardedStore>();
+        ISerializer<Add> json = Serializers.Json<Add>(TallyJson.Default);
+        Assert.Null(await store.GetAsync("a", json));
+        Assert.True((await store.PutAsync("a", new("x"), json)).IsCommitted);
+        Assert.True((await store.RunTransactionAsync(async it =>
+        {
+            it.Put("b", (await it.GetAsync("a", json))! with { Amount = 2 }, json);
+            Assert.Equal([1, 2], await it.ScanAsync(KeyRange.All, json).Select(row => row.Value.Amount).ToListAsync());
+        })).IsCommitted);
+
+        (var items, KeyRange? next) = await store.ScanAsync(KeyRange.All, json, limit: 1);
+        Assert.Equal(new Add("x"), Assert.Single(items).Value);
+        await using var snapshot = await store.PinSnapshotAsync(TimeSpan.FromMinutes(1));
+        Assert.Equal(new Add("x", 2), (await snapshot.ScanAsync(next!.Value, json).SingleAsync()).Value);
+        Assert.Equal(new Add("x", 2), await snapshot.GetAsync("b", json));
     }
 }

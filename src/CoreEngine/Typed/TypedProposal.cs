@@ -24,6 +24,7 @@ internal sealed class TypedProposal<TReply> : GrowableReply, IValueTaskSource<Co
     private Action<object?>? _continuation;
     private object? _state;
     private short _version;
+    private bool _hasKey;
     private ValueTask<Receipt> _pending;
 
     private TypedProposal() => _resume = Resume;
@@ -32,10 +33,11 @@ internal sealed class TypedProposal<TReply> : GrowableReply, IValueTaskSource<Co
     internal string? Error { get; set; }
 
     [SuppressMessage("Reliability", "CA2000", Justification = "it holds only managed memory")]
-    internal static TypedProposal<TReply> Rent(ISerializer<TReply> serializer)
+    internal static TypedProposal<TReply> Rent(ISerializer<TReply> serializer, bool hasKey = false)
     {
         TypedProposal<TReply> call = _pool is { Count: > 0 } pool ? pool.Pop() : new();
         call._serializer = serializer;
+        call._hasKey = hasKey;
         return call;
     }
 
@@ -99,7 +101,7 @@ internal sealed class TypedProposal<TReply> : GrowableReply, IValueTaskSource<Co
             pool.Push(this);
         }
 
-        return result;
+        return result with { HasKey = _hasKey };
     }
 
     private void Resume()

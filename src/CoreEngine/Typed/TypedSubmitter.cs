@@ -27,7 +27,7 @@ internal static class TypedSubmitter
         _ = command ?? throw new ArgumentNullException(nameof(command));
         token.ThrowIfCancellationRequested();
         CommandGate<TCommand> gate = group.Machine.Gate;
-        var call = TypedProposal<TReply>.Rent(group.Machine.ReplySerializer);
+        var call = TypedProposal<TReply>.Rent(group.Machine.ReplySerializer, by.Key.RetentionSeconds != 0);
         return call.Wrap(gate.IsOpen
             ? Submit(group.Group, gate, command, call, by, token)
             : Defer(group.Group, gate, command, call, by, token));

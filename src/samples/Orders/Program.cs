@@ -1,4 +1,3 @@
-using System.Text;
 using Microsoft.AspNetCore.Authentication;
 using OpenTelemetry;
 
@@ -19,24 +18,20 @@ var orders = app.Services.GetRequiredService<IGroup<Orders>>();
 // After a 503 or a broken connection, the client may repeat the request at any instance for ten minutes.
 app.MapPut("/orders/{id}", async (string id, Place order, CancellationToken aborted) =>
 {
-    var key = IdempotencyKey.Of(Encoding.UTF8.GetBytes(id), retention: TimeSpan.FromMinutes(10));
+    var key = IdempotencyKey.Of(id, retention: TimeSpan.FromMinutes(10));
     var result = await orders.ProposeAsync(order with { Id = id }, key, aborted);
     return result switch
     {
-        { Status: CommandStatus.Applied } => Results.Ok(result.Reply),
+        // This API has its own responses for four outcomes.
         { Status: CommandStatus.Rejected } => Results.Problem(result.Error, statusCode: 422),
         { Status: CommandStatus.ReplyLost } => Results.Accepted("/orders"),
         { Receipt.Refusal.Code: RefusalCode.RepeatDiffers } => Results.Problem(result.Error, statusCode: 409),
         { Receipt.Refusal.Code: RefusalCode.EntryTooLarge } => Results.Problem(result.Error, statusCode: 413),
-        { Receipt.Refusal.Code: RefusalCode.NotSerializable } => Results.Problem(result.Error, statusCode: 422),
-        _ => Results.Problem(result.Error, statusCode: 503),
+        _ => result.ToHttpResult(),
     };
 });
 app.MapGet("/orders", async (CancellationToken aborted) =>
-{
-    var (read, all) = await orders.QueryAsync(machine => machine.All(), Read.Linearizable, aborted);
-    return read.IsGranted ? Results.Ok(all) : Results.Problem(read.Refusal.Statement, statusCode: 503);
-});
+    (await orders.QueryAsync(machine => machine.All(), Read.Linearizable, aborted)).ToHttpResult());
 app.MapGet("/status", () => orders.Group.Status);
 app.MapGet("/voters", () =>
     orders.Group.Members.Members.Where(it => it.Kind == MemberKind.Voter).Select(it => it.Replica).Order());

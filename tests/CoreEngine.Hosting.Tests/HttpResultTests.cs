@@ -1,0 +1,70 @@
+using System;
+using System.Linq;
+using System.Threading.Tasks;
+using Microsoft.AspNetCore.Http;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests;
+
+public sealed class HttpResultTests
+{
+    private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
+
+    [Fact]
+    public void A_string_gives_the_key_of_its_bytes()
+    {
+        Assert.Equal(IdempotencyKey.Of("é1"u8, Minute), IdempotencyKey.Of("é1", Minute));
+        Assert.All(["", "\ud800"], id => Assert.ThrowsAny<ArgumentException>(() => IdempotencyKey.Of(id, Minute)));
+    }
+
+    [Fact]
+    public async Task Each_outcome_has_its_status()
+    {
+        await using var cluster = await InMemoryCluster.StartAsync(1, it => it with { ProposalTimeout = Minute });
+        IGroup<Tally> tally = (await cluster.OpenGroupAsync("tally", () => new Tally()))[1].As<Tally>();
+        (Add Command, string Id, int Status)[] calls =
+        [
+            (new("a"), "1", 200), (new("a"), "1", 200), (new("b"), "1", 422), (new("a", -1), "2", 409),
+            (new("nan"), "3", 202), (new(new string('x', 600_000)), "4", 422),
+        ];
+        foreach ((Add command, string id, int status) in calls)
+        {
+            CommandResult<Total> result = await tally.ProposeAsync(command, IdempotencyKey.Of(id, Minute));
+            Assert.Equal(status, StatusOf(result.ToHttpResult()));
+        }
+
+        Assert.Equal(1, ((IValueHttpResult)(await tally.QueryAsync(it => it.State["a"])).ToHttpResult()).Value);
+        Assert.Equal(404, StatusOf((await tally.QueryAsync(_ => (string?)null)).ToHttpResult()));
+        await cluster[1].DisposeAsync();
+        Assert.Equal(503, StatusOf((await tally.ProposeAsync(new Add("a"))).ToHttpResult()));
+        Assert.Equal(503, StatusOf((await tally.QueryAsync(it => it.Calls)).ToHttpResult()));
+    }
+
+    [Theory]
+    [InlineData(true, 503)]
+    [InlineData(false, 500)]
+    public async Task An_unknown_outcome_invites_a_retry_only_with_a_key(bool hasKey, int status)
+    {
+        await using var cluster = await InMemoryCluster.StartAsync(1, it => it with { ProposalTimeout = Minute });
+        IGroup<Tally> tally = (await cluster.OpenGroupAsync("tally", () => new Tally()))[1].As<Tally>();
+        await HostCluster.CommitAsync(tally, new Add("a"));
+
+        // The command reaches the log, but a query holds the state machine until the engine has stopped.
+        var release = new TaskCompletionSource();
+        bool isHeld = false;
+        Task query = tally.QueryAsync(_ => (isHeld = true) && release.Task.Wait(Minute)).AsTask();
+        await UntilAsync(() => isHeld);
+        ulong before = tally.Group.Frontiers.Committed;
+        Task<CommandResult<Total>>[] calls = [.. Enumerable.Range(0, 10).Select(i => hasKey
+            ? tally.ProposeAsync(new Add("a"), IdempotencyKey.Of($"{i}", Minute)).AsTask()
+            : tally.ProposeAsync(new Add("a")).AsTask())];
+        await UntilAsync(() => tally.Group.Frontiers.Committed >= before + 10);
+        Task stop = cluster[1].DisposeAsync().AsTask();
+        CommandResult<Total> result = await calls[0];
+        release.SetResult();
+        await Task.WhenAll(query, stop);
+        Assert.Equal((CommandStatus.Unknown, status), (result.Status, StatusOf(result.ToHttpResult())));
+    }
+
+    private static int? StatusOf(IResult result) => ((IStatusCodeHttpResult)result).StatusCode;
+}

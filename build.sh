@@ -167,7 +167,7 @@ lint() {
     install_npm tools/eslint || stop "npm could not install ESLint"
     out/eslint/node_modules/.bin/eslint -c out/eslint/eslint.config.mjs tests/redis-clients tools/eslint \
         bench/CoreEngine.CrdtBench/npm src/CoreEngine.Hosting/Dashboard src/samples/Editor/client \
-        tests/CoreEngine.Yjs.Tests || stop "ESLint failed"
+        tests/CoreEngine.Yjs.Tests src/samples/WebFarm/chat.js || stop "ESLint failed"
 }
 
 run_nemesis() {

@@ -246,6 +246,7 @@ test_monitoring() {
     want_prometheus
     want "the Editor sample is not tested" node:nodejs npm:npm
     build_project src/samples/WebFarm
+    ! has npm || "$root/src/samples/WebFarm/install-client.sh" || stop "the SignalR client could not be installed"
     build_project src/samples/Editor
     ! has npm || "$root/src/samples/Editor/bundle.sh" || stop "the Editor sample's page could not be bundled"
     [ "$(id -u)" = 0 ] || isolate+=(--map-root-user)

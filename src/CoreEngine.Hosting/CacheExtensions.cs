@@ -1,12 +1,14 @@
 using System;
 using CoreEngine.Hosting.Caching;
+using CoreEngine.Hosting.Farm;
 using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>Registers a distributed cache.</summary>
+/// <summary>Registers caches.</summary>
 public static class CacheExtensions
 {
     /// <summary>Adds a replicated cache, which sessions and <c>HybridCache</c> then use. Inject it as
@@ -26,6 +28,51 @@ public static class CacheExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         options ??= new CacheOptions();
+        Func<IServiceProvider, CacheClient> client = AddClient(builder, name, options);
+        configure ??= static group => group;
+        builder.AddGroup<CacheMachine>(name, group => configure(group with { NotifyFollowersEagerly = true }));
+        builder.Add<IBufferDistributedCache>(name, services => new ReplicatedCache(client(services), options));
+        builder.Add<IDistributedCache>(
+            name, services => services.GetRequiredKeyedService<IBufferDistributedCache>(name));
+        return builder;
+    }
+
+    /// <summary>Adds a <see cref="HybridCache"/> whose writes and removals hold on all instances once they return.
+    /// It takes the place of the framework's. Use its name as the service key if there are several.</summary>
+    /// <param name="builder">The hosted engine.</param>
+    /// <param name="name">The group's permanent name, equal on all replicas, which no distributed cache has had.
+    /// </param>
+    /// <param name="options">The settings, or null for the defaults.</param>
+    /// <param name="defaultEntryOptions">For what a call does not set. Entries expire after five minutes by default.
+    /// </param>
+    /// <exception cref="ArgumentException">The name is empty or taken, or a setting is out of range.</exception>
+    public static CoreEngineBuilder AddHybridCache(
+        this CoreEngineBuilder builder,
+        string name = "hybrid-cache",
+        CacheOptions? options = null,
+        HybridCacheEntryOptions? defaultEntryOptions = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        options ??= new CacheOptions();
+        Func<IServiceProvider, CacheClient> client = AddClient(builder, name, options);
+        builder.AddOwnGroup(name, static () => new CacheMachine(isHybrid: true));
+        var monitor = ServiceMonitor.Register(builder.Services, name, "coreengine.cache.requests");
+        builder.Add(name, all => new HybridStore(
+            all.GetRequiredService<Engine>(),
+            all.GetRequiredKeyedService<Group>(name),
+            all.GetRequiredKeyedService<CacheMachine>(name),
+            client(all),
+            options,
+            monitor(all)));
+        builder.Add<HybridCache>(name, all => new ReplicatedHybridCache(
+            all.GetRequiredKeyedService<HybridStore>(name), defaultEntryOptions, monitor(all), all));
+        return builder;
+    }
+
+    private static Func<IServiceProvider, CacheClient> AddClient(
+        CoreEngineBuilder builder, string name, CacheOptions options)
+    {
+        builder.RequireUnused(name);
         ArgumentOutOfRangeException.ThrowIfLessThan(options.SizeLimit, 64 * 1024);
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.Timeout, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(options.Timeout, TimeSpan.FromMinutes(1));
@@ -35,17 +82,12 @@ public static class CacheExtensions
                 $"A cache cannot read at {options.Read}. Use a linearizable, stale or local read.", nameof(options));
         }
 
-        configure ??= static group => group;
-        builder.AddGroup<CacheMachine>(name, group => configure(group with { NotifyFollowersEagerly = true }));
         builder.Add(name, services => new CacheClient(
             services.GetRequiredKeyedService<Group>(name),
             services.GetRequiredKeyedService<CacheMachine>(name),
             options));
-        builder.Add<IBufferDistributedCache>(name, services => new ReplicatedCache(Client(services), options));
-        builder.Add<IDistributedCache>(
-            name, services => services.GetRequiredKeyedService<IBufferDistributedCache>(name));
         builder.Services.AddSingleton<IHostedService>(Client);
-        return builder;
+        return Client;
 
         CacheClient Client(IServiceProvider services) => services.GetRequiredKeyedService<CacheClient>(name);
     }

@@ -85,12 +85,9 @@ public sealed class CoreEngineBuilder
         where TService : class, ILeaderService
     {
         const string Default = LeaderServices.DefaultGroup;
-        if (group is null && Groups.TryAdd(Default, null) && Names.Add(Default))
+        if (group is null && !Groups.ContainsKey(Default))
         {
-            // Only by its key, so that an application with one group of its own can still inject that as Group.
-            Services.AddKeyedSingleton(Default, new NoState())
-                .AddKeyedSingleton(Default, static (provider, _) => HostedGroup.Open<NoState>(provider, Default))
-                .AddKeyedSingleton(Default, static (all, key) => all.GetRequiredKeyedService<HostedGroup>(key).Group);
+            AddOwnGroup(Default, static () => new NoState());
         }
 
         _ = Leaders.Add((typeof(TService), group ?? Default));
@@ -109,7 +106,21 @@ public sealed class CoreEngineBuilder
         return this;
     }
 
-    private void RequireUnused(string name)
+    /// <summary>Registers a group only by its key, so that an application with one group can still inject that as
+    /// <see cref="Group"/>.</summary>
+    internal void AddOwnGroup<TMachine>(
+        string name, Func<TMachine> create, Func<GroupOptions, GroupOptions>? configure = null)
+        where TMachine : class, IStateMachine
+    {
+        RequireUnused(name);
+        Groups.Add(name, configure);
+        _ = Names.Add(name);
+        Services.AddKeyedSingleton(name, (_, _) => create())
+            .AddKeyedSingleton(name, (provider, _) => HostedGroup.Open<TMachine>(provider, name))
+            .AddKeyedSingleton(name, static (all, key) => all.GetRequiredKeyedService<HostedGroup>(key).Group);
+    }
+
+    internal void RequireUnused(string name)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
         if (Groups.Keys.Concat(Documents.Keys).Contains(name, StringComparer.OrdinalIgnoreCase))

@@ -70,4 +70,7 @@ internal static partial class HostingLog
         + "Its data is kept and is not backed up. To bring it back, add it again. To delete it for good, list its name "
         + "in {Section}:Delete on every replica.")]
     internal static partial void StoredButNotAdded(this ILogger logger, LogLevel level, string name, string section);
+
+    [LoggerMessage(5040, LogLevel.Warning, "'{Service}' {Problem}")]
+    internal static partial void ServiceDegraded(this ILogger logger, Exception? error, string service, string problem);
 }

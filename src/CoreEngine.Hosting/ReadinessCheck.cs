@@ -6,6 +6,7 @@ using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Histories;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.Hosting.Farm;
 using CoreEngine.Lifecycle;
 using CoreEngine.Shards;
 using Microsoft.Extensions.DependencyInjection;
@@ -44,6 +45,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         [
             budget.Problem, budget.EvictionProblem, FindLoneStartRisk(engine),
             .. services.GetService<LeaderServices>()?.Problems ?? [],
+            .. services.GetKeyedServices<ServiceMonitor>(KeyedService.AnyKey).Select(static it => it.Problem),
         ];
         return Summarize(engine, standing, [.. findings, .. warnings.Select(static text => new Finding(true, text))]);
     }

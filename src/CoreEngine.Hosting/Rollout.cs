@@ -13,6 +13,9 @@ internal sealed class Rollout(string[] own, (uint Replica, string[] Entries)[] p
 {
     private const string Call = "coreengine.hosting.release";
 
+    /// <summary>The number of peers that replied.</summary>
+    internal int Answers => peers.Length;
+
     internal static void Serve(Engine engine) => engine.Calls.Register(
         Call, (_, _, _) => new(Encoding.UTF8.GetBytes(string.Join('\0', Describe(engine)))));
 
@@ -26,12 +29,15 @@ internal sealed class Rollout(string[] own, (uint Replica, string[] Entries)[] p
             .Select(static call => (call.First, Encoding.UTF8.GetString(call.Second.Reply.Span).Split('\0')))]);
     }
 
+    /// <summary>Whether it has formed neither here nor on a peer that replied.</summary>
+    internal bool IsNew(string name) => !own.Concat(peers.SelectMany(static it => it.Entries)).Contains($"+{name}");
+
     /// <summary>Says why a group, document or store without a quorum need not keep this replica from being ready.
     /// </summary>
     /// <returns>Null if it must.</returns>
     internal string? Excuse(string name)
     {
-        bool isNew = !own.Concat(peers.SelectMany(static peer => peer.Entries)).Contains($"+{name}");
+        bool isNew = IsNew(name);
         string without = string.Join(", ", peers
             .Where(peer => !peer.Entries.Any(entry => entry.Length > 0 && entry[1..] == name))
             .Select(static peer => $"replica {peer.Replica}"));

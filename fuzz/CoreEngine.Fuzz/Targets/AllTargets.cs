@@ -31,6 +31,7 @@ internal static class AllTargets
         ContextTarget.Target,
         OutboxFeedTarget.Target,
         CacheTarget.Target,
+        .. WebFarmTargets.All,
         ServerTarget.Create(),
         ApiTarget.Target,
         PeerTarget.Target,

@@ -8,6 +8,8 @@ namespace CoreEngine.Hosting.Caching;
 /// <summary>How a call waits. A blocking one awaits only completed tasks, so it stays on its own thread.</summary>
 internal readonly record struct CacheCall(bool IsBlocking, CancellationToken Token)
 {
+    private static readonly TimeSpan TermCheckInterval = TimeSpan.FromMilliseconds(100);
+
     internal static CacheCall Blocking => new(IsBlocking: true, CancellationToken.None);
 
     internal long Start { get; init; }
@@ -29,6 +31,17 @@ internal readonly record struct CacheCall(bool IsBlocking, CancellationToken Tok
         return IsBlocking
             ? Task.FromResult(Block(task, milliseconds))
             : task.WaitAsync(TimeSpan.FromMilliseconds(milliseconds), Token);
+    }
+
+    /// <summary>A proposal that was sent to a failed leader can stay undecided for longer than the timeout.</summary>
+    internal async Task WaitInTermAsync(Task proposal, Group group, ulong term)
+    {
+        do
+        {
+            await WaitAsync(proposal, TermCheckInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Token.ThrowIfCancellationRequested();
+        }
+        while (!proposal.IsCompleted && !IsLate && group.Status.Term == term);
     }
 
     internal Task Delay(TimeSpan time) =>

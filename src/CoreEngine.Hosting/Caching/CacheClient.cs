@@ -21,7 +21,6 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     private const long ShortSizeLimitMin = 8 * 1024 * 1024;
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan TermCheckInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>At most one for each write that was ever in flight at once.</summary>
     private readonly ConcurrentQueue<Writer> _idleWriters = new();
@@ -302,7 +301,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
                 sent.Add(Propose(part, value.Slice(i * CacheCommand.PartBytes, CacheCommand.PartBytes), call));
             }
 
-            await WaitInTermAsync(Task.WhenAll(sent), term, call).ConfigureAwait(false);
+            await call.WaitInTermAsync(Task.WhenAll(sent), group, term).ConfigureAwait(false);
             Receipt?[] receipts = [.. sent.Select(ReceiptOf)];
             RemoveStored(missing, receipts);
             if (missing.Count == 0)
@@ -316,17 +315,6 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     }
 
     private static Receipt? ReceiptOf(Task<Receipt> proposal) => proposal.IsCompleted ? proposal.Result : null;
-
-    /// <summary>A proposal that was sent to a failed leader can stay undecided for longer than the timeout.</summary>
-    private async Task WaitInTermAsync(Task proposal, ulong term, CacheCall call)
-    {
-        do
-        {
-            await call.WaitAsync(proposal, TermCheckInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            call.Token.ThrowIfCancellationRequested();
-        }
-        while (!proposal.IsCompleted && !call.IsLate && group.Status.Term == term);
-    }
 
     private async Task<long> CommitAsync(
         CacheCommand command, ReadOnlySequence<byte> value, Writer writer, CacheCall call)
@@ -346,7 +334,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
             long sentAt = WallTime;
             ulong term = group.Status.Term;
             Task<Receipt> proposal = Propose(command, value, call);
-            await WaitInTermAsync(proposal, term, call).ConfigureAwait(false);
+            await call.WaitInTermAsync(proposal, group, term).ConfigureAwait(false);
             if (proposal.IsCompleted)
             {
                 Receipt receipt = await proposal.ConfigureAwait(false);

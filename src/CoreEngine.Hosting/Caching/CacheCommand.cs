@@ -14,6 +14,9 @@ internal enum CacheOperation : byte
 
     /// <summary>Stores a leading part of a value that is too large for one command.</summary>
     Part = 4,
+
+    /// <summary>Only in a hybrid cache.</summary>
+    RemoveTag = 5,
 }
 
 /// <summary>A command without its value. The format is stored: see docs/internals/cache.md.</summary>
@@ -67,7 +70,7 @@ internal readonly record struct CacheCommand(CacheOperation Operation, string Ke
     internal static bool TryRead(ReadOnlySpan<byte> bytes, out CacheCommand command)
     {
         command = default;
-        if (bytes.Length < HeaderBytes || bytes[0] != Version || bytes[1] > (byte)CacheOperation.Part)
+        if (bytes.Length < HeaderBytes || bytes[0] != Version || bytes[1] > (byte)CacheOperation.RemoveTag)
         {
             return false;
         }

@@ -60,7 +60,10 @@ internal sealed record CacheEntry(CacheKey Key, byte[] Value, long Absolute, lon
     /// <summary>Its place in the <see cref="DeadlineHeap"/>, for the heap alone.</summary>
     internal int HeapIndex { get; set; }
 
-    internal long Size => SizeOf(Key.Text, Value.Length);
+    /// <summary>Null for a part, and outside a hybrid cache.</summary>
+    internal HybridItem? Item { get; init; }
+
+    internal long Size => SizeOf(Key.Text, Value.Length) + (Item?.Size ?? 0);
 
     internal static long SizeOf(string key, int valueBytes) => OverheadBytes + (key.Length * sizeof(char)) + valueBytes;
 

@@ -13,7 +13,7 @@ namespace CoreEngine.Hosting.Caching;
 internal readonly record struct CacheWriter(ulong Id, ulong Sequence, long Time);
 
 /// <summary>The cache's replicated state. It depends on the commands and their timestamps alone.</summary>
-internal sealed class CacheMachine : IStateMachine, IDeadlineMachine
+internal sealed class CacheMachine(bool isHybrid = false) : IStateMachine, IDeadlineMachine
 {
     /// <summary>Writers and parts are kept at least this long, which is ten times the longest retry.</summary>
     private const long RetentionMs = 10 * 60 * 1000;
@@ -31,9 +31,9 @@ internal sealed class CacheMachine : IStateMachine, IDeadlineMachine
 
     public long? MemoryBytes => Table.Size;
 
-    public ulong StateDigest => Table.Digest + (ulong)_now + (ulong)_writers.Count;
+    public ulong StateDigest => Table.Digest + (ulong)_now + (ulong)(_writers.Count + (Table.Hybrid?.Position ?? 0));
 
-    internal CacheTable Table { get; private set; } = new();
+    internal CacheTable Table { get; private set; } = new(isHybrid);
 
     /// <summary>The earliest deadline after the last batch. Any thread.</summary>
     internal long NextDeadline => Volatile.Read(ref _nextDeadline);
@@ -59,13 +59,17 @@ internal sealed class CacheMachine : IStateMachine, IDeadlineMachine
 
     public bool IsOverdue(ReadOnlySpan<byte> command) => CacheCommand.DeadlineOf(command) <= ExtrapolatedTime;
 
-    public ISnapshot Capture() => new CacheSnapshot(_now, [.. _writers.Values], Table.Capture());
+    public ISnapshot Capture() =>
+        new CacheSnapshot(_now, [.. _writers.Values], Table.Capture(), Table.Hybrid?.CaptureChanges());
 
     public async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
     {
-        Table = new CacheTable();
+        // Readers of a hybrid cache must not see a table that is half restored.
+        Table = new CacheTable(isHybrid);
+        var restored = new CacheTable(isHybrid);
         _writers = [];
-        _now = await CacheSnapshot.ReadAsync(reader, _writers, Table, cancellationToken).ConfigureAwait(false);
+        _now = await CacheSnapshot.ReadAsync(reader, _writers, restored, cancellationToken).ConfigureAwait(false);
+        Table = restored;
         Publish(hasAdvanced: true);
     }
 
@@ -77,7 +81,8 @@ internal sealed class CacheMachine : IStateMachine, IDeadlineMachine
 
     internal bool TryApply(ReadOnlySpan<byte> bytes, long time)
     {
-        if (!CacheCommand.TryRead(bytes, out CacheCommand command))
+        if (!CacheCommand.TryRead(bytes, out CacheCommand command)
+            || (command.Operation == CacheOperation.RemoveTag && !isHybrid))
         {
             return false;
         }
@@ -132,22 +137,36 @@ internal sealed class CacheMachine : IStateMachine, IDeadlineMachine
         switch (command.Operation)
         {
             case CacheOperation.Set when Assemble(command, bytes) is { } value:
-                long absolute = long.Min(
-                    command.Absolute == 0 ? CacheEntry.Never : command.Absolute,
-                    command.Relative == 0 ? CacheEntry.Never : _now + command.Relative);
-                Put(key, value, absolute, command.Sliding);
+                Set(command, key, value);
                 break;
             case CacheOperation.Set or CacheOperation.Remove:
                 // A value that lost a part counts as evicted. The value that it replaces must not stay.
+                Table.Hybrid?.RecordChange(key.Text);
                 Table.Remove(key);
+                break;
+            case CacheOperation.RemoveTag:
+                Table.Hybrid!.RemoveTag(key.Text);
                 break;
             case CacheOperation.Renew when Find(key) is { Sliding: > 0 } entry:
                 Put(key, entry.Value, entry.Absolute, entry.Sliding);
                 break;
-            case CacheOperation.Part:
+            case CacheOperation.Part when command.Part > 0 || !isHybrid:
                 Put(PartKey(command.Writer, command.Part), bytes.ToArray(), _now + RetentionMs, sliding: 0);
                 break;
         }
+    }
+
+    private void Set(in CacheCommand command, CacheKey key, byte[] value)
+    {
+        if (Table.Hybrid?.Admit(key.Text, value) == false)
+        {
+            return;
+        }
+
+        long absolute = long.Min(
+            command.Absolute == 0 ? CacheEntry.Never : command.Absolute,
+            command.Relative == 0 ? CacheEntry.Never : _now + command.Relative);
+        Put(key, value, absolute, command.Sliding);
     }
 
     private void Put(CacheKey key, byte[] value, long absolute, long sliding) =>

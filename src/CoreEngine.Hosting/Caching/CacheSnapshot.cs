@@ -11,9 +11,11 @@ using static System.Buffers.Binary.BinaryPrimitives;
 namespace CoreEngine.Hosting.Caching;
 
 /// <summary>A captured cache. The format is stored: see docs/internals/cache.md.</summary>
-internal sealed class CacheSnapshot(long now, CacheWriter[] writers, CacheEntry[] entries) : ISnapshot
+internal sealed class CacheSnapshot(long now, CacheWriter[] writers, CacheEntry[] entries, long[]? changes = null)
+    : ISnapshot
 {
     private const byte Version = 1;
+    private const byte HybridVersion = 129;
     private const int HeaderBytes = 17;
     private const int WriterBytes = 24;
     private const int EntryBytes = 31;
@@ -23,7 +25,7 @@ internal sealed class CacheSnapshot(long now, CacheWriter[] writers, CacheEntry[
     public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
     {
         byte[] fields = new byte[EntryBytes + (ushort.MaxValue * sizeof(char))];
-        fields[0] = Version;
+        fields[0] = changes is null ? Version : HybridVersion;
         WriteInt64LittleEndian(fields.AsSpan(1), now);
         WriteInt32LittleEndian(fields.AsSpan(9), writers.Length);
         WriteInt32LittleEndian(fields.AsSpan(13), entries.Length);
@@ -36,6 +38,8 @@ internal sealed class CacheSnapshot(long now, CacheWriter[] writers, CacheEntry[
             writer.Write(fields.AsSpan(0, WriterBytes));
         }
 
+        HybridIndex.WriteChanges(changes ?? [], writer);
+        long position = changes?.Max() ?? 0;
         long unflushed = 0;
         foreach (CacheEntry entry in entries.OrderBy(static entry => entry.Order))
         {
@@ -48,6 +52,11 @@ internal sealed class CacheSnapshot(long now, CacheWriter[] writers, CacheEntry[
             CacheKey.WriteText(entry.Key.Text, fields.AsSpan(EntryBytes));
             writer.Write(fields.AsSpan(0, EntryBytes + (entry.Key.Text.Length * sizeof(char))));
             writer.Write(entry.Value);
+            if (entry.Item is { } item)
+            {
+                writer.Write([Convert.ToByte(item.IsRemovedAt(position))]);
+            }
+
             unflushed += entry.Size;
             if (unflushed >= FlushBytes)
             {
@@ -65,10 +74,12 @@ internal sealed class CacheSnapshot(long now, CacheWriter[] writers, CacheEntry[
     {
         using Stream stream = reader.AsStream();
         byte[] header = await TakeAsync(HeaderBytes).ConfigureAwait(false);
-        if (header[0] != Version)
+        byte version = table.Hybrid is null ? Version : HybridVersion;
+        if (header[0] != version)
         {
             throw new InvalidDataException(
-                $"The cache's snapshot has version {header[0]}, and this release reads {Version}. Run a newer one.");
+                $"The cache's snapshot has version {header[0]}, and this cache reads {version}. Run a newer release, "
+                + "or give a distributed and a hybrid cache different names.");
         }
 
         for (int left = ReadInt32LittleEndian(header.AsSpan(9)); left > 0; left--)
@@ -78,17 +89,23 @@ internal sealed class CacheSnapshot(long now, CacheWriter[] writers, CacheEntry[
             writers[id] = new(id, ReadUInt64LittleEndian(fields.AsSpan(8)), ReadInt64LittleEndian(fields.AsSpan(16)));
         }
 
+        table.Hybrid?.RestoreChanges(await TakeAsync(HybridIndex.ChangesBytes).ConfigureAwait(false));
         for (int left = ReadInt32LittleEndian(header.AsSpan(13)); left > 0; left--)
         {
             byte[] fields = await TakeAsync(EntryBytes).ConfigureAwait(false);
             byte[] key = await TakeAsync(ReadUInt16LittleEndian(fields.AsSpan(1)) * sizeof(char)).ConfigureAwait(false);
             byte[] value = await TakeAsync(ReadInt32LittleEndian(fields.AsSpan(3))).ConfigureAwait(false);
+            var name = new CacheKey(CacheKey.ReadText(key), Part: fields[0]);
             table.Put(
-                new CacheKey(CacheKey.ReadText(key), Part: fields[0]),
+                name,
                 value,
                 absolute: ReadInt64LittleEndian(fields.AsSpan(7)),
                 sliding: ReadInt64LittleEndian(fields.AsSpan(15)),
                 deadline: ReadInt64LittleEndian(fields.AsSpan(23)));
+            if (table.Find(name)!.Item is { } item)
+            {
+                item.WasRemoved = await TakeAsync(1).ConfigureAwait(false) is [1];
+            }
         }
 
         return ReadInt64LittleEndian(header.AsSpan(1));

@@ -3,7 +3,7 @@ using System.Collections.Generic;
 namespace CoreEngine.Hosting.Caching;
 
 /// <summary>The entries, indexed by key, by age and by deadline.</summary>
-internal sealed class CacheTable
+internal sealed class CacheTable(bool isHybrid = false)
 {
     private const int TrimmedCapacityMin = 1024;
 
@@ -12,6 +12,8 @@ internal sealed class CacheTable
     private readonly DeadlineHeap _byDeadline = new();
 
     private long _order;
+
+    internal HybridIndex? Hybrid { get; } = isHybrid ? new() : null;
 
     internal long Size { get; private set; }
 
@@ -29,9 +31,10 @@ internal sealed class CacheTable
     /// <summary>Adds or replaces an entry, which becomes the newest.</summary>
     internal void Put(CacheKey key, byte[] value, long absolute, long sliding, long deadline)
     {
+        HybridItem? item = key.Part == 0 ? Hybrid?.Add(key.Text, value, deadline) : null;
         Remove(key);
         _order++;
-        var entry = new CacheEntry(key, value, absolute, sliding, deadline, _order);
+        var entry = new CacheEntry(key, value, absolute, sliding, deadline, _order) { Item = item };
         entry.AgeNode = _byAge.AddLast(entry);
         _byKey.Add(key, entry);
         if (deadline != CacheEntry.Never)
@@ -48,6 +51,11 @@ internal sealed class CacheTable
         if (!_byKey.Remove(key, out CacheEntry? entry))
         {
             return;
+        }
+
+        if (entry.Item is { } item)
+        {
+            Hybrid!.Remove(key.Text, item);
         }
 
         _byAge.Remove(entry.AgeNode!);

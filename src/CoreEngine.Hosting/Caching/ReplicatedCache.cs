@@ -51,6 +51,17 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
         CancellationToken token = default) =>
         new(client.WriteAsync(CommandOf(key, value.Length, options), value, CacheCall.Async(token)));
 
+    internal static void CheckSize(long value, CacheOptions settings)
+    {
+        long limit = long.Min(CacheEntry.ValueBytesMax, settings.SizeLimit / 2);
+        if (value > limit)
+        {
+            string origin = limit < CacheEntry.ValueBytesMax ? ", half of CacheOptions.SizeLimit" : "";
+            throw new ArgumentException(
+                $"The value has {value} bytes, and the limit is {limit}{origin}. Split it.", nameof(value));
+        }
+    }
+
     private static string Checked(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
@@ -81,14 +92,7 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
     private CacheCommand CommandOf(string key, long value, DistributedCacheEntryOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        long limit = long.Min(CacheEntry.ValueBytesMax, settings.SizeLimit / 2);
-        if (value > limit)
-        {
-            string origin = limit < CacheEntry.ValueBytesMax ? ", half of CacheOptions.SizeLimit" : "";
-            throw new ArgumentException(
-                $"The value has {value} bytes, and the limit is {limit}{origin}. Split it.", nameof(value));
-        }
-
+        CheckSize(value, settings);
         if (options.AbsoluteExpiration is { } absolute && absolute <= DateTimeOffset.UtcNow)
         {
             throw new ArgumentOutOfRangeException(

@@ -9,7 +9,7 @@ static class Html
         <!doctype html>
         <html lang="en"><title>Web farm</title>
         <body style="font: 16px/1.5 system-ui; max-width: 40em; margin: 2em auto">
-        <nav><a href="/">Session</a> · <a href="/board">Board</a> ·
+        <nav><a href="/">Session</a> · <a href="/board">Board</a> · <a href="/chat">Chat</a> ·
         <span id="instance">Instance {http.RequestServices.GetRequiredService<EngineOptions>().Replica}</span> ·
         <span id="user">{(http.User.Identity?.Name is { } name ? Encode(name) : "Not logged in")}</span></nav>
         {body}

@@ -3,6 +3,7 @@
 # $DATA. Arguments go to "dotnet build". PORT=6000 moves them to 6001, 6002 and 6003.
 set -euo pipefail
 cd "$(dirname "$0")"
+./install-client.sh || echo "The other pages work without it." >&2
 dotnet build -c Release --nologo -v q -p:RunAnalyzers=false "$@"
 
 # The replicas reach each other 100 ports higher. A cluster stores these addresses, so later starts keep them.

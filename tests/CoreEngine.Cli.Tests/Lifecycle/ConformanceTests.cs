@@ -73,6 +73,24 @@ public sealed class RaftConformance() : ConformanceTests(Parts.Group | Parts.Sql
 
 public sealed class DocumentConformance() : ConformanceTests(Parts.Document | Parts.Named | Parts.Rooms);
 
+public sealed class FarmConformance
+{
+    [Theory]
+    [Trait("Category", "Long")]
+    [InlineData(Act.RollNewDisks, Act.Restore)]
+    [InlineData(Act.Resize, Act.Retire, Act.LoseMajority)]
+    public async Task The_web_farms_services_follow_the_members(params Act[] acts)
+    {
+        await using var site = new Site(new HostedDeployment(Parts.Farm));
+        var staff = new Operator(site, new(1));
+        await staff.FormAsync();
+        foreach (Act act in acts)
+        {
+            await staff.RunAsync(act);
+        }
+    }
+}
+
 public sealed class RangeConformance() : ConformanceTests(Parts.Store);
 
 [Trait("Category", "Long")]

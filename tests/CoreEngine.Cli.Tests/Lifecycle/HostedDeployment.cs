@@ -115,6 +115,8 @@ internal sealed class HostedDeployment : IDeployment
             case Parts.Cache:
                 await Get<IDistributedCache>(id).SetAsync($"{number}", [1], token);
                 return true;
+            case Parts.Farm:
+                return await FarmPart.WriteAsync(Hosts[id], number, token);
             case Parts.Rooms:
                 await Get<Engine>(id).ApplyYjsUpdateAsync(RoomOf(number), InsertionOf(number), null, token);
                 return true;
@@ -137,6 +139,8 @@ internal sealed class HostedDeployment : IDeployment
                 return await FindAsync(numbers, it => Get<ShardedStore>(id).GetAsync(KeyOf(it), token).AsTask());
             case Parts.Cache:
                 return await FindAsync(numbers, it => Get<IDistributedCache>(id).GetAsync($"{it}", token));
+            case Parts.Farm:
+                return await FindAsync(numbers, async it => await FarmPart.HasAsync(Hosts[id], it, token) ? [] : null);
             case Parts.Rooms:
                 byte[]?[] rooms = await Task.WhenAll(
                     numbers.Select(RoomOf).Distinct().Select(room => Get<Engine>(id).ReadYjsRoomAsync(room, token)));
@@ -197,6 +201,7 @@ internal sealed class HostedDeployment : IDeployment
                     options: new() { InitialRanges = [new(new("", "5")), new(new KeyRange("5", null))] }),
                 Parts.Cache => engine.AddDistributedCache(),
                 Parts.Document => engine.AddDocument("document"),
+                Parts.Farm => FarmPart.Add(engine),
                 Parts.Job => engine.AddLeaderService<Job>(),
                 _ => engine,
             };

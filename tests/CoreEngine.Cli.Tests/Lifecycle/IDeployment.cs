@@ -23,9 +23,12 @@ public enum Parts
     Named = 32,
     Rooms = 64,
 
+    /// <summary>The hybrid cache, a rate limit and the SignalR backplane.</summary>
+    Farm = 128,
+
     /// <summary>A leader service, which stores nothing.</summary>
-    Job = 128,
-    All = 255,
+    Job = 256,
+    All = 511,
 }
 
 /// <summary>The settings of one start.</summary>

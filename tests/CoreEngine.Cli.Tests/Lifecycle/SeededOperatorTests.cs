@@ -44,7 +44,7 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
         {
             0 => new ServerDeployment(),
             1 => new HostedDeployment(Parts.All),
-            2 => new HostedDeployment((Parts)(1 << random.Next(8))),
+            2 => new HostedDeployment((Parts)(1 << random.Next(9))),
             _ => new HostedDeployment((Parts)random.Next(1, (int)Parts.All)),
         });
         bool hasZones = random.Next(3) == 0;

@@ -163,6 +163,11 @@ internal sealed class Site : IAsyncDisposable
         await ReachAsync(HealthStatus.Healthy);
         await Task.WhenAll(Running.SelectMany(_ => Clients.Kinds, WriteAsync));
         await AuditWritesAsync();
+        if (Deployment is HostedDeployment hosts && hosts.Parts.HasFlag(Parts.Farm))
+        {
+            await UntilAsync(() => FarmPart.FindSilenceAsync(Running.Select(id => hosts.Hosts[id])));
+        }
+
         int jobs = Deployment.Parts.HasFlag(Parts.Job) ? 1 : 0;
         await UntilAsync(() => Task.FromResult(Deployment.RunningJobs == jobs ? null : "the job does not run once"));
     }

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Diagnostics;
 using System.Globalization;
 using System.IO;
@@ -75,6 +76,68 @@ public sealed class WebFarmSampleTests(ITestOutputHelper output) : IAsyncLifetim
         await Task.WhenAll(_page.WaitForNavigationAsync(), _page.ClickAsync("button"));
         await SubmitAsync("name", "Grace");
         Assert.Equal(["Grace", "Visit 1"], await TextsAsync("#user, #visits"));
+    }
+
+    [ToolFact("chromium")]
+    public async Task A_message_a_tag_removal_and_a_limit_cross_instances_before_and_after_the_leader_dies()
+    {
+        string[] urls = await Task.WhenAll(Enumerable.Range(1, 3).Select(_sample.UrlWhenReadyAsync));
+        await using IPage other = await _browser.NewPageAsync();
+        int leader = (await LeadersAsync(urls[0], gone: 0))["rate-limits"];
+        urls = [.. urls.Where((_, index) => index + 1 != leader)];
+        await other.GoToAsync($"{urls[1]}/chat");
+        await UntilTextAsync(other, "#status", "Connected");
+        await ChatAsync(urls[0], other, "guest");
+
+        _sample.Signal(leader, "KILL");
+        await LeadersAsync(urls[0], leader);
+        await _page.GoToAsync(urls[0]);
+        await SubmitAsync("name", Name);
+        await ChatAsync(urls[0], other, Name);
+    }
+
+    private static async Task UntilTextAsync(IPage page, string selector, string start)
+    {
+        await page.BringToFrontAsync();
+        await UntilAsync(
+            () => page.EvaluateFunctionAsync<bool>(
+                "(it, start) => document.querySelector(it)?.textContent.startsWith(start) === true", selector, start),
+            start);
+    }
+
+    private static async Task SayAsync(IPage page, string text, string status)
+    {
+        await page.BringToFrontAsync();
+        await page.TypeAsync("input", $"{text}\n");
+        await UntilTextAsync(page, "#status", status);
+    }
+
+    private async Task<Dictionary<string, int>> LeadersAsync(string url, int gone)
+    {
+        Dictionary<string, int> leaders = [];
+        await _page.BringToFrontAsync();
+        await UntilAsync(async () =>
+        {
+            leaders = await (await _page.GoToAsync($"{url}/leaders")).JsonAsync<Dictionary<string, int>>();
+            return leaders.Values.All(id => id != 0 && id != gone);
+        });
+        return leaders;
+    }
+
+    private async Task ChatAsync(string url, IPage other, string author)
+    {
+        await _page.GoToAsync($"{url}/chat");
+        await UntilTextAsync(_page, "#status", "Connected");
+        const string Fetch = "fetch('/chat/summary').then(it => it.text())";
+        Assert.Equal((await TextsAsync("#summary"))[0], await other.EvaluateExpressionAsync<string>(Fetch));
+        for (int i = 1; i <= 5; i++)
+        {
+            await SayAsync(_page, $"<b>{i}", "Sent");
+            await UntilTextAsync(other, "li", $"{author}: <b>{i}");
+            await UntilTextAsync(other, "#summary", $"Latest post: <b>{i} ");
+        }
+
+        await SayAsync(other, "6", "429");
     }
 
     private static async Task PostWithTokenAsync(string writer, string reader)

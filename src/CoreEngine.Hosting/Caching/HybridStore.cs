@@ -1,0 +1,184 @@
+using System;
+using System.Diagnostics;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Hosting.Farm;
+using Microsoft.Extensions.Caching.Memory;
+using Flags = Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
+
+namespace CoreEngine.Hosting.Caching;
+
+/// <summary>A value to store. Its bytes begin with a <see cref="HybridValue"/>.</summary>
+internal sealed record HybridWrite(
+    string Key, ReadOnlyMemory<byte> Bytes, HybridItem Item, ValueOrigin Origin, Flags Flags, TimeSpan Expiration);
+
+/// <summary>Where a hybrid cache keeps its entries: in the group, or in this process if their flags say so.</summary>
+internal sealed class HybridStore(
+    Engine engine, Group group, CacheMachine machine, CacheClient client, CacheOptions options, ServiceMonitor monitor)
+    : IDisposable
+{
+    private const Flags NoReads = Flags.DisableLocalCacheRead | Flags.DisableDistributedCacheRead;
+    private const string Consequence = "runs its factories and stores nothing";
+
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(20);
+
+    /// <summary>A caller that has its value does not wait longer for it to be stored.</summary>
+    private static readonly TimeSpan FillWait = TimeSpan.FromSeconds(1);
+
+    private readonly QuorumWatch _quorum = new(engine, group, monitor);
+    private readonly Read _level = options.Read.Within(options.Read.Timeout ?? options.Timeout);
+    private readonly MemoryCache _local = new(new MemoryCacheOptions { SizeLimit = options.SizeLimit });
+    private readonly Lock _localGate = new();
+    private volatile bool _hasLocal;
+    private long _tickets;
+
+    /// <summary>Whether the replica's state is fresh enough as it is.</summary>
+    internal bool ReadsLocally =>
+        _level.Level == ReadLevel.Local && group is { Fault: null, HasLeft: false } && _quorum.HasFormed;
+
+    private HybridIndex Index => machine.Table.Hybrid!;
+
+    public void Dispose() => _local.Dispose();
+
+    internal ValueOrigin OriginOf(string[] tags)
+    {
+        HybridIndex index = Index;
+        return new(index, index.Position, tags, Interlocked.Increment(ref _tickets));
+    }
+
+    /// <summary>Waits until the replica is as fresh as the read level demands. False if it cannot be.</summary>
+    internal async ValueTask<bool> CatchUpAsync(CancellationToken token)
+    {
+        if (ReadsLocally)
+        {
+            return true;
+        }
+
+        if (!_quorum.HasFormed)
+        {
+            _quorum.Fail(Consequence, "The group forms once every replica has added it.");
+            return false;
+        }
+
+        long start = Stopwatch.GetTimestamp();
+        for (Read level = _level; !_quorum.IsDown;)
+        {
+            ReadResult read = await group.ReadAsync(level, token).ConfigureAwait(false);
+            if (read.IsGranted)
+            {
+                return true;
+            }
+
+            TimeSpan left = _level.Timeout!.Value - Stopwatch.GetElapsedTime(start);
+            if (left <= RetryDelay || !read.Refusal.IsTransient)
+            {
+                _quorum.Fail(Consequence, $"{read.Refusal}");
+                return false;
+            }
+
+            level = level.Within(left);
+            await Task.Delay(RetryDelay, token).ConfigureAwait(false);
+        }
+
+        // A weaker level or a fallback may be granted without a quorum.
+        bool needsQuorum = _level is { Level: ReadLevel.Linearizable, FallbackAge: null };
+        return !needsQuorum
+            && (await group.ReadAsync(_level.Within(RetryDelay), token).ConfigureAwait(false)).IsGranted;
+    }
+
+    internal HybridItem? Find(string key, Flags flags)
+    {
+        if (_hasLocal && (flags & Flags.DisableLocalCacheRead) == 0
+            && _local.Get<HybridWrite>(key) is { } local && local.Origin.IsCurrent(key, Index))
+        {
+            return local.Item;
+        }
+
+        bool mayRead = (flags & NoReads) != NoReads;
+        return mayRead && Index.Find(key) is { } item && item.Deadline > client.LogTime ? item : null;
+    }
+
+    internal async Task SetAsync(HybridWrite write, CancellationToken token)
+    {
+        token.ThrowIfCancellationRequested();
+        if (write.Flags.HasFlag(Flags.DisableDistributedCacheWrite))
+        {
+            SetLocal(write);
+            return;
+        }
+
+        ReplicatedCache.CheckSize(write.Bytes.Length, options);
+        var set = new CacheCommand(CacheOperation.Set, write.Key)
+        {
+            Relative = (long)Math.Ceiling(write.Expiration.TotalMilliseconds),
+        };
+        await ChangeAsync(set, write.Bytes, token).ConfigureAwait(false);
+        _local.Remove(write.Key);
+
+        // The writer's own immutable instance is reused, as in the framework.
+        if (write.Item.Shared is { } shared && !write.Flags.HasFlag(Flags.DisableLocalCacheWrite)
+            && Index.Find(write.Key) is { IsNull: false } item && item.Bytes.Span.SequenceEqual(write.Item.Bytes.Span))
+        {
+            item.Shared ??= shared;
+        }
+    }
+
+    /// <summary>Stores a factory's result. A failure is logged, because the caller has its value all the same.
+    /// </summary>
+    internal async Task FillAsync(HybridWrite write)
+    {
+        if (!_quorum.IsDown)
+        {
+            await TrySetAsync().WaitAsync(FillWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        async Task TrySetAsync()
+        {
+            try
+            {
+                await SetAsync(write, CancellationToken.None).ConfigureAwait(false);
+            }
+            catch (TimeoutException error)
+            {
+                _quorum.Fail(Consequence, error.Message);
+            }
+            catch (Exception error) when (error is ArgumentException or InvalidOperationException)
+            {
+                monitor.Warn($"did not store a factory's result. {error.Message}");
+            }
+        }
+    }
+
+    /// <summary>A cache whose group is still being added has nothing that a change could outdate.</summary>
+    internal async Task ChangeAsync(CacheCommand command, ReadOnlyMemory<byte> value, CancellationToken token)
+    {
+        if (!await _quorum.IsNewAsync().WaitAsync(token).ConfigureAwait(false))
+        {
+            _ = await client.WriteAsync(command, new(value), CacheCall.Async(token)).ConfigureAwait(false);
+            monitor.EndOutage();
+        }
+    }
+
+    private void SetLocal(HybridWrite write)
+    {
+        if (write.Flags.HasFlag(Flags.DisableLocalCacheWrite) || !_quorum.HasFormed)
+        {
+            return;
+        }
+
+        lock (_localGate)
+        {
+            _hasLocal = true;
+            if (_local.Get<HybridWrite>(write.Key)?.Origin.Ticket > write.Origin.Ticket)
+            {
+                return;
+            }
+
+            _ = _local.Set(write.Key, write, new MemoryCacheEntryOptions
+            {
+                AbsoluteExpirationRelativeToNow = TimeSpan.FromDays(double.Min(write.Expiration.TotalDays, 36_500)),
+                Size = 2 * CacheEntry.SizeOf(write.Key, write.Bytes.Length),
+            });
+        }
+    }
+}

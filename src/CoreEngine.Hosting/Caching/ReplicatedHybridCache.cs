@@ -1,0 +1,281 @@
+using System;
+using System.Buffers;
+using System.Collections.Concurrent;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Hosting.Farm;
+using Microsoft.Extensions.Caching.Hybrid;
+using Flags = Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
+
+namespace CoreEngine.Hosting.Caching;
+
+/// <summary>The framework's contract on a <see cref="HybridStore"/>: arguments, serializers and shared factories.
+/// </summary>
+internal sealed class ReplicatedHybridCache(
+    HybridStore store, HybridCacheEntryOptions? defaults, ServiceMonitor monitor, IServiceProvider services)
+    : HybridCache
+{
+    private const int ParallelRemovalsMax = 256;
+
+    private readonly ConcurrentDictionary<Type, object> _serializers = new();
+    private readonly Dictionary<(string Key, Flags Flags, Type Type), FactoryRun> _runs = [];
+
+    public override ValueTask<T> GetOrCreateAsync<TState, T>(
+        string key,
+        TState state,
+        Func<TState, CancellationToken, ValueTask<T>> factory,
+        HybridCacheEntryOptions? options = null,
+        IEnumerable<string>? tags = null,
+        CancellationToken cancellationToken = default)
+    {
+        Check(key, nameof(key));
+        ArgumentNullException.ThrowIfNull(factory);
+        cancellationToken.ThrowIfCancellationRequested();
+        return store.ReadsLocally && TryHit(store.Find(key, FlagsOf(options)), FlagsOf(options), out T value)
+            ? new(value)
+            : ReadAsync(key, state, factory, options, tags, cancellationToken);
+    }
+
+    public override async ValueTask SetAsync<T>(
+        string key,
+        T value,
+        HybridCacheEntryOptions? options = null,
+        IEnumerable<string>? tags = null,
+        CancellationToken cancellationToken = default)
+    {
+        Check(key, nameof(key));
+        ValueOrigin origin = store.OriginOf(Checked(tags));
+        HybridWrite write = Serialize(key, value, origin, HybridValue.Unconditional, options);
+        await store.SetAsync(write, cancellationToken).ConfigureAwait(false);
+    }
+
+    public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default)
+    {
+        Check(key, nameof(key));
+        return new(store.ChangeAsync(new(CacheOperation.Remove, key), default, cancellationToken));
+    }
+
+    public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
+    {
+        Check(tag, nameof(tag));
+        return new(store.ChangeAsync(new(CacheOperation.RemoveTag, tag), default, cancellationToken));
+    }
+
+    public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
+        RemoveAllAsync(keys, RemoveAsync, cancellationToken);
+
+    public override ValueTask RemoveByTagAsync(
+        IEnumerable<string> tags, CancellationToken cancellationToken = default) =>
+        RemoveAllAsync(tags, RemoveByTagAsync, cancellationToken);
+
+    private static async ValueTask RemoveAllAsync(
+        IEnumerable<string>? names, Func<string, CancellationToken, ValueTask> remove, CancellationToken token)
+    {
+        foreach (string[] some in (names ?? []).Chunk(ParallelRemovalsMax))
+        {
+            await Task.WhenAll(some.Select(name => remove(name, token).AsTask())).ConfigureAwait(false);
+        }
+    }
+
+    private static void Check(string text, string parameter)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(text, parameter);
+        if (text.Length > CacheKey.LengthMax)
+        {
+            throw new ArgumentException(
+                $"A key or tag has {text.Length} characters, and the limit is {CacheKey.LengthMax}. Use a hash.",
+                parameter);
+        }
+    }
+
+    private static string[] Checked(IEnumerable<string>? tags)
+    {
+        string[] all = [.. (tags ?? []).Take(HybridValue.TagsMax + 1)];
+        Array.ForEach(all, static tag => Check(tag, nameof(tags)));
+        if (all.Length > HybridValue.TagsMax || all.Contains(HybridIndex.Wildcard))
+        {
+            throw new ArgumentOutOfRangeException(
+                nameof(tags), $"An entry has at most {HybridValue.TagsMax} tags, and '*' is only for removals.");
+        }
+
+        return all;
+    }
+
+    private Flags FlagsOf(HybridCacheEntryOptions? options) => options?.Flags ?? defaults?.Flags ?? Flags.None;
+
+    private async ValueTask<T> ReadAsync<TState, T>(
+        string key,
+        TState state,
+        Func<TState, CancellationToken, ValueTask<T>> factory,
+        HybridCacheEntryOptions? options,
+        IEnumerable<string>? tags,
+        CancellationToken token)
+    {
+        Flags flags = FlagsOf(options);
+        bool isFresh = await store.CatchUpAsync(token).ConfigureAwait(false);
+        HybridItem? seen = isFresh ? store.Find(key, flags) : null;
+        if (TryHit(seen, flags, out T value))
+        {
+            return value;
+        }
+
+        monitor.Count(isFresh ? "miss" : "bypass");
+        if (flags.HasFlag(Flags.DisableUnderlyingData))
+        {
+            return default!;
+        }
+
+        string[] all = Checked(tags);
+        (FactoryRun? run, bool isOwn) =
+            await JoinAsync((key, flags, typeof(T)), all, isFresh, seen, token).ConfigureAwait(false);
+        if (run is null)
+        {
+            return await ReadAsync(key, state, factory, options, all, token).ConfigureAwait(false);
+        }
+
+        if (isOwn)
+        {
+            _ = RunAsync(run, key, state, factory, options);
+        }
+
+        return Deserialize<T>(await run.WaitAsync(token).ConfigureAwait(false), Flags.None);
+    }
+
+    /// <summary>Shares a run unless a change may have outdated it. Without a quorum that cannot be known, so a call
+    /// then shares only a run that begins after it.</summary>
+    /// <returns>No run if a value has been stored since the call looked.</returns>
+    private async Task<(FactoryRun? Run, bool IsOwn)> JoinAsync(
+        (string Key, Flags Flags, Type) id, string[] tags, bool isFresh, HybridItem? seen, CancellationToken token)
+    {
+        ValueOrigin call = store.OriginOf(tags);
+        while (true)
+        {
+            FactoryRun? run;
+            lock (_runs)
+            {
+                if (isFresh && store.Find(id.Key, id.Flags) is { } stored && stored != seen)
+                {
+                    return default;
+                }
+
+                run = _runs.GetValueOrDefault(id);
+                if (run is not null && run.Serves(id.Key, call, isFresh) && run.TryJoin())
+                {
+                    return (run, false);
+                }
+
+                if (isFresh || run is null || run.Token.IsCancellationRequested)
+                {
+                    return (_runs[id] = new FactoryRun(store.OriginOf(tags)) { IsTracked = isFresh }, true);
+                }
+            }
+
+            await ((Task)run.Result.Task).WaitAsync(token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            token.ThrowIfCancellationRequested();
+        }
+    }
+
+    private async Task RunAsync<TState, T>(
+        FactoryRun run,
+        string key,
+        TState state,
+        Func<TState, CancellationToken, ValueTask<T>> factory,
+        HybridCacheEntryOptions? options)
+    {
+        (string, Flags, Type) id = (key, FlagsOf(options), typeof(T));
+        Task<HybridItem> result = CreateAsync();
+        await ((Task)result).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        lock (_runs)
+        {
+            if (_runs.GetValueOrDefault(id) == run)
+            {
+                _ = _runs.Remove(id);
+            }
+        }
+
+        run.Result.SetFromTask(result);
+
+        async Task<HybridItem> CreateAsync()
+        {
+            T value = await factory(state, run.Token).ConfigureAwait(false);
+            HybridWrite write = Serialize(key, value, run.Origin, run.Origin.Position, options);
+            if (run.IsTracked)
+            {
+                await store.FillAsync(write).ConfigureAwait(false);
+            }
+
+            return write.Item;
+        }
+    }
+
+    private bool TryHit<T>(HybridItem? item, Flags flags, out T value)
+    {
+        value = default!;
+        if (item is null)
+        {
+            return false;
+        }
+
+        try
+        {
+            value = Deserialize<T>(item, flags);
+            monitor.Count("hit");
+            return true;
+        }
+        catch (Exception error)
+        {
+            // Application code. Another release may have stored another type, which the factory then replaces.
+            monitor.Warn($"treats an entry as missing, because it cannot be read as {typeof(T)}", error);
+            return false;
+        }
+    }
+
+    private T Deserialize<T>(HybridItem item, Flags flags)
+    {
+        if (HybridSerializer<T>.IsImmutable && (flags & Flags.DisableLocalCacheRead) == 0 && item.Shared is T shared)
+        {
+            return shared;
+        }
+
+        T value = item.IsNull ? default! : SerializerOf<T>().Deserialize(new(item.Bytes));
+        if (HybridSerializer<T>.IsImmutable && (flags & Flags.DisableLocalCacheWrite) == 0)
+        {
+            item.Shared = value;
+        }
+
+        return value;
+    }
+
+    private HybridWrite Serialize<T>(string key, T value, ValueOrigin origin, long since, HybridCacheEntryOptions? own)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        new HybridValue(since, origin.Tags, value is null).Write(bytes);
+        int start = bytes.WrittenCount;
+        if (value is not null)
+        {
+            SerializerOf<T>().Serialize(value, bytes);
+        }
+
+        var item = new HybridItem(bytes.WrittenMemory[start..], value is null)
+        {
+            Shared = HybridSerializer<T>.IsImmutable ? value : null,
+        };
+        return new(key, bytes.WrittenMemory, item, origin, FlagsOf(own), ExpirationOf(own));
+    }
+
+    private TimeSpan ExpirationOf(HybridCacheEntryOptions? options)
+    {
+        bool isLocal = FlagsOf(options).HasFlag(Flags.DisableDistributedCacheWrite);
+        TimeSpan expiration = Of(options) ?? Of(defaults) ?? TimeSpan.FromMinutes(5);
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(expiration, TimeSpan.Zero);
+        return expiration;
+
+        TimeSpan? Of(HybridCacheEntryOptions? it) =>
+            isLocal ? new[] { it?.LocalCacheExpiration, it?.Expiration }.Min() : it?.Expiration;
+    }
+
+    private IHybridCacheSerializer<T> SerializerOf<T>() => (IHybridCacheSerializer<T>)_serializers.GetOrAdd(
+        typeof(T), static (_, services) => HybridSerializer<T>.Find(services), services);
+}

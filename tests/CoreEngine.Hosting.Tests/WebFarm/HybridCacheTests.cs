@@ -1,0 +1,144 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.WebFarm;
+
+public sealed class HybridCacheTests
+{
+    [Theory]
+    [InlineData(1, false, HybridCacheEntryFlags.None)]
+    [InlineData(2, true, HybridCacheEntryFlags.None)]
+    [InlineData(3, false, HybridCacheEntryFlags.DisableDistributedCache)]
+    public async Task Seeded_calls_give_the_frameworks_results(int seed, bool isLocal, HybridCacheEntryFlags flags)
+    {
+        await using Instances farm = await Instances.StartAsync(1, level: isLocal ? Read.Local : default);
+        await using ServiceProvider framework = new ServiceCollection().AddSingleton<TimeProvider>(new TickingClock())
+            .AddHybridCache().Services.BuildServiceProvider();
+        Assert.Equal(await RunAsync(framework.GetRequiredService<HybridCache>()), await RunAsync(farm.Cache(1)));
+
+        async Task<List<(int, string?)>> RunAsync(HybridCache cache)
+        {
+            var random = new Random(seed);
+            List<(int, string?)> results = [];
+            for (int i = 1; i < 600; i++)
+            {
+                string key = $"k{random.Next(8)}";
+                string[] tags = random.GetItems(["a", "b", "c"], random.Next(3));
+                int choice = random.Next(20);
+                var options = new HybridCacheEntryOptions
+                {
+                    Flags = flags | (choice > 16 ? HybridCacheEntryFlags.DisableUnderlyingData : default),
+                };
+                await (choice switch
+                {
+                    0 or 1 => cache.SetAsync(key, (i, "set"), options, tags),
+                    2 => cache.RemoveAsync([key, "k0"]),
+                    3 or 4 => cache.RemoveByTagAsync(i % 5 == 0 ? ["*"] : tags),
+                    _ => default,
+                });
+                results.Add(await cache.GetOrCreateAsync<(int, string?)>(key, _ => new((i, null)), options, tags));
+            }
+
+            return results;
+        }
+    }
+
+    [Fact]
+    public async Task A_factory_that_began_before_a_change_is_neither_stored_nor_shared_after_it()
+    {
+        await using Instances farm = await Instances.StartAsync(3);
+        HybridCache other = farm.Cache(2);
+        Func<string, ValueTask>[] changes =
+        [
+            key => other.RemoveAsync(key), key => other.SetAsync(key, "new"),
+            _ => other.RemoveByTagAsync("tag"), _ => other.RemoveByTagAsync("*"),
+        ];
+        foreach ((int i, Func<string, ValueTask> change) in changes.Index())
+        {
+            var slow = new SlowFactory();
+            Task<string> early = farm.Cache(1).GetOrCreateAsync($"{i}", slow.RunAsync, tags: ["tag"]).AsTask();
+            await UntilAsync(() => slow.Runs == 1);
+            await change($"{i}");
+            Assert.Equal("new", await GetAsync(farm.Cache(1), $"{i}", "new"));
+            slow.SetResult("old");
+            Assert.Equal("old", await early);
+            Assert.NotEqual("old", await GetAsync(farm.Cache(3), $"{i}", "missing"));
+        }
+    }
+
+    [Fact]
+    public async Task Concurrent_misses_share_a_factory_until_the_last_caller_cancels()
+    {
+        await using Instances farm = await Instances.StartAsync(1, level: Read.Local);
+        using var cancel = new CancellationTokenSource();
+        SlowFactory shared = new(), alone = new();
+        Task<string> first = Call("a", shared, cancel.Token), only = Call("b", alone, cancel.Token);
+        Task<string>[] others = [.. Enumerable.Range(0, 50).Select(_ => Call("a", shared, default))];
+        await cancel.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(first, only));
+        Assert.Equal((false, true), (shared.Token.IsCancellationRequested, alone.Token.IsCancellationRequested));
+
+        shared.SetResult("value");
+        Assert.All(await Task.WhenAll(others), static it => Assert.Same("value", it));
+        Assert.Equal(1, shared.Runs);
+        Assert.Equal("next", await GetAsync(farm.Cache(1), "b", "next"));
+
+        Task<string> Call(string key, SlowFactory factory, CancellationToken token) =>
+            farm.Cache(1).GetOrCreateAsync(key, factory.RunAsync, cancellationToken: token).AsTask();
+    }
+
+    [Fact]
+    public async Task Values_are_copied_expire_and_have_limits()
+    {
+        await using Instances farm = await Instances.StartAsync(1);
+        HybridCache cache = farm.Cache(1);
+        await cache.SetAsync("large", new byte[600_000], tags: ["tag"]);
+        (await GetAsync<byte[]>(cache, "large", []))[0] = 1;
+        Assert.Equal(new byte[600_000], await GetAsync<byte[]>(cache, "large", []));
+        Assert.Equal(7, await GetAsync(cache, "large", 7));
+        await cache.SetAsync<string?>("null", null);
+        Assert.Null(await GetAsync(cache, "null", "missing"));
+        await cache.SetAsync("short", 1, new() { Expiration = TimeSpan.FromMilliseconds(50) });
+        await UntilAsync(async () => await GetAsync(cache, "short", 2) == 2);
+
+        Assert.Equal(5 << 20, (await GetAsync(cache, "huge", new byte[5 << 20])).Length);
+        await RefusedAsync(() => cache.SetAsync("huge", new byte[5 << 20]), "limit is 4194304");
+        await RefusedAsync(() => cache.RemoveAsync(new string('k', 4097)), "limit is 4096");
+        await RefusedAsync(() => cache.SetAsync("k", 1, tags: [new('t', 4097)]), "limit is 4096");
+        await RefusedAsync(() => cache.SetAsync("k", 1, tags: Enumerable.Repeat("t", 256)), "at most 255");
+
+        static async Task RefusedAsync(Func<ValueTask> call, string text) =>
+            Assert.Matches(text, (await Assert.ThrowsAnyAsync<ArgumentException>(() => call().AsTask())).Message);
+    }
+
+    internal static ValueTask<T> GetAsync<T>(HybridCache cache, string key, T made) =>
+        cache.GetOrCreateAsync<T>(key, _ => new(made), tags: ["tag"]);
+
+    private sealed class SlowFactory : TaskCompletionSource<string>
+    {
+        internal int Runs { get; private set; }
+
+        internal CancellationToken Token { get; private set; }
+
+        internal ValueTask<string> RunAsync(CancellationToken token)
+        {
+            Token = token;
+            Runs++;
+            return new(Task);
+        }
+    }
+
+    /// <summary>The framework orders entries and tag removals by their times, which must therefore differ.</summary>
+    private sealed class TickingClock : TimeProvider
+    {
+        private long _ticks = DateTimeOffset.UtcNow.Ticks;
+
+        public override DateTimeOffset GetUtcNow() => new(Interlocked.Increment(ref _ticks), default);
+    }
+}

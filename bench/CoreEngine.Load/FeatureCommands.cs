@@ -90,6 +90,11 @@ internal static class FeatureCommands
             "IDistributedCache on three replicas against Microsoft's Redis cache, interleaved, 256 B",
             CacheRows.RunAsync,
             Size("--callers", "calls in flight, spread over the three replicas", 256)),
+        Of(
+            "farm",
+            "HybridCache, SignalR and rate limits on three replicas against the same on Redis, interleaved",
+            FarmRows.RunAsync,
+            Size("--callers", "calls in flight, spread over the three replicas", 256)),
         Of("outbox", "HTTP delivery against plain posts", OutboxRows.RunAsync, Size("--keys", "effect keys", 1_000)),
         Of("levels", "the cluster at every level of durability, 16 B", CallRows.LevelsAsync),
         Of("sessions", "session and forwarded proposals against direct ones, 16 B", CallRows.SessionsAsync),

@@ -40,7 +40,7 @@ internal static class CacheRows
         using var server = new RedisServers(run.PathOf("redis"), replicas: 0, run.Stop);
         await server.StartAsync();
         using var redis = new RedisCache(new RedisCacheOptions { Configuration = $"{server.Primary}" });
-        IHost[] hosts = [.. Enumerable.Range(1, Replicas).Select(id => HostOf(run, id, addresses))];
+        IHost[] hosts = [.. Enumerable.Range(1, Replicas).Select(id => HostOf(run, id, addresses, AddCache))];
         try
         {
             await Task.WhenAll(hosts.Select(host => host.StartAsync(run.Stop)));
@@ -113,7 +113,10 @@ internal static class CacheRows
         return count;
     }
 
-    private static IHost HostOf(FeatureRun run, int replica, IPEndPoint[] addresses)
+    private static void AddCache(CoreEngineBuilder engine) =>
+        engine.AddDistributedCache(options: new CacheOptions { Timeout = TimeSpan.FromSeconds(30) });
+
+    internal static IHost HostOf(FeatureRun run, int replica, IPEndPoint[] addresses, Action<CoreEngineBuilder> add)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = run.Home });
         IConfigurationSection section = builder.Configuration.GetSection("CoreEngine");
@@ -125,8 +128,7 @@ internal static class CacheRows
             section[$"Peers:{peer}"] = $"{addresses[peer - 1]}";
         }
 
-        builder.Services.AddCoreEngine(builder.Configuration)
-            .AddDistributedCache(options: new CacheOptions { Timeout = TimeSpan.FromSeconds(30) });
+        add(builder.Services.AddCoreEngine(builder.Configuration));
         return builder.Build();
     }
 }

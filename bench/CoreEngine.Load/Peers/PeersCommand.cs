@@ -44,6 +44,8 @@ internal sealed class PeersCommand(BenchRun run)
     private static readonly Option<FileInfo> KommanderPath =
         Options.Of<FileInfo>("--kommander", "path of CoreEngine.Kommander.dll, which bench/peers.sh builds");
 
+    private static readonly Option<FileInfo> Plot = Options.Of<FileInfo>("--plot", "also draw the rates as SVG");
+
     private readonly double _seconds = double.Clamp(run.Get(Seconds), 0.2, 600);
     private readonly int[] _payloads = run.Get(Payloads)!;
     private readonly int[] _outstanding = run.Get(Outstanding)!;
@@ -58,7 +60,7 @@ internal sealed class PeersCommand(BenchRun run)
         new Command("peers", "etcd, dotNext and Kommander under the same load on the same machine")
         {
             Seconds, Repetitions, Payloads, Outstanding, EtcdPath, CurrentEtcdPath, Peers, Options.Json, Options.Resp,
-            KommanderPath, Options.Home, Options.AllowMemory,
+            KommanderPath, Plot, Options.Home, Options.AllowMemory,
         },
         static run => new PeersCommand(run).RunAsync());
 
@@ -88,6 +90,11 @@ internal sealed class PeersCommand(BenchRun run)
             RowsJson.Write(json.FullName, rows);
         }
 
+        if (run.Get(Plot) is { } plot)
+        {
+            PeersPlot.Write(plot.FullName, rows, names);
+        }
+
         return !_rows.IsBroken;
     }
 
@@ -107,7 +114,7 @@ internal sealed class PeersCommand(BenchRun run)
                 Add(CurrentEtcd, $"etcd {EtcdCluster.Version(current)}", () => EtcdAsync(CurrentEtcd, current));
             }
 
-            Add(Served, "served over RESP", () => ServedAsync(tool));
+            Add(Served, "CoreEngine server", () => ServedAsync(tool));
         }
 
         if (run.Get(Peers)!.Contains(DotNext))
@@ -124,7 +131,7 @@ internal sealed class PeersCommand(BenchRun run)
             Add(Kommander, $"Kommander {version.ToString(3)}", () => LibraryAsync(Kommander, node, "quorum/power"));
         }
 
-        Add(Embedded, "embedded", EmbeddedAsync);
+        Add(Embedded, "CoreEngine embedded", EmbeddedAsync);
         return names;
 
         void Add(string layer, string name, Func<Task<List<Measurement>>> measure)

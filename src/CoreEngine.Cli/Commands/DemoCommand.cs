@@ -36,10 +36,11 @@ internal static class DemoCommand
             "--bank", "Runs bank transfers on five replicas instead, through a shard split, kills and a partition.");
         var regions = Syntax.Option<bool>(
             "--regions", "Runs three distant regions instead, shows the latency in each, and loses one.");
+        var verbose = Syntax.Option<bool>("--verbose", "Also shows rates, latencies, log indexes and I/O backends.");
         var command =
             new Command("demo", "Runs three replicas under load, kills them and checks the clients' history.")
         {
-            seconds, history, keep, tls, documents, text, byzantine, bank, regions,
+            seconds, history, keep, tls, documents, text, byzantine, bank, regions, verbose,
         };
         command.Validators.Add(result =>
         {
@@ -75,6 +76,7 @@ internal static class DemoCommand
                     parsed.GetValue(byzantine))
                 {
                     HasRegions = parsed.GetValue(regions),
+                    IsVerbose = parsed.GetValue(verbose),
                 },
                 parsed.GetValue(bank)));
         return command;
@@ -109,7 +111,7 @@ internal static class DemoCommand
         return await JudgeAsync(options.Keep, async (directory, stop) =>
         {
             DemoResults results;
-            using (var run = new DemoRun(options, directory, new DemoScreen()))
+            using (var run = new DemoRun(options, directory, new DemoScreen(options.IsVerbose)))
             {
                 results = await run.RunAsync(stop);
             }

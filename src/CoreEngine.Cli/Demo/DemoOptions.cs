@@ -14,6 +14,9 @@ internal sealed record DemoOptions(int Seconds, string? History, string? Keep, b
     /// <summary>Each replica is in a region of its own, behind delayed links.</summary>
     internal bool HasRegions { get; init; }
 
+    /// <summary>Also shows rates, latencies, log indexes and I/O backends.</summary>
+    internal bool IsVerbose { get; init; }
+
     /// <summary>A part of the clients' time.</summary>
     internal TimeSpan Part(double fraction) => TimeSpan.FromSeconds(Seconds * fraction);
 }

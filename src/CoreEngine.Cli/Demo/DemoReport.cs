@@ -20,6 +20,13 @@ internal static class DemoReport
     internal static IReadOnlyList<string> Write(
         TextWriter output, DemoResults results, DemoDirectory directory, DemoOptions options)
     {
+        List<string> failures = [.. FindFailures(results)];
+        if (!options.IsVerbose && failures is [])
+        {
+            WriteStory(output, results, options);
+            return Conclude(output, failures);
+        }
+
         WriteThroughput(output, results, options.Byzantine ? "with one faulty replica" : "without failures");
         results.Regions.ForEach(line => Line(output, line.Label, line.Text));
         if (!options.Byzantine)
@@ -30,7 +37,7 @@ internal static class DemoReport
         WriteReplicas(output, results, directory);
         WriteHistory(output, results, options);
         results.Evidence.ForEach(line => Line(output, line.Label, line.Text));
-        return Conclude(output, [.. FindFailures(results)]);
+        return Conclude(output, failures);
     }
 
     /// <summary>Prints the failures and the verdict, and returns the failures.</summary>
@@ -40,6 +47,34 @@ internal static class DemoReport
         failures.ForEach(failure => output.WriteLine($"FAILED: {failure}"));
         output.WriteLine(failures.Count == 0 ? "demo: all is well" : "demo: FAILED");
         return failures;
+    }
+
+    /// <summary>Only for a run that passed every check.</summary>
+    private static void WriteStory(TextWriter output, DemoResults results, DemoOptions options)
+    {
+        output.WriteLine();
+        foreach (FailoverWindow window in results.Windows)
+        {
+            Line(output, "pause", $"writes stopped for {window.Length.TotalSeconds:0.00} s when {window.Name}");
+        }
+
+        string replicas = options.Byzantine ? "the honest replicas" : "all replicas";
+        Line(output, "data", $"no acknowledged write was lost, and {replicas} hold the same state");
+        Line(output, "verdict", $"linearizable: all {results.Judgement!.Verdict.Operations:N0} checked answers are "
+            + "those that a single server could have given");
+        Line(output, "control", "the same check rejects a copy of the record with one outdated answer added");
+        foreach ((string label, string text) in results.Evidence.Where(static line => line.Label.Length > 0))
+        {
+            Line(output, label, text);
+        }
+
+        if (options.History is not null || options.Keep is not null)
+        {
+            Line(output, "record", results.HistoryPath);
+        }
+
+        output.WriteLine();
+        output.WriteLine("Add --verbose for rates, latencies and log indexes.");
     }
 
     private static void WriteThroughput(TextWriter output, DemoResults results, string condition)
@@ -54,6 +89,7 @@ internal static class DemoReport
                 + $"{results.SteadyTime.TotalSeconds:0.0} s {condition} "
             + $"(checked {steady.Counts.Ok / results.SteadyTime.TotalSeconds:N0}/s, load "
                 + $"{steady.Counts.Load / results.SteadyTime.TotalSeconds:N0}/s)");
+        Line(output, string.Empty, "the runtime is still compiling then, so this understates the lasting rate");
         Line(output, "latency", $"one operation in flight, under that load: {Quantiles(steady.Single)}");
         Line(output, string.Empty, $"pipelined, a whole batch:                 {Quantiles(steady.Loaded)}");
     }
@@ -91,8 +127,8 @@ internal static class DemoReport
             Line(
                 output,
                 label,
-                $"replica {view.Replica} {view.Role,-8} term {view.Term}  E {view.Appended}  D {view.Durable}  A "
-                    + $"{view.Applied}  C {view.Committed}  "
+                $"replica {view.Replica} {view.Role,-8} term {view.Term}  appended {view.Appended}  "
+                    + $"durable {view.Durable}  applied {view.Applied}  committed {view.Committed}  "
                 + $"state {view.StateDigest} at {view.StateIndex}");
             label = string.Empty;
         }

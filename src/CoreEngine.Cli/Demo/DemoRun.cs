@@ -42,7 +42,10 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         _cluster = options.HasRegions
             ? DemoRegions.Format(directory.Path, options.Tls)
             : DemoCluster.Format(directory.Path, options.Tls, hotStuff: options.Byzantine);
-        screen.Note(
+        Console.WriteLine("This demo runs a replicated key-value store on this computer, and breaks it on purpose.");
+        Console.WriteLine("Each replica is a process, and a write counts once a quorum has it on disk.");
+        Console.WriteLine();
+        screen.Detail(
             $"formatted {Cluster.Replicas.Count} data directories in {directory.Path} ({directory.FileSystem})");
         if (options.Tls)
         {
@@ -107,7 +110,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         }
 
         _clients = DemoClients.Start(directory, Honest);
-        screen.Note($"clients of the three honest replicas: {DemoClients.Description}");
+        screen.Note("clients read and write at the three honest replicas, and some record every answer");
         await Cluster.WaitAsync(_ => Clients.Read().Counts.Ok > 0, "no client was served", Patience, stop);
         await LoadAsync(1 - WarmUpPart, stop);
         await FinishAsync(stop);
@@ -120,7 +123,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         ServerProcess leader = await Cluster.FindLeaderAsync(Patience, stop);
         screen.Note($"three replicas run as three processes; replica {leader.Replica} leads");
         _clients = DemoClients.Start(directory, Cluster.Endpoints);
-        screen.Note($"clients: {DemoClients.Description}");
+        screen.Note("clients read and write at all three, and some record every answer");
     }
 
     /// <summary>Warm-up, then the phase whose throughput is reported.</summary>
@@ -156,8 +159,8 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         long killed = FailoverWindow.Now();
         await leader.KillAsync();
         string loss = options.HasRegions ? $": region {DemoRegions.NameOf(leader.Replica)} is lost" : string.Empty;
-        screen.Note($"SIGKILL to the leader, replica {leader.Replica}{loss}");
-        await MeasureAsync($"leader (replica {leader.Replica}) killed", killed,
+        screen.Note($"killing the leader, replica {leader.Replica}, without warning (SIGKILL){loss}");
+        await MeasureAsync("the leader was killed", killed,
             [.. Others(leader).Select(static other => other.Client)], stop);
         ServerProcess next = await Cluster.FindLeaderAsync(Patience, stop);
         screen.Note($"replica {next.Replica} leads now");
@@ -190,7 +193,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         _results.CatchUp = Stopwatch.GetElapsedTime(start);
         _results.CatchUpEntries = goal;
         screen.Note(
-            $"replica {replica.Replica} restarted and holds all {goal} entries committed before, "
+            $"replica {replica.Replica} was restarted, and caught up "
                 + $"{_results.CatchUp.TotalSeconds:0.00} s after its start");
     }
 
@@ -200,10 +203,10 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
             .Max(static view => view?.Committed ?? 0);
         long killed = FailoverWindow.Now();
         await Cluster.KillAsync();
-        screen.Note("SIGKILL to all three replicas");
+        screen.Note("killing all three replicas at once, and starting them again from their disks");
         await Cluster.StartAsync();
-        string name = $"all three killed and restarted, each replaying {held:N0} entries";
-        await MeasureAsync(name, killed, Cluster.Endpoints, stop);
+        screen.Detail($"each replica has replayed {held:N0} entries");
+        await MeasureAsync("all three were killed and restarted", killed, Cluster.Endpoints, stop);
         await Task.Delay(options.Part(AfterAllPart), stop);
     }
 
@@ -213,7 +216,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         long written = await LeaderProbe.WaitForWriteAsync(endpoints, Patience, stop);
         var window = new FailoverWindow(name, killed, written);
         _results.Windows.Add(window);
-        screen.Note($"writes are acknowledged again {window.Length.TotalMilliseconds:0} ms after the kill");
+        screen.Note($"writes are acknowledged again {window.Length.TotalSeconds:0.00} s after the kill");
     }
 
     /// <summary>Stops the clients, reads everything back, compares the replicas, checks the history.</summary>
@@ -235,7 +238,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
             Patience,
             stop);
         _results.Final = [.. views.Skip(Faulty).Select(static view => view!)];
-        screen.Note($"clients stopped; {keys.Count} keys read back at every replica; checking the history");
+        screen.Note($"clients stopped; {keys.Count} keys read back at every replica; checking the answers");
         IReadOnlyList<HistoryEvent> events = HistoryFiles.Load(files);
         _results.HistoryPath = options.History ?? directory.File("history.jsonl");
         HistoryFiles.Save(_results.HistoryPath, events);

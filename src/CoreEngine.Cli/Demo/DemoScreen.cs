@@ -11,8 +11,9 @@ using Spectre.Console.Rendering;
 
 namespace CoreEngine.Cli.Demo;
 
-/// <summary>Shows progress: a live table on a terminal, plain lines elsewhere (a pipe, a log of CI).</summary>
-internal sealed class DemoScreen
+/// <summary>Prints the events. In verbose mode it adds a live table on a terminal, or periodic lines elsewhere.
+/// </summary>
+internal sealed class DemoScreen(bool isVerbose)
 {
     private const int NotesMax = 10;
     private static readonly TimeSpan LiveEvery = TimeSpan.FromMilliseconds(250);
@@ -21,8 +22,17 @@ internal sealed class DemoScreen
     private readonly long _start = Stopwatch.GetTimestamp();
     private readonly Queue<string> _notes = new();
     private readonly Lock _lock = new();
-    private readonly bool _isLive = !Console.IsOutputRedirected && AnsiConsole.Profile.Capabilities.Interactive;
+    private readonly bool _isLive =
+        isVerbose && !Console.IsOutputRedirected && AnsiConsole.Profile.Capabilities.Interactive;
     private string _rates = "clients: not started";
+
+    internal void Detail(string text)
+    {
+        if (isVerbose)
+        {
+            Note(text);
+        }
+    }
 
     /// <summary>Prints an event.</summary>
     internal void Note(string text)
@@ -50,6 +60,11 @@ internal sealed class DemoScreen
     internal async Task RunAsync(
         IReadOnlyList<IPEndPoint> endpoints, Func<ClientTotals?> clients, CancellationToken stop)
     {
+        if (!isVerbose)
+        {
+            return;
+        }
+
         using var views = new ViewSource(endpoints);
         await (_isLive ? ShowLiveAsync(views, clients, stop) : ShowPlainAsync(views, clients, stop));
     }
@@ -97,13 +112,14 @@ internal sealed class DemoScreen
         _rates = $"{delta.Answered / period.TotalSeconds,9:N0} ops/s, "
             + $"single p50 {delta.Single.PercentileUs(0.5) / 1e3:0.00} ms "
             + $"p99 {delta.Single.PercentileUs(0.99) / 1e3:0.00} ms; checked so far: {now.Counts.Ok:N0} ok, "
-                + $"{now.Counts.Fail:N0} failed, "
+                + $"{now.Counts.Fail:N0} without effect, "
             + $"{now.Counts.Unknown:N0} unknown";
     }
 
     private Rows Render(ReplicaView?[] views)
     {
-        var table = new Table().RoundedBorder().AddColumns("replica", "role", "term", "mode", "E", "D", "A", "C");
+        var table = new Table().RoundedBorder()
+            .AddColumns("replica", "role", "term", "mode", "appended", "durable", "applied", "committed");
         for (int i = 0; i < views.Length; i++)
         {
             ReplicaView? view = views[i];
@@ -136,5 +152,5 @@ internal sealed class DemoScreen
     private static string Summary(ReplicaView?[] views) =>
         string.Join(", ", views.Select(static (view, place) => view is null
         ? $"replica {place + 1} down"
-        : $"replica {view.Replica} {view.Role} C {view.Committed}"));
+        : $"replica {view.Replica} {view.Role} committed {view.Committed}"));
 }

@@ -48,6 +48,12 @@ public class PackageContentTests(Feed feed)
             static ours => Assert.Equal($"[{Feed.Version}]", ours.Attribute("version")!.Value));
         XElement description = metadata.Elements().Single(static element => element.Name.LocalName == "description");
         Assert.Contains("CoreEngine", description.Value, StringComparison.Ordinal);
+        XNamespace names = metadata.Name.Namespace;
+        string release = Version.Parse(Feed.Version).ToString(3);
+        Assert.StartsWith(release, (string?)metadata.Element(names + "releaseNotes"), StringComparison.Ordinal);
+        Assert.Matches(
+            Path.Exists(Path.Combine(SourceTree.Root, ".git")) ? "^[0-9a-f]{40}$" : "^$",
+            (string?)metadata.Element(names + "repository")?.Attribute("commit") ?? "");
     }
 
     [Theory]

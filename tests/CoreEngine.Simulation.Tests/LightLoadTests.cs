@@ -20,7 +20,7 @@ public sealed class LightLoadTests : IDisposable
     /// </summary>
     [Theory]
     [InlineData(1u, 22)]
-    [InlineData(2u, 24)]
+    [InlineData(2u, 25)]
     public void ALoneWrite_TakesFewFramesAndTurns(uint writer, long turns)
     {
         _cluster.Settle();

@@ -23,7 +23,7 @@ internal sealed class NamePacking
     private bool _isLevelRequested;
 
     /// <summary>A bucket is packed at so many names. With 0, all replicas pack each name at once.</summary>
-    internal int NamesMin { get; set; } = 16;
+    internal int NamesMin { get; set; } = 8;
 
     /// <summary>Any thread: a name that has no register may have been used.</summary>
     internal bool HasRuns

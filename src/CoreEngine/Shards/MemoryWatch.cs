@@ -5,6 +5,7 @@ using System.Linq;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Loop;
+using CoreEngine.Protocol.Crdt;
 
 namespace CoreEngine.Shards;
 
@@ -43,6 +44,7 @@ internal static class MemoryWatch
         void Check()
         {
             growth.Poll();
+            LogBuffers.ReleaseIfIdle(HeapBudget.NowMs);
             int percent = budget.PercentOf(budget.Measure());
             copies.Refine(budget, percent);
             hasWarned &= percent >= HeapBudget.AmplePercent || budget.Problem is not null;

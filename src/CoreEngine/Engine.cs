@@ -26,7 +26,7 @@ public sealed partial class Engine : IAsyncDisposable
     public const string MeterName = "CoreEngine";
 
     /// <summary>The name of the activity source that reports proposals and reads.</summary>
-    /// <remarks>Spans are published on the thread pool about 20 ms after the call, with the call's times and parent.
+    /// <remarks>Spans are published on the thread pool within half a second, with the call's times and parent.
     /// See <see cref="EngineOptions.TraceSampleRatio"/>.</remarks>
     public const string ActivitySourceName = "CoreEngine";
 

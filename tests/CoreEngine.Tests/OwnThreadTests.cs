@@ -1,7 +1,6 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.TestSupport;
 using CoreEngine.Threading;
 using Xunit;
 

@@ -16,6 +16,9 @@ internal static class ExpiryTicker
     /// <summary>Followers tick this much later, in case the leader does not.</summary>
     private const int FollowerDelayMs = 1000;
 
+    /// <summary>For this long after a write, a key with a short life may follow at any time.</summary>
+    private const int ActiveMs = 1500;
+
     internal static long WallMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
     internal static ValueTask<Receipt> TickAsync(Group group, CancellationToken stop = default) =>
@@ -49,7 +52,6 @@ internal static class ExpiryTicker
         (long LogMs, long SeenAtMs) last = default;
         while (IsDueSoon() || await idle.UntilAsync(IsDueSoon, stop))
         {
-            await Task.Delay(Period, stop);
             uint leader = group.Status.Leader;
             int delayMs = leader == group.Replica ? 0 : FollowerDelayMs;
             bool isDue = leader != 0 && store.Deadlines.NextMs <= NowMs() - delayMs;
@@ -58,9 +60,12 @@ internal static class ExpiryTicker
                 Receipt receipt = await TickAsync(group, stop);
                 isDue = receipt.Token.IsValid && store.Deadlines.NextMs <= store.NowMs;
             }
+
+            await Task.Delay(Period, stop);
         }
 
-        bool IsDueSoon() => store.Deadlines.NextMs <= NowMs() + Housekeeping.PeriodMs;
+        bool IsDueSoon() => store.Deadlines.NextMs <= NowMs() + Housekeeping.PeriodMs
+            || Environment.TickCount64 - last.SeenAtMs < ActiveMs;
 
         // After a clock jump, log time can be ahead of every wall clock.
         long NowMs()

@@ -358,10 +358,10 @@ internal sealed class EngineHost : IEngineHost
 
         // A release that added the first document may have been rolled back before the control group formed.
         bool isControlUnused = storages[0].Recovery.Peek(ControlGroup.Id) is { IsUnused: true };
+        Housekeeping.Start();
         _piloting = Pilot?.RunAsync(_shards[0].Stopped, Housekeeping) ?? Task.CompletedTask;
         Array.ForEach(_shards, static shard => shard.Start());
         undo.Keep();
-        Housekeeping.Start();
         _log.Flush();
         Changes.Start();
         bool hasPartitions = _placement.Contains(DocumentPartitions.IdOf(0));

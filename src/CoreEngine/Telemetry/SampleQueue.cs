@@ -12,6 +12,10 @@ internal sealed class SampleQueue : IDisposable
     internal const int SamplesMax = 16 * 1024;
 
     private const int IntervalMs = 20;
+
+    /// <summary>A few samples wait this long, or a light load would wake the pool once more for every call.</summary>
+    private const int LongIntervalMs = 500;
+    private const int FewSamples = 16;
     private const int CloseTimeoutMs = 1000;
 
     private readonly Lock _gate = new();
@@ -21,6 +25,8 @@ internal sealed class SampleQueue : IDisposable
     private List<Sample> _publishing = [];
     private volatile bool _isScheduled;
     private bool _isClosed;
+    private bool _isIntervalLong;
+    private bool _isPublishing;
 
     internal SampleQueue(Action<Sample> publish)
     {
@@ -69,6 +75,7 @@ internal sealed class SampleQueue : IDisposable
         lock (_gate)
         {
             _isClosed = true;
+            Hurry();
         }
 
         _ = SpinWait.SpinUntil(() => !_isScheduled, CloseTimeoutMs);
@@ -79,7 +86,21 @@ internal sealed class SampleQueue : IDisposable
     {
         if (!_isScheduled)
         {
-            _isScheduled = _timer.Change(IntervalMs, Timeout.Infinite);
+            _isScheduled = _timer.Change(LongIntervalMs, Timeout.Infinite);
+            _isIntervalLong = true;
+        }
+        else if (_filling.Count >= FewSamples)
+        {
+            Hurry();
+        }
+    }
+
+    private void Hurry()
+    {
+        if (_isIntervalLong)
+        {
+            _isIntervalLong = false;
+            _ = _timer.Change(IntervalMs, Timeout.Infinite);
         }
     }
 
@@ -87,6 +108,14 @@ internal sealed class SampleQueue : IDisposable
     {
         lock (_gate)
         {
+            // The timer fires twice if it was hurried just as it fired.
+            if (_isPublishing)
+            {
+                return;
+            }
+
+            _isPublishing = true;
+            _isIntervalLong = false;
             (_filling, _publishing) = (_publishing, _filling);
             ProposalRate.EndInterval();
             ReadRate.EndInterval();
@@ -96,6 +125,7 @@ internal sealed class SampleQueue : IDisposable
         _publishing.Clear();
         lock (_gate)
         {
+            _isPublishing = false;
             bool hasWork = _filling.Count > 0 || (!_isClosed && (ProposalRate.IsReduced || ReadRate.IsReduced));
             _isScheduled = hasWork && _timer.Change(IntervalMs, Timeout.Infinite);
         }

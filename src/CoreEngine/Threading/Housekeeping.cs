@@ -7,9 +7,9 @@ using CoreEngine.IO.Ring;
 namespace CoreEngine.Threading;
 
 /// <summary>Runs all of an engine's periodic checks in one wake-up of one thread. Thread-safe.</summary>
-/// <remarks>A timer for each would wake the application's thread pool, which then spins. A check must neither block
-/// nor run application code.</remarks>
-/// <param name="report">Receives what a check throws. The check runs again in the next period.</param>
+/// <remarks>A timer for each would wake the application's thread pool, which then spins. A check must not block.
+/// </remarks>
+/// <param name="report">Receives what a check throws, at most once a minute. The check keeps running.</param>
 internal sealed class Housekeeping(Action<Exception> report)
 {
     internal const int PeriodMs = 500;
@@ -19,6 +19,7 @@ internal sealed class Housekeeping(Action<Exception> report)
     /// <summary>Its word is 1 once the engine has stopped.</summary>
     private readonly Futex _sleep = new();
     private ImmutableArray<Action> _checks = [];
+    private long _reportsAtNs;
 
     internal void Start() => new Thread(Run) { IsBackground = true, Name = "coreengine-watch" }.UnsafeStart();
 
@@ -90,7 +91,11 @@ internal sealed class Housekeeping(Action<Exception> report)
         catch (Exception error)
         {
             // A background thread: the error is logged, and the other checks still run.
-            report(error);
+            if (MonotonicClock.Now() >= _reportsAtNs)
+            {
+                _reportsAtNs = MonotonicClock.Now() + 60_000_000_000;
+                report(error);
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ public static class HttpResultExtensions
     public static IResult ToHttpResult<TReply>(this CommandResult<TReply> result) => result.Status switch
     {
         CommandStatus.Applied => TypedResults.Ok(result.Reply),
-        CommandStatus.ReplyLost => TypedResults.Accepted((string?)null),
+        CommandStatus.ReplyLost => TypedResults.StatusCode(Status202Accepted),
         CommandStatus.Rejected => TypedResults.Conflict(result.Error),
         CommandStatus.Refused => TypedResults.Problem(result.Error, statusCode: StatusOf(result.Receipt.Refusal)),
         _ when result.HasKey => TypedResults.Problem(result.Error, statusCode: Status503ServiceUnavailable),

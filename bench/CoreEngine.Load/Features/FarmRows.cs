@@ -194,6 +194,7 @@ internal sealed class FarmRows(FeatureRun run, IHost[] ours, IHost[] theirs)
     private sealed class ChatHub : Hub;
 
     /// <summary>Has no socket, which would cost both sides the same.</summary>
+    [SuppressMessage("Reliability", "CA2000", Justification = "the connection holds only memory")]
     private sealed class CountingClient(string id, Action count)
         : HubConnectionContext(new DefaultConnectionContext(id), new(), NullLoggerFactory.Instance)
     {

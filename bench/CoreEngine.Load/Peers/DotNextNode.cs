@@ -1,12 +1,10 @@
 using System;
 using System.CommandLine;
-using System.Diagnostics;
 using System.Linq;
 using System.Net;
 using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Load.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;

@@ -7,7 +7,6 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Load.Cluster;
-using DotNext.Net.Cluster.Consensus.Raft;
 
 namespace CoreEngine.Load.Peers;
 

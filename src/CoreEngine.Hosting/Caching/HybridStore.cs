@@ -94,7 +94,7 @@ internal sealed class HybridStore(
             return local.Item;
         }
 
-        bool mayRead = (flags & NoReads) != NoReads;
+        bool mayRead = (flags & NoReads) != NoReads && !flags.HasFlag(Flags.DisableDistributedCache);
         return mayRead && Index.Find(key) is { } item && item.Deadline > client.LogTime ? item : null;
     }
 
@@ -113,7 +113,13 @@ internal sealed class HybridStore(
             Relative = (long)Math.Ceiling(write.Expiration.TotalMilliseconds),
         };
         await ChangeAsync(set, write.Bytes, token).ConfigureAwait(false);
-        _local.Remove(write.Key);
+        lock (_localGate)
+        {
+            if (_local.Get<HybridWrite>(write.Key)?.Origin.Ticket < write.Origin.Ticket)
+            {
+                _local.Remove(write.Key);
+            }
+        }
 
         // The writer's own immutable instance is reused, as in the framework.
         if (write.Item.Shared is { } shared && !write.Flags.HasFlag(Flags.DisableLocalCacheWrite)

@@ -19,6 +19,9 @@ internal sealed class ReplicatedHybridCache(
 {
     private const int ParallelRemovalsMax = 256;
 
+    /// <summary>Paces a key's factories while there is no quorum.</summary>
+    private static readonly TimeSpan EarlierRunWait = TimeSpan.FromSeconds(1);
+
     private readonly ConcurrentDictionary<Type, object> _serializers = new();
     private readonly Dictionary<(string Key, Flags Flags, Type Type), FactoryRun> _runs = [];
 
@@ -46,6 +49,12 @@ internal sealed class ReplicatedHybridCache(
         CancellationToken cancellationToken = default)
     {
         Check(key, nameof(key));
+        if (FlagsOf(options).HasFlag(Flags.DisableDistributedCacheWrite))
+        {
+            // An earlier change that arrived later would outdate this local entry.
+            _ = await store.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        }
+
         ValueOrigin origin = store.OriginOf(Checked(tags));
         HybridWrite write = Serialize(key, value, origin, HybridValue.Unconditional, options);
         await store.SetAsync(write, cancellationToken).ConfigureAwait(false);
@@ -150,7 +159,7 @@ internal sealed class ReplicatedHybridCache(
         (string Key, Flags Flags, Type) id, string[] tags, bool isFresh, HybridItem? seen, CancellationToken token)
     {
         ValueOrigin call = store.OriginOf(tags);
-        while (true)
+        for (bool mayWait = !isFresh; ; mayWait = false)
         {
             FactoryRun? run;
             lock (_runs)
@@ -166,13 +175,14 @@ internal sealed class ReplicatedHybridCache(
                     return (run, false);
                 }
 
-                if (isFresh || run is null || run.Token.IsCancellationRequested)
+                if (!mayWait || run is null)
                 {
                     return (_runs[id] = new FactoryRun(store.OriginOf(tags)) { IsTracked = isFresh }, true);
                 }
             }
 
-            await ((Task)run.Result.Task).WaitAsync(token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Task earlier = run.Result.Task;
+            await earlier.WaitAsync(EarlierRunWait, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             token.ThrowIfCancellationRequested();
         }
     }
@@ -201,7 +211,9 @@ internal sealed class ReplicatedHybridCache(
         {
             T value = await factory(state, run.Token).ConfigureAwait(false);
             HybridWrite write = Serialize(key, value, run.Origin, run.Origin.Position, options);
-            if (run.IsTracked)
+
+            // An abandoned factory may have returned a part, and another run may have taken its place.
+            if (run.IsTracked && !run.Token.IsCancellationRequested)
             {
                 await store.FillAsync(write).ConfigureAwait(false);
             }

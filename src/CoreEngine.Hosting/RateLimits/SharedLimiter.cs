@@ -2,6 +2,7 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Security.Cryptography;
 using System.Threading;
@@ -17,6 +18,7 @@ namespace CoreEngine.Hosting.RateLimits;
 /// <summary>One policy's limiter. Only the log grants permits, and all waiting requests share the next proposal.
 /// </summary>
 /// <remarks>A replica that is behind sees too many tokens, so its own state is enough to reject.</remarks>
+[SuppressMessage("Reliability", "CA2000", Justification = "a permit holds nothing, and goes to the caller")]
 internal sealed class SharedLimiter : PartitionedRateLimiter<string>
 {
     internal const int KeyLengthMax = 4096;
@@ -140,7 +142,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
             try
             {
                 Collect(batch, expected);
-                await (batch is [] ? Task.CompletedTask : DecideAsync(batch)).ConfigureAwait(false);
+                await DecideAsync(batch).ConfigureAwait(false);
             }
             catch (Exception error)
             {
@@ -153,7 +155,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
         }
     }
 
-    /// <summary>Rejects what the requests before it leave no tokens for, so that a flood does not reach the log.
+    /// <summary>Marks what the requests before it leave no tokens for, so that a flood does not reach the log.
     /// </summary>
     private void Collect(List<Request> batch, Dictionary<UInt128, Bucket> expected)
     {
@@ -170,12 +172,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
                 bucket = Table.Find(_rule, request.Key, now);
             }
 
-            if (_rule.Take(ref bucket, request.Permits, now) is > 0 and var waitMs)
-            {
-                request.SetResult(Counted(Permit.Of(waitMs)));
-                continue;
-            }
-
+            request.WaitMs = _rule.Take(ref bucket, request.Permits, now);
             expected[request.Key] = bucket;
             batch.Add(request);
         }
@@ -188,13 +185,9 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
             _monitor.Warn("grants a local share of its limit until every replica has added it", affectsHealth: false);
             GrantLocalShare(batch);
         }
-        else if (await CommitAsync(batch).ConfigureAwait(false) is { } reply)
+        else if (await TryCommitAsync(batch.FindAll(static it => it.WaitMs == 0)).ConfigureAwait(false))
         {
-            for (int i = 0; i < batch.Count; i++)
-            {
-                long waitMs = BinaryPrimitives.ReadInt64LittleEndian(reply.AsSpan(i * sizeof(long)));
-                batch[i].SetResult(Counted(Permit.Of(waitMs)));
-            }
+            batch.ForEach(request => request.SetResult(Counted(Permit.Of(request.WaitMs))));
         }
         else if (_options.UseLocalShareWithoutQuorum)
         {
@@ -223,13 +216,13 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
     }
 
     /// <summary>A repeat after an unknown outcome may take the tokens twice, but never grants twice.</summary>
-    /// <returns>The reply, or null without a quorum.</returns>
-    private async Task<byte[]?> CommitAsync(List<Request> batch)
+    /// <returns>False without a quorum.</returns>
+    private async Task<bool> TryCommitAsync(List<Request> batch)
     {
         Group group = _buckets.Group;
         byte[] command = _rule.Encode([.. batch.Select(static it => (it.Key, it.Permits))]);
         var call = new CacheCall { Start = Stopwatch.GetTimestamp(), Timeout = _options.Timeout };
-        while (!_quorum.IsDown)
+        while (batch.Count > 0 && !_quorum.IsDown)
         {
             byte[] reply = new byte[batch.Count * sizeof(long)];
             long sentAt = Uptime;
@@ -245,7 +238,12 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
             if (receipt is { Outcome: Outcome.Committed } committed && committed.ReplyLength == reply.Length)
             {
                 Volatile.Write(ref _offset, CacheMachine.TimeOf(committed.Stamp) - sentAt);
-                return reply;
+                foreach ((int i, Request request) in batch.Index())
+                {
+                    request.WaitMs = BinaryPrimitives.ReadInt64LittleEndian(reply.AsSpan(i * sizeof(long)));
+                }
+
+                return true;
             }
 
             await Task.Delay(RetryDelay).ConfigureAwait(false);
@@ -258,12 +256,15 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
             }
         }
 
-        return null;
+        return batch.Count == 0;
     }
 
     private sealed class Request(UInt128 key, uint permits, CancellationToken token)
         : TaskCompletionSource<RateLimitLease>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
+        /// <summary>See <see cref="BucketRule.Take"/>. It holds once the batch has committed.</summary>
+        internal long WaitMs { get; set; }
+
         internal UInt128 Key => key;
 
         internal uint Permits => permits;

@@ -72,6 +72,16 @@ internal sealed class Backplane(Engine engine, ServiceMonitor monitor) : IHosted
         }
     }
 
+    /// <summary>Waits for a send's local writes, and for healthy peers that have a long backlog.</summary>
+    internal async Task PaceAsync(Task writes, CancellationToken token)
+    {
+        await writes.ConfigureAwait(false);
+        foreach (PeerOutbox peer in _peers)
+        {
+            await peer.PaceAsync().WaitAsync(token).ConfigureAwait(false);
+        }
+    }
+
     /// <summary>Sends an envelope to whichever peer has its connection.</summary>
     /// <returns>That peer, as soon as it has answered; null if none has the connection.</returns>
     /// <exception cref="IOException">A peer that may have it did not answer.</exception>

@@ -127,7 +127,8 @@ internal sealed class BackplaneHubManager<THub> : DefaultHubLifetimeManager<THub
         return _results.Owes(invocationId) || base.TryGetReturnType(invocationId, out type);
     }
 
-    private static Names Distinct(Names names) => names.Count == 0 ? names : [.. names.OfType<string>().Distinct()];
+    private static Names Distinct(Names names) =>
+        names is [] or [not null] ? names : [.. names.OfType<string>().Distinct()];
 
     private bool IsLocal(string connectionId)
     {
@@ -143,7 +144,7 @@ internal sealed class BackplaneHubManager<THub> : DefaultHubLifetimeManager<THub
         var message = new SerializedHubMessage(call);
         var envelope = new HubEnvelope(kind, _hub, names, Distinct(excluded), Serialize(message));
         _backplane.Broadcast(envelope);
-        return _clients.WriteAsync(envelope, message, token);
+        return _backplane.PaceAsync(_clients.WriteAsync(envelope, message, token), token);
     }
 
     private Task ChangeGroupAsync(HubAction action, string connectionId, string groupName, CancellationToken token)

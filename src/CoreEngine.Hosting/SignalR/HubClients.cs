@@ -85,7 +85,16 @@ internal sealed class HubClients(ServiceMonitor monitor)
         int bytes = WriteOverheadBytes + envelope.Payloads.Sum(static it => it.Serialized.Length);
         foreach (Client client in ReceiversOf(envelope))
         {
-            _ = DeliverAsync(client, message, bytes);
+            string protocol = client.Connection.Protocol.Name;
+            if (Array.Exists(envelope.Payloads, it => it.ProtocolName == protocol))
+            {
+                _ = DeliverAsync(client, message, bytes);
+            }
+            else
+            {
+                monitor.Count("dropped");
+                monitor.Warn($"drops messages for '{protocol}' clients. Add that protocol on every instance");
+            }
         }
     }
 
@@ -120,7 +129,7 @@ internal sealed class HubClients(ServiceMonitor monitor)
 
         if (envelope.Excluded.Count > 0)
         {
-            HashSet<string> excluded = [.. envelope.Excluded];
+            IEnumerable<string> excluded = envelope.Excluded is [_] ? envelope.Excluded : envelope.Excluded.ToHashSet();
             _ = found.RemoveAll(it => excluded.Contains(it.Connection.ConnectionId));
         }
 

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.IO;
+using System.Linq;
 using System.Text;
 using Microsoft.AspNetCore.SignalR;
 
@@ -50,10 +51,12 @@ internal sealed record HubEnvelope(
         using var reader = new BinaryReader(new MemoryStream(bytes.ToArray()));
         try
         {
+            Func<string> text = Text;
+            Func<SerializedMessage> payload = Payload;
             List<HubEnvelope> all = [];
             while (reader.BaseStream.Position < bytes.Length)
             {
-                all.Add(new((HubAction)reader.ReadByte(), Text(), Many(Text), Many(Text), Many(Payload)));
+                all.Add(new((HubAction)reader.ReadByte(), Text(), Many(text), Many(text), Many(payload)));
             }
 
             return all;
@@ -89,7 +92,7 @@ internal sealed record HubEnvelope(
     /// <exception cref="ArgumentException">It is too large, or a name is not valid text.</exception>
     internal byte[] Encode()
     {
-        using var bytes = new MemoryStream();
+        using var bytes = new MemoryStream(128 + Payloads.Sum(static it => it.Serialized.Length));
         using var writer = new BinaryWriter(bytes, Strict);
         writer.Write((byte)Action);
         writer.Write(Hub);

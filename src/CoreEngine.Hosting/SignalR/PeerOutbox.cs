@@ -17,12 +17,22 @@ internal sealed class PeerOutbox(uint peer, Func<ReadOnlyMemory<byte>, Task<Call
     private const int QueueBytesMax = 16 * 1024 * 1024;
     private const int OverheadBytes = 64;
 
+    /// <summary>A peer that takes longer for a batch delays no sender.</summary>
+    private const int PromptMs = 500;
+
+    /// <summary>Keeps a batch's copies off the large object heap, unless a backlog calls for fewer round trips.
+    /// </summary>
+    private const int SmallBatchBytes = 64 * 1024;
+
     private readonly Queue<(byte[] Bytes, TaskCompletionSource<bool?>? Found)> _queue = new();
     private readonly List<TaskCompletionSource<bool?>?> _inFlight = [];
     private readonly ArrayBufferWriter<byte> _batch = new();
     private readonly Lock _gate = new();
     private int _bytes;
     private bool _isSending;
+    private Task _call = Task.CompletedTask;
+    private long _calledAtMs;
+    private bool _wasSlow;
 
     internal uint Peer => peer;
 
@@ -48,6 +58,7 @@ internal sealed class PeerOutbox(uint peer, Func<ReadOnlyMemory<byte>, Task<Call
                 if (!_isSending)
                 {
                     _isSending = true;
+                    _calledAtMs = Environment.TickCount64;
                     Sending = Task.Run(SendAllAsync);
                 }
 
@@ -60,11 +71,26 @@ internal sealed class PeerOutbox(uint peer, Func<ReadOnlyMemory<byte>, Task<Call
         monitor.Warn($"drops messages for replica {peer}, because {QueueBytesMax >> 20} MiB wait for it");
     }
 
+    /// <summary>Slows a burst down to the rate of a healthy peer, which would otherwise lose most of it.</summary>
+    internal async Task PaceAsync()
+    {
+        while (Volatile.Read(ref _bytes) > QueueBytesMax / 2 && !_wasSlow
+            && _calledAtMs + PromptMs - Environment.TickCount64 is > 0 and var leftMs)
+        {
+            Task progress = _call.IsCompleted ? Task.Delay(1) : _call.WaitAsync(TimeSpan.FromMilliseconds(leftMs));
+            await progress.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
     private async Task SendAllAsync()
     {
         while (TryTakeBatch())
         {
-            CallResult result = await send(_batch.WrittenMemory).ConfigureAwait(false);
+            _calledAtMs = Environment.TickCount64;
+            Task<CallResult> call = send(_batch.WrittenMemory);
+            _call = call;
+            CallResult result = await call.ConfigureAwait(false);
+            _wasSlow = Environment.TickCount64 - _calledAtMs > PromptMs;
             bool isDelivered = result.Reply.Length == _inFlight.Count;
             for (int i = 0; i < _inFlight.Count; i++)
             {
@@ -88,7 +114,9 @@ internal sealed class PeerOutbox(uint peer, Func<ReadOnlyMemory<byte>, Task<Call
         {
             _inFlight.Clear();
             _batch.ResetWrittenCount();
-            while (_queue.TryPeek(out var next) && _batch.WrittenCount + next.Bytes.Length <= HubEnvelope.BytesMax)
+            int wanted = _bytes > 4 * SmallBatchBytes ? HubEnvelope.BytesMax : SmallBatchBytes;
+            while (_batch.WrittenCount < wanted && _queue.TryPeek(out var next)
+                && _batch.WrittenCount + next.Bytes.Length <= HubEnvelope.BytesMax)
             {
                 _batch.Write(_queue.Dequeue().Bytes);
                 _inFlight.Add(next.Found);

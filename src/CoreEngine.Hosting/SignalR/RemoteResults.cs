@@ -33,7 +33,7 @@ internal sealed class RemoteResults(string hub, Backplane backplane, HubClients 
                 .ConfigureAwait(false);
             return await result.ConfigureAwait(false) is [var payload]
                 ? Parse<T>(payload)
-                : throw new IOException($"Connection '{connectionId}' disconnected.");
+                : throw new IOException($"Connection '{connectionId}' disconnected, or uses an unknown protocol.");
         }
         catch (OperationCanceledException error)
         {
@@ -57,6 +57,11 @@ internal sealed class RemoteResults(string hub, Backplane backplane, HubClients 
         {
             case HubAction.Invoke when clients.Find(connectionId) is { } connection:
                 _owed[id] = (caller, connection);
+                if (!Array.Exists(envelope.Payloads, it => it.ProtocolName == connection.Protocol.Name))
+                {
+                    Complete(connectionId, id, result: null);
+                }
+
                 clients.Deliver(envelope with { Action = HubAction.SendToConnections, Names = [connectionId] });
                 if (clients.Find(connectionId) is null)
                 {

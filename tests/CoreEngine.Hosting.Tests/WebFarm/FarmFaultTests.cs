@@ -33,7 +33,11 @@ public sealed class FarmFaultTests
         Assert.Equal(-1, await GetAsync(farm.Cache(3), "key", -1));
         Assert.True(GetAsync(farm.Cache(3), "key", -2).AsTask().IsCompletedSuccessfully);
         await Assert.ThrowsAsync<TimeoutException>(() => farm.Cache(3).RemoveByTagAsync("tag").AsTask());
-        Assert.Equal(0, await Instances.CountGrantsAsync(20, _ => farm.Limiter(3).AcquireAsync("a")));
+        _ = farm.Cache(3).GetOrCreateAsync<int>("stuck", _ => new(new TaskCompletionSource<int>().Task)).AsTask();
+        Assert.Equal(-3, await GetAsync(farm.Cache(3), "stuck", -3));
+        Assert.All(
+            await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => farm.Limiter(3).AcquireAsync("a").AsTask())),
+            static lease => Assert.Same(RateLimits.Permit.NoQuorum, lease));
         Assert.Equal(3, await Instances.CountGrantsAsync(20, _ => farm.Limiter(3, "share").AcquireAsync("a")));
         string? health = (await farm.Hosts.CheckAsync(3, "ready")).Description;
         Assert.All(["'hybrid-cache' runs", "'ten' rejects", "'share' grants"], it => Assert.Matches(it, health));
@@ -160,7 +164,8 @@ public sealed class FarmFaultTests
         async Task RemoveAsync()
         {
             int version = Interlocked.Increment(ref _version);
-            Task removal = (id == 1 ? cache.RemoveAsync("key", stop) : cache.RemoveByTagAsync("tag", stop)).AsTask();
+            Task removal =
+                id == 1 ? cache.RemoveAsync("key", stop).AsTask() : cache.RemoveByTagAsync("tag", stop).AsTask();
             if (await Record.ExceptionAsync(() => removal) is null)
             {
                 _removed[version] = true;

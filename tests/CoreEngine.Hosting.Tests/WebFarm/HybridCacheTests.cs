@@ -88,9 +88,34 @@ public sealed class HybridCacheTests
         Assert.All(await Task.WhenAll(others), static it => Assert.Same("value", it));
         Assert.Equal(1, shared.Runs);
         Assert.Equal("next", await GetAsync(farm.Cache(1), "b", "next"));
+        await Task.Run(() => alone.SetResult("abandoned"));
+        await farm.Cache(1).RemoveAsync("another");
+        Assert.Equal("next", await GetAsync(farm.Cache(1), "b", "missing"));
 
         Task<string> Call(string key, SlowFactory factory, CancellationToken token) =>
             farm.Cache(1).GetOrCreateAsync(key, factory.RunAsync, cancellationToken: token).AsTask();
+    }
+
+    [Fact]
+    public async Task A_local_entry_is_separate_and_outlasts_earlier_writes_and_factories()
+    {
+        await using Instances farm = await Instances.StartAsync(3);
+        var local = new HybridCacheEntryOptions { Flags = HybridCacheEntryFlags.DisableDistributedCache };
+        for (int i = 0; i < 30; i++)
+        {
+            await farm.Cache((i % 2) + 2).SetAsync("key", "shared");
+            await farm.Cache(1).SetAsync("key", "local", local);
+            Assert.Equal("local", await GetAsync(farm.Cache(1), "key", "missing"));
+        }
+
+        Assert.Equal("own", await farm.Cache(2).GetOrCreateAsync<string>("key", _ => new("own"), local));
+        var slow = new SlowFactory();
+        Task early = farm.Cache(1).GetOrCreateAsync("next", slow.RunAsync).AsTask();
+        await UntilAsync(() => slow.Runs == 1);
+        await farm.Cache(1).SetAsync("next", "local", local);
+        slow.SetResult("old");
+        await early;
+        Assert.Equal("local", await GetAsync(farm.Cache(1), "next", "missing"));
     }
 
     [Fact]

@@ -25,14 +25,15 @@ static class Chat
             {
                 var (read, posts) = await board.QueryAsync(machine => machine.State, default, token);
                 if (!read.IsGranted) throw new IOException(read.Refusal.Statement);
-                return $"Latest post: {posts!.FirstOrDefault()?.Text ?? "none"} (cached at {DateTime.Now:HH:mm:ss.fff})";
+                return $"Latest post: {posts!.FirstOrDefault()?.Text ?? "none"} (at {DateTime.Now:HH:mm:ss.fff})";
             },
             tags: ["board"]));
         app.MapPost("/chat", async ([FromBody] string text, HttpContext http) =>
             (await PostAsync(http, new Post(http.User.Identity?.Name ?? "guest", text))).ToHttpResult())
             .RequireRateLimiting("chat");
 
-        IResult Script(string path) => Results.File(Path.Combine(app.Environment.ContentRootPath, path), "text/javascript");
+        IResult Script(string path) =>
+            Results.File(Path.Combine(app.Environment.ContentRootPath, path), "text/javascript");
     }
 
     public static async Task<CommandResult<bool>> PostAsync(HttpContext http, Post post)

@@ -29,6 +29,7 @@ internal sealed class ChangeRun(
     private uint[] _running = [];
     private string _dropped = "";
     private GroupJoin[] _unhealed = [];
+    private int _storedJoins;
 
     /// <summary>The documents that an automatic change has copied to this incarnation, and that may close.</summary>
     private (ulong Incarnation, uint[] Documents) _healed = (0, []);
@@ -57,13 +58,15 @@ internal sealed class ChangeRun(
         .FirstOrDefault();
 
     /// <summary>Checks the change and takes its next steps. Returns what is left, or null.</summary>
-    /// <param name="store">Makes the plan durable before the first step, and is given null at the end.</param>
+    /// <param name="store">Makes the plan durable before a step relies on it, and is given null at the end.</param>
     internal async Task<string?> PassAsync(Action<ChangePlan?> store)
     {
         string? left = await CheckAsync(HasBegun).ConfigureAwait(false);
-        if (left is null && !HasBegun)
+        int joins = plan.Add.Sum(static it => it.Groups.Count);
+        if (left is null && (!HasBegun || joins > _storedJoins))
         {
             store(plan);
+            _storedJoins = joins;
             HasBegun = true;
         }
 

@@ -152,14 +152,14 @@ internal sealed class GroupSteps(
         UnopenedGroup[][] shards = await Task.WhenAll(host.Shards.ToArray()
             .Select(shard => shard.ListUnopenedAsync(cancellationToken))).ConfigureAwait(false);
         UnopenedGroup[] unopened = [.. shards.SelectMany(static shard => shard)];
+
+        // A group that has opened meanwhile would be in neither list.
+        groups = [.. groups.UnionBy(OwnGroups(), static it => it.Number)];
         UnopenedGroup[] closed = Array.FindAll(unopened, it => !it.IsDropped && host.Owners.Of(it.Name) is null);
         return new(
             CheckReplica(caller, groups) ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
             [.. groups.Where(IsDegraded).Select(static group => group.Number)],
-            [.. from it in groups
-                where !Roster.Spans(it.Runtime.Options) && !HealsInPlace(it)
-                from newcomer in NewcomersOf(it)
-                select new GroupJoin(newcomer.Replica, it.Number, it.Name)],
+            [.. from it in groups from heir in HeirsIn(it) select new GroupJoin(heir.Replica, it.Number, it.Name)],
             [.. unopened.Where(static it => it.IsDropped).Select(static it => it.Label)],
             Closed: _plan.Retires(_self) ? [.. closed.Select(it => new GroupJoin(_self, it.Id, it.Label))] : [])
         {
@@ -284,6 +284,12 @@ internal sealed class GroupSteps(
 
     private async Task<string?> StepAsync(Group group)
     {
+        // Once the old member is removed, only the plan says that a newcomer takes its place.
+        if (HeirsIn(group).Any(it => !it.Groups.Contains(group.Number)))
+        {
+            return $"group '{group.Name}' has opened since the last check";
+        }
+
         Configuration now = group.Runtime.Configuration;
         (string? left, MembershipChange? change) = request.Stage == ChangeStage.Add
             ? await NextAdditionAsync(group, now).ConfigureAwait(false)
@@ -398,6 +404,10 @@ internal sealed class GroupSteps(
         uint id = leaving.Replica;
         return ($"removing replica {id}", new() { Remove = [id], Set = [.. heirs.Take(1)], IsReplacement = isPurge });
     }
+
+    /// <summary>The newcomers that belong in a group only because they replace one of its members.</summary>
+    private IEnumerable<Newcomer> HeirsIn(Group group) =>
+        Roster.Spans(group.Runtime.Options) || HealsInPlace(group) ? [] : NewcomersOf(group);
 
     private IEnumerable<Newcomer> NewcomersOf(Group group)
     {

@@ -325,6 +325,33 @@ public sealed class AutopilotTests
 
     [Fact]
     [Trait("Category", "Slow")]
+    public async Task A_group_that_opens_between_the_check_and_the_first_step_gets_the_new_disk()
+    {
+        await using HostCluster cluster = Create(3);
+        await StartAsync(cluster, 1, 2, 3);
+        await ExpectAsync(cluster, 1, [1, 2, 3]);
+        await CommitInAsync(1, 2, 3);
+        await cluster.Engine(1).CloseGroupAsync(13);
+        await cluster.Engine(2).CloseGroupAsync(13);
+        await cluster.StopAsync([3], losesDisks: true);
+
+        var reopening = new Lazy<Task>(() => CommitInAsync(1, 2));
+        var owner = new ReplicaChangeTests.StuckOwner { Obstacle = null, Checked = () => reopening.Value };
+        using IDisposable first = cluster.Engine(1).Register(owner), second = cluster.Engine(2).Register(owner);
+        await StartAsync(cluster, 3);
+        Group healed = await OpenAsync(3);
+        await ExpectAsync(cluster, 2, [1, 2, 3]);
+        Assert.Contains(healed.Members.Members, it => it.Incarnation == cluster.Engine(3).Incarnation);
+
+        async Task<Group> OpenAsync(int id) =>
+            await cluster.Engine(id).OpenGroupAsync("b", new Tally(), new() { Group = 13, InitialMembers = [1, 2, 3] });
+
+        Task CommitInAsync(params int[] ids) => Task.WhenAll(ids.Select(
+            async id => await HostCluster.CommitAsync((await OpenAsync(id)).As<Tally>(), new Add("n"))));
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_new_disk_whose_release_drops_a_group_and_a_store_becomes_ready()
     {
         bool drops = false;

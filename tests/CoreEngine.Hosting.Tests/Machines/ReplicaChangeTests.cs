@@ -391,16 +391,28 @@ public sealed class ReplicaChangeTests
 
         internal string? Obstacle { get; set; } = "stuck";
 
+        /// <summary>Runs after the replicas have checked a change, and before its first step.</summary>
+        internal Func<Task> Checked { get; init; } = static () => Task.CompletedTask;
+
         public bool Owns(string group) => false;
 
         public IAsyncEnumerable<SavedGroup> BackupAsync(CancellationToken cancellationToken) =>
             throw new NotSupportedException();
 
-        public Task<string?> MoveGroupsAsync(
+        public async Task<string?> MoveGroupsAsync(
             ReplicaChange change,
             IReadOnlyList<uint> members,
             IReadOnlySet<uint> degraded,
             bool isCheck,
-            CancellationToken cancellationToken) => Task.FromResult(isCheck ? null : Obstacle);
+            CancellationToken cancellationToken)
+        {
+            if (!isCheck)
+            {
+                return Obstacle;
+            }
+
+            await Checked();
+            return null;
+        }
     }
 }

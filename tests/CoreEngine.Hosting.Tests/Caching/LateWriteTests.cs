@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.IO.Pipelines;
 using System.Linq;
+using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Crypto;
@@ -38,7 +39,7 @@ public class LateWriteTests
         int writer = ((int)groups[0].Status.Leader - (isSent ? 0 : 1)) % groups.Length;
         if (isSent)
         {
-            await SetTimeAsync(machines[writer], now - 600_000);
+            ClockOffsetOf(machines[writer]) -= 600_000;
         }
 
         var late = new CacheCommand(CacheOperation.Set, "x")
@@ -72,7 +73,7 @@ public class LateWriteTests
         long now = await client.WriteAsync(new(CacheOperation.Remove, "x"), default, default);
         await UntilAsync(() => machines.All(machine => machine.ExtrapolatedTime >= now));
         int writer = (int)groups[0].Status.Leader % groups.Length;
-        await SetTimeAsync(machines[writer], now - 600_000);
+        ClockOffsetOf(machines[writer]) -= 600_000;
 
         var late = new CacheCommand(CacheOperation.Remove, "x") { Sequence = CacheCommand.SequenceAt(now - 1) };
         byte[] bytes = new byte[late.ValueOffset];
@@ -116,6 +117,10 @@ public class LateWriteTests
         await CacheSnapshot.ReadAsync(await ReaderOfAsync(machine.Capture()), writers, new(), default);
         return writers.Values.Single().Sequence;
     }
+
+    /// <summary>It is not replicated state. Changing that would stop the member at the next checkpoint.</summary>
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_clockOffset")]
+    private static extern ref long ClockOffsetOf(CacheMachine machine);
 
     private static async Task SetTimeAsync(CacheMachine machine, long time) =>
         await machine.RestoreAsync(await ReaderOfAsync(new CacheSnapshot(time, [], [])), CancellationToken.None);

@@ -81,7 +81,7 @@ public class TypedMachineTests
         await cluster.StartAllAsync();
         IGroup<Sum> sum = cluster.Group<Sum>();
         var gate = new TaskCompletionSource();
-        sum.Machine.Gate = gate.Task;
+        sum.Machine.Barrier = gate.Task;
         using var cancel = new CancellationTokenSource();
         ValueTask<CommandResult<long>> early = sum.ProposeAsync(1L);
         Assert.Throws<InvalidOperationException>(() => early.Result);
@@ -170,11 +170,11 @@ public class TypedMachineTests
 
     private sealed class Sum() : StateMachine<long, long, long>(0, new Binary(), new Binary(), new Binary())
     {
-        internal Task Gate { get; set; } = Task.CompletedTask;
+        internal Task Barrier { get; set; } = Task.CompletedTask;
 
         protected override long Apply(long command, CommandContext context)
         {
-            Gate.Wait();
+            Barrier.Wait();
             return State += command;
         }
     }

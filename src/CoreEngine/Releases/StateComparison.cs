@@ -21,6 +21,9 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     /// <summary>How long a comparison stays open for a replica that has not reported.</summary>
     private const long StragglerNs = 10 * SecondNs;
 
+    /// <summary>The same if a caller waits. A replica that is still hashing would miss the next comparison.</summary>
+    private const long AwaitedStragglerNs = 2 * SecondNs;
+
     /// <summary>A group with few commands compares this long after the last comparison.</summary>
     private const long QuietNs = 60 * SecondNs;
 
@@ -145,7 +148,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
         }
 
         if (_probe is null && members.Length > 1 && group.Options.DigestEvery != 0
-            && (IsAwaited(ledger, heldSince) || IsDue(ledger, members))
+            && (IsAwaited(ledger, members, heldSince) || IsDue(ledger, members))
             && outbox.IsDue(ReleaseAction.Compare, ledger.ComparedAt))
         {
             outbox.Propose(new(ReleaseAction.Compare, _shard.Replica, ledger.ComparedAt));
@@ -211,10 +214,29 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
             : VerdictRule.MajorityReport(ledger, group.Configuration))?.DiffersFrom(own) == true;
 
     /// <summary>A held rebuild repeats the comparison, because a member may have missed it.</summary>
-    private bool IsAwaited(ReleaseLedger ledger, ulong heldSince) =>
-        ledger.ComparedAt < ulong.Max(heldSince, Volatile.Read(ref _wantedFrom))
-            ? outbox.HasReached(_comparedNs + (SecondNs / 4))
-            : heldSince != 0 && outbox.HasReached(_comparedNs + long.Max(StragglerNs, PauseNs));
+    private bool IsAwaited(ReleaseLedger ledger, uint[] members, ulong heldSince)
+    {
+        if (ledger.ComparedAt < ulong.Max(heldSince, Volatile.Read(ref _wantedFrom)))
+        {
+            bool mayWait = heldSince == 0 && HasStraggler(ledger, members);
+            return outbox.HasReached(_comparedNs + (mayWait ? AwaitedStragglerNs : SecondNs / 4));
+        }
+
+        return heldSince != 0 && outbox.HasReached(_comparedNs + long.Max(StragglerNs, PauseNs));
+    }
+
+    private static bool HasStraggler(ReleaseLedger ledger, uint[] members)
+    {
+        foreach (uint member in members)
+        {
+            if (ledger.ComparedAt != 0 && ledger.Find(member)?.Report is null)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
 
     private bool IsDue(ReleaseLedger ledger, uint[] members)
     {
@@ -226,11 +248,9 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
         }
 
         long waitNs = _commands < group.Options.DigestEvery ? QuietNs : 0;
-        foreach (uint member in members)
+        if (HasStraggler(ledger, members))
         {
-            waitNs = ledger.ComparedAt != 0 && ledger.Find(member)?.Report is null
-                ? long.Max(waitNs, StragglerNs)
-                : waitNs;
+            waitNs = long.Max(waitNs, StragglerNs);
         }
 
         return outbox.HasReached(_comparedNs + long.Max(waitNs, PauseNs));

@@ -1,14 +1,16 @@
-// Goal: a rebuild, a change of replicas, a higher version and a restore each check what they rely on.
-// Method: each starts while another replica is edited, outdated, paused, down or forgotten.
 using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Admin;
 using CoreEngine.Model;
+using CoreEngine.Reconfiguration;
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.DependencyInjection;
 using Xunit;
+
+// Goal: a rebuild, a change of replicas, a higher version and a restore each check what they rely on.
+// Method: each starts while another replica is edited, outdated, paused, down or forgotten.
 
 namespace CoreEngine.Hosting.Tests.Releases;
 
@@ -66,9 +68,11 @@ public class RepairTests
         await service.RebuildAsync(3);
         await service.ExpectAsync(16);
         await service.KeepBusyAsync(2, new Deposit(0), () => service[1].Problems.Count == 0);
-        Assert.Null(await CompareAsync(service, 1));
+
+        // A replica that is still hashing misses a comparison, and the copies need one with all three reports.
+        await UntilAsync(async () => await StateCheck.BeforeAdditionAsync(service[1], [1, 2, 3], default) is null);
         await EditAsync(service, 3);
-        _ = await CompareAsync(service, 1);
+        await service.KeepBusyAsync(2, new Deposit(0), () => service[3].Fault is not null);
         Assert.Matches("diverged", await service.FaultAsync(3));
     }
 

@@ -181,6 +181,22 @@ public sealed class StalledLeaderTests
     }
 
     [Fact]
+    public void AReplicaThatIsAlone_HoldsItsFirstCallsWhileItsDiskDelaysTheElection()
+    {
+        using RealCluster cluster = Settled(new Conditions { Replicas = 1 });
+        cluster.Kill(1);
+        cluster.Start(1);
+        cluster.HangDisk(1);
+        (Task<Receipt> write, Task<QueryResult<int>> read) = (cluster.WriteAsync(1), cluster.ReadAsync(1));
+        cluster.RunFor(2 * Second);
+        Assert.Equal(0u, cluster.Leader);
+        cluster.HangDisk(1, hangs: false);
+
+        Assert.Equal(Outcome.Committed, cluster.Await(write).Outcome);
+        Assert.True(cluster.Await(read).Point.IsGranted);
+    }
+
+    [Fact]
     public void DisksThatHangTogether_KeepTheirLeader()
     {
         using RealCluster cluster = Settled(new Conditions { RoundTripsMs = [50] });

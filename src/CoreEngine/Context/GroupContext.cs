@@ -103,6 +103,13 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// leader. 0 if none would.</summary>
     internal long EmptyUntilNs { get; set; }
 
+    /// <summary>How long a call waits for a leader. A replica that is alone waits only for its own disk.</summary>
+    internal long LeaderlessTimeoutNs => IsAlone
+        ? long.Max(shard.LeaderlessTimeoutNs, shard.ProposalTimeoutNs / 2)
+        : shard.LeaderlessTimeoutNs;
+
+    private bool IsAlone => Configuration.Members is [var only] && only.Replica == shard.Replica;
+
     private bool MayHaveMissedData => EmptyUntilNs != 0 && !IsInternal
         && (shard.Now < EmptyUntilNs || shard.WasWiped || Options.Join || shard.Options.Join
             || Core.Status is { IsRemoved: true } or { Leader: not 0 });

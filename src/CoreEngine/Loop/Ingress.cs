@@ -222,7 +222,8 @@ internal static class Ingress
         group.QueueHeldSince = group.QueueHeldSince == 0 ? shard.Now : group.QueueHeldSince;
         bool leaderless = refusal.Code is RefusalCode.NoLeader or RefusalCode.NotLeader
             or RefusalCode.NotSigningMember or RefusalCode.TooFewReachable;
-        if (leaderless && (shard.Now - group.QueueHeldSince >= shard.LeaderlessTimeoutNs || !group.Options.Forward))
+        bool isOverdue = shard.Now - group.QueueHeldSince >= group.Context.LeaderlessTimeoutNs;
+        if (leaderless && (isOverdue || !group.Options.Forward))
         {
             RefuseAll(group, BootstrapWait.Annotate(group.Context, refusal));
             return true;

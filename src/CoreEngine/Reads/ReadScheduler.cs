@@ -158,7 +158,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     internal void RequestHeld()
     {
         RefreshIfDue();
-        long expiredBefore = shard.Now - shard.LeaderlessTimeoutNs;
+        long expiredBefore = shard.Now - group.LeaderlessTimeoutNs;
         for (int i = 0; i < _batches.Count; i++)
         {
             ReadBatch batch = _batches[i];
@@ -311,7 +311,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     {
         bool isHeld = code is RefusalCode.NoLeader or RefusalCode.NotLeader
             && batch.Class is not (ReadClass.Refresh or ReadClass.Lease)
-            && shard.Now - batch.WaitsSince < shard.LeaderlessTimeoutNs;
+            && shard.Now - batch.WaitsSince < group.LeaderlessTimeoutNs;
         if (isHeld)
         {
             // The same leader may become reachable again, unless it has reported that it no longer leads.

@@ -230,7 +230,7 @@ internal sealed class ReleaseNegotiation(
         Refusal obstacle = outbox.Obstacle;
         long limitNs = obstacle.Code is RefusalCode.None or RefusalCode.QueueFull or RefusalCode.UncommittedFull
             ? _shard.ProposalTimeoutNs
-            : _shard.LeaderlessTimeoutNs;
+            : group.LeaderlessTimeoutNs;
         if (_waitingSinceNs != 0 && outbox.HasReached(_waitingSinceNs + limitNs))
         {
             _waitingSinceNs = 0;

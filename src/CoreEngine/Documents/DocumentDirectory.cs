@@ -169,7 +169,9 @@ internal sealed class DocumentDirectory
     private void Update(ReadOnlySpan<byte> name)
     {
         string text = Encoding.UTF8.GetString(name);
-        ulong generation = DeletedNames.GenerationOf(_state.Store, name, _scratch);
+        ulong registered = DeletedNames.Registered(_state.Store, name);
+        ulong packed = Packing.HasRuns ? DeletedNames.Packed(_state.Store, name, _scratch) : 0;
+        ulong generation = ulong.Max(registered, packed);
         Entry? entry = Find(text);
         ulong before = entry?.Generation ?? 0;
 
@@ -184,7 +186,7 @@ internal sealed class DocumentDirectory
             Drop(root);
         }
 
-        bool hasRegister = DeletedNames.Registered(_state.Store, name) != 0;
+        bool hasRegister = registered != 0;
         Packing.Track(text, DeletedNames.BucketOf(name), hasRegister && !Exists(generation));
 
         // A retired actor's events can be withdrawn and reapplied. Its handles must still see a later deletion.

@@ -40,6 +40,11 @@ internal sealed class NamePacking
     {
         if (!_loose.TryGetValue(bucket, out HashSet<string>? names))
         {
+            if (!isLoose)
+            {
+                return;
+            }
+
             names = _loose[bucket] = [];
         }
 

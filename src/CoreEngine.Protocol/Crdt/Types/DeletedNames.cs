@@ -35,9 +35,13 @@ internal static class DeletedNames
     }
 
     /// <summary>A name's generation; 0 if it was never used. It may read the store's file.</summary>
-    internal static ulong GenerationOf(DotStore store, ReadOnlySpan<byte> name, ByteBuffer? scratch = null)
+    internal static ulong GenerationOf(DotStore store, ReadOnlySpan<byte> name, ByteBuffer? scratch = null) =>
+        ulong.Max(Registered(store, name), Packed(store, name, scratch));
+
+    /// <summary>A name's generation in the runs; 0 if it is in none.</summary>
+    internal static ulong Packed(DotStore store, ReadOnlySpan<byte> name, ByteBuffer? scratch)
     {
-        ulong generation = Registered(store, name);
+        ulong generation = 0;
         int row = store.Objects.Find(PathOf(BucketOf(name)));
         if (row < 0)
         {

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt.Sync;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
@@ -42,6 +43,8 @@ internal sealed class DocumentSnapshot
     private readonly List<ReadOnlyMemory<byte>> _edits = [];
     private readonly Part _entries;
     private readonly Part _staged;
+    private readonly SpilledEntries? _spilled;
+    private readonly IEnumerator<DotStore>? _spilledParts;
     private readonly int _editChunks;
     private (EventLog Events, EditLog Edits, EditLog Returning)? _captured;
     private int _nextEvents;
@@ -58,12 +61,15 @@ internal sealed class DocumentSnapshot
         var reached = new VersionVector(state.Staged.View);
         reached.Join(state.Staged.Covered);
         _entries = new Part(state.Store, state.Vector, DocumentChunkKind.Entries);
-        _staged = new Part(state.Staged.Store, reached, DocumentChunkKind.Staged);
+        _staged = new Part(state.Staged.Entries.Store, reached, DocumentChunkKind.Staged);
+        _spilled = state.Staged.Entries.Spilled;
+        _spilled?.Hold();
+        _spilledParts = _spilled?.Read().GetEnumerator();
         _head.Byte((byte)DocumentChunkKind.Head);
         state.WriteHead(_head);
         state.Staged.Write(_head);
         _head.Varint((ulong)state.Store.Count);
-        _head.Varint((ulong)state.Staged.Store.Count);
+        _head.Varint((ulong)state.Staged.Entries.Count);
     }
 
     /// <summary>Writes the next chunk.</summary>
@@ -97,7 +103,18 @@ internal sealed class DocumentSnapshot
             return true;
         }
 
-        return _entries.TryWrite(target, lengthMax) || _staged.TryWrite(target, lengthMax);
+        if (_entries.TryWrite(target, lengthMax) || _staged.TryWrite(target, lengthMax))
+        {
+            return true;
+        }
+
+        if (_spilledParts?.MoveNext() != true)
+        {
+            return false;
+        }
+
+        _staged.Append(target, _spilledParts.Current);
+        return true;
     }
 
     /// <summary>Releases the captured entries and buffers. Writing must have stopped.</summary>
@@ -105,6 +122,7 @@ internal sealed class DocumentSnapshot
     {
         _entries.Close();
         _staged.Close();
+        _spilled?.Release();
         _captured?.Events.EndCapture();
         _captured?.Edits.EndCapture();
         _captured?.Returning.EndCapture();
@@ -136,6 +154,17 @@ internal sealed class DocumentSnapshot
             return target.Length > begin;
         }
 
+        /// <summary>Writes another store as one chunk, after the view.</summary>
+        internal void Append(ByteBuffer target, DotStore more)
+        {
+            target.Byte((byte)kind);
+            _writer.ContinueWith(more.Objects);
+            foreach ((_, int slot) in more.Rows)
+            {
+                _writer.Write(target, more[slot], more.BytesOf(more[slot]));
+            }
+        }
+
         internal void Close() => store.Close(_view);
     }
 }
@@ -144,9 +173,9 @@ internal sealed class DocumentSnapshot
 internal sealed class DocumentRestore(DocumentState state)
 {
     private readonly StateReader _entries = new(state.Store);
-    private StateReader? _staged;
+    private readonly ChunkSplitter _staged = new();
     private int _entriesMissing = -1;
-    private int _stagedMissing = -1;
+    private int _stagedCount;
 
     /// <returns>False if the chunk is malformed; the document must then be discarded.</returns>
     internal bool TryTake(ReadOnlySpan<byte> chunk)
@@ -168,9 +197,10 @@ internal sealed class DocumentRestore(DocumentState state)
             case DocumentChunkKind.Returning:
                 return state.ToReapply.TryRestore(reader.Rest, state.Actor);
             case DocumentChunkKind.Entries:
-                return TryEntries(_entries, ref reader, ref _entriesMissing);
+                return TryEntries(ref reader);
             case DocumentChunkKind.Staged:
-                return TryEntries(_staged!, ref reader, ref _stagedMissing);
+                return _staged.TrySplit(reader.Rest, out ReadOnlySpan<byte> whole)
+                    && state.Staged.Entries.TryAdd(whole, state.Store);
             default:
                 return false;
         }
@@ -181,20 +211,19 @@ internal sealed class DocumentRestore(DocumentState state)
     internal bool TryEnd()
     {
         _entries.End();
-        _staged?.End();
-        return _entriesMissing == 0 && _stagedMissing == 0;
+        return _entriesMissing == 0 && state.Staged.Entries.Count == _stagedCount;
     }
 
-    private static bool TryEntries(StateReader entries, scoped ref ByteReader reader, ref int missing)
+    private bool TryEntries(scoped ref ByteReader reader)
     {
         while (!reader.IsAtEnd)
         {
-            if (missing == 0 || !entries.TryRead(ref reader))
+            if (_entriesMissing == 0 || !_entries.TryRead(ref reader))
             {
                 return false;
             }
 
-            missing--;
+            _entriesMissing--;
         }
 
         return true;
@@ -209,9 +238,8 @@ internal sealed class DocumentRestore(DocumentState state)
             return false;
         }
 
-        _staged = new StateReader(state.Staged.Store);
         _entriesMissing = (int)entries;
-        _stagedMissing = (int)staged;
+        _stagedCount = (int)staged;
         return reader.IsAtEnd;
     }
 

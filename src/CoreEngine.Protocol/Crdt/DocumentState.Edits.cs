@@ -280,8 +280,7 @@ internal sealed partial class DocumentState
             Boots.Adopt(staged.Boots, actor);
         }
 
-        Store.Abandon();
-        Store = staged.TakeStore();
+        staged.HandOver();
         Vector.CopyFrom(staged.View);
         _versionOffset += version < Version ? 0 : version - Version + 1;
         var cuts = new ByteReader(staged.Cuts);

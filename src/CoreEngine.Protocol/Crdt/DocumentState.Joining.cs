@@ -265,7 +265,7 @@ internal sealed partial class DocumentState
     {
         if (staged.View.Equals(Vector))
         {
-            StagedJoin.Unite(Store, staged.Store);
+            StagedJoin.Unite(Store, staged.Entries);
             Replaced?.Invoke();
         }
 

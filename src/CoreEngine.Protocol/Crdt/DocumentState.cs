@@ -45,7 +45,7 @@ internal sealed partial class DocumentState
         long eventBytesMax = 16 * 1024 * 1024, long editBytesMin = 0, ValuePlacement? placement = null)
     {
         Store = new DotStore { Placement = placement };
-        Staged = new StagedState(placement);
+        Staged = new StagedState(this, placement);
         Events = new EventLog(eventBytesMax);
         Edits = new EditLog(long.Max(eventBytesMax, editBytesMin));
         _mutation = new Mutation(this);
@@ -88,8 +88,8 @@ internal sealed partial class DocumentState
     internal bool HasNewerRemoteEvents => _hasNewRemote;
 
     /// <summary>Whether one command or read could take long enough to delay a shard's other groups.</summary>
-    internal bool IsLarge => Store.PeakSize + Staged.Store.PeakSize > SmallEntriesMax
-        || Store.BytesInUse + Staged.Store.BytesInUse > SmallBytesMax;
+    internal bool IsLarge => Store.PeakSize + Staged.Entries.Store.PeakSize > SmallEntriesMax
+        || Store.BytesInUse + Staged.Entries.Store.BytesInUse + Staged.Entries.SpilledBytes > SmallBytesMax;
 
     /// <summary>The highest HLC timestamp seen or issued. Never decreases.</summary>
     internal ulong MaxTimestamp { get; private set; }

@@ -45,7 +45,7 @@ public sealed class StateTransferTests(ITestOutputHelper output)
         world.Bytes = 0;
         joiner.Start();
         int whole = world[1].State.Store.Count;
-        world.RunUntil(() => joiner.State.Staged.Store.Count > whole * 6 / 10);
+        world.RunUntil(() => joiner.State.Staged.Entries.Count > whole * 6 / 10);
         long first = world.Bytes;
         foreach (uint other in new uint[] { 1, 2 })
         {
@@ -76,6 +76,45 @@ public sealed class StateTransferTests(ITestOutputHelper output)
         output.WriteLine($"{first} bytes before, {world.Bytes} after");
         Assert.True(world.Bytes < first * 9 / 10, $"{first} bytes before, {world.Bytes} after");
         Assert.False(SyncScenarioTests.Has(joiner, "key3"));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_missed_rewrite_waits_in_a_file_and_resumes_after_a_restart(bool hasSnapshot)
+    {
+        const int Keys = 10_000;
+        var options = new SyncOptions { MessageBytesMax = 4096, StateBytesMax = 16 * 1024 };
+        SyncWorld world = Loaded(2, Keys, out SyncNode absent, options);
+        world.Link(1, 2, isUp: false);
+        for (int i = 0; i < Keys; i++)
+        {
+            world[1].Do(
+                (ObjectKind.Set, "s", OperationCode.Remove, $"key{i}"),
+                (ObjectKind.Set, $"t{i % 700}", OperationCode.Add, $"key{i}"));
+            world.Run(Ms);
+        }
+
+        ForgetEvents(world);
+        world.Link(1, 2, isUp: true);
+        world.RunUntil(() => absent.State.Staged.Entries.Count > Keys / 2);
+        int staged = absent.State.Staged.Entries.Count;
+
+        // The file refuses every seventh write.
+        Assert.InRange(absent.State.Staged.Entries.Store.Count, 1, staged / 4);
+        if (hasSnapshot)
+        {
+            absent.TakeSnapshot();
+        }
+
+        absent.Crash();
+        world[1].Do((ObjectKind.Set, "t3", OperationCode.Remove, "key3"));
+        world.Run(60_000 * Ms);
+        absent.Start();
+        Assert.InRange(absent.State.Staged.Entries.Count, staged, Keys);
+        Assert.InRange(absent.State.Staged.Entries.Spilled!.Count, staged / 2, Keys);
+        world.Settle();
+        Assert.Equal((Keys - 1, world[1].State.Store.Digest), (absent.State.Store.Count, absent.State.Store.Digest));
     }
 
     /// <summary>The network repeats the question for a state when the state is another one: the answers do not mix.
@@ -115,7 +154,7 @@ public sealed class StateTransferTests(ITestOutputHelper output)
         joiner.Wipe();
         world.Link(2, joiner.Id, isUp: false);
         joiner.Start();
-        world.RunUntil(() => joiner.State.Staged.Store.Count > 1000);
+        world.RunUntil(() => joiner.State.Staged.Entries.Count > 1000);
         world.Link(1, joiner.Id, isUp: false);
         for (int i = 0; i < 50; i++)
         {

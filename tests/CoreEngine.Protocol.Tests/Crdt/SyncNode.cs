@@ -6,6 +6,7 @@ using CoreEngine.Protocol.Crdt.Control;
 using CoreEngine.Protocol.Crdt.Sync;
 using CoreEngine.Protocol.Time;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Simulation.Documents;
 using Xunit;
 
 namespace CoreEngine.Protocol.Tests.Crdt;
@@ -73,7 +74,7 @@ internal sealed class SyncNode(SyncWorld world, uint id) : ISyncPort
     /// <summary>The process begins, with what the log holds.</summary>
     internal void Start()
     {
-        State = new DocumentState(world.EventBytesMax);
+        State = new DocumentState(world.EventBytesMax, placement: Id % 2 == 0 ? SimulatedValueFile.Placement : null);
         Restore();
         foreach ((byte[] command, ulong stamp) in _log)
         {

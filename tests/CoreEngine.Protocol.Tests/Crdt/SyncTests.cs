@@ -72,7 +72,7 @@ public sealed class SyncTests
             foreach (SyncNode node in world.Nodes)
             {
                 fetched += node.Sync.Counters.StatesFetched;
-                Assert.Equal(0, node.State.Staged.Store.Count);
+                Assert.Equal(0, node.State.Staged.Entries.Count);
                 Assert.True(node.Differences == 0, $"seed {seed}: states with the same events differed: {world}");
             }
         }

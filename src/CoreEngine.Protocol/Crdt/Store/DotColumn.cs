@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt;
@@ -51,6 +52,21 @@ internal sealed class DotColumn
     internal ReadOnlySpan<int> SlotsOf(int block) => _blockCount == 0
         ? new ReadOnlySpan<int>(in _slot)[..Count]
         : _blocks[block].Slots.AsSpan(0, _blocks[block].Count);
+
+    /// <summary>Ascending within each column. The columns must not change meanwhile.</summary>
+    internal static IEnumerable<(ulong Dot, int Slot)> RowsOf(IEnumerable<DotColumn?> columns)
+    {
+        foreach (DotColumn? column in columns)
+        {
+            for (int block = 0; block < column?.BlockCount; block++)
+            {
+                for (int at = 0; at < column.DotsOf(block).Length; at++)
+                {
+                    yield return (column.DotsOf(block)[at], column.SlotsOf(block)[at]);
+                }
+            }
+        }
+    }
 
     /// <summary>The slot of a dot; -1 if it is absent.</summary>
     internal int Find(ulong dot)

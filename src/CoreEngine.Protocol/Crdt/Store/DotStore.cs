@@ -96,6 +96,9 @@ internal sealed partial class DotStore
     /// <summary>The columns by actor; some are null.</summary>
     internal ReadOnlySpan<DotColumn?> Columns => _columns.AsSpan(0, _columnCount);
 
+    /// <summary>The live entries, ascending by dot. The store must not change meanwhile.</summary>
+    internal IEnumerable<(ulong Dot, int Slot)> Rows => DotColumn.RowsOf(_columns);
+
     internal ref readonly DotEntry this[int slot] => ref _entries[slot];
 
     /// <summary>The slot of the live entry with a dot; -1 if there is none.</summary>

@@ -16,13 +16,23 @@ namespace CoreEngine.Protocol.Crdt;
 internal sealed class StateWriter(ObjectTable objects, int root = 0)
 {
     private readonly Dictionary<int, int> _numbers = [];
+    private ObjectTable _objects = objects;
+    private int _paths;
     private ulong _last;
 
     /// <summary>Starts a chunk that can be read without the earlier ones.</summary>
     internal void Begin()
     {
         _numbers.Clear();
+        _paths = 0;
         _last = 0;
+    }
+
+    /// <summary>The following entries are from another store.</summary>
+    internal void ContinueWith(ObjectTable next)
+    {
+        _numbers.Clear();
+        _objects = next;
     }
 
     /// <param name="bytes">The element followed by the value.</param>
@@ -36,9 +46,9 @@ internal sealed class StateWriter(ObjectTable objects, int root = 0)
         }
         else
         {
-            target.Varint((ulong)_numbers.Count);
-            _numbers.Add(entry.Object, _numbers.Count);
-            objects.WritePath(entry.Object, target, root);
+            target.Varint((ulong)_paths);
+            _numbers.Add(entry.Object, _paths++);
+            _objects.WritePath(entry.Object, target, root);
         }
 
         target.Byte(entry.Mark);
@@ -71,6 +81,22 @@ internal sealed class StateReader(DotStore store, bool isReplacing = false)
     private int[] _rows = new int[16];
     private int _objects;
     private ulong _last;
+
+    /// <summary>Reads a whole chunk, whose entries replace those with the same dots. False if it is malformed.
+    /// </summary>
+    internal static bool TryReadAll(ReadOnlySpan<byte> chunk, DotStore store)
+    {
+        var source = new ByteReader(chunk);
+        var entries = new StateReader(store, isReplacing: true);
+        bool read = true;
+        while (read && !source.IsAtEnd)
+        {
+            read = entries.TryRead(ref source);
+        }
+
+        entries.End();
+        return read;
+    }
 
     /// <returns>False if the entry is malformed; the store keeps the earlier entries.</returns>
     internal bool TryRead(scoped ref ByteReader source)

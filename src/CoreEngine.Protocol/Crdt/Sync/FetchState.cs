@@ -60,13 +60,13 @@ internal sealed class FetchState(SyncOptions options)
     internal int Tries { get; set; }
 
     /// <summary>Encodes <see cref="Known"/> as coded symbols.</summary>
-    internal SketchEncoder Ours { get; } = new();
+    internal SketchEncoder Ours { get; private set; } = new();
 
     /// <summary>The dots of our covered entries.</summary>
     internal ReadOnlyMemory<ulong> Known { get; set; }
 
     /// <summary>Decodes the symmetric difference of the covered entries.</summary>
-    internal SketchDecoder Difference { get; } = new(options.SymbolsMax);
+    internal SketchDecoder Difference { get; private set; } = new(options.SymbolsMax);
 
     /// <summary>The range comparison for a repair, or after the symbols failed to decode; otherwise null.</summary>
     internal RangeComparison? Comparison { get; set; }
@@ -78,4 +78,14 @@ internal sealed class FetchState(SyncOptions options)
 
     /// <summary>The next transfer treats nothing as covered.</summary>
     internal bool IsWhole { get; set; }
+
+    /// <summary>Records that the removals are proposed, and frees what was needed to find them.</summary>
+    internal void EndComparison()
+    {
+        HasRemoved = true;
+        Known = default;
+        Comparison = null;
+        Ours = new();
+        Difference = new(options.SymbolsMax);
+    }
 }

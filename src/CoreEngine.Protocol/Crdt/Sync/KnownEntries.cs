@@ -11,34 +11,27 @@ internal static class KnownEntries
         FetchState fetch = sync.Fetch;
         StagedState staged = sync.Document.Staged;
         DotStore store = sync.Document.Store;
-        var dots = new ulong[store.Count + (fetch.IsNew ? 0 : staged.Store.Count)];
         VersionVector start = fetch.IsNew ? fetch.Covered : staged.Base;
+        var dots = new ulong[store.Count + (fetch.IsNew ? 0 : staged.Entries.Count)];
         int count = 0;
-        Collect(store, dots, ref count, dot => start.Covers(dot) && view.Covers(dot));
-        if (!fetch.IsNew)
+        foreach ((ulong dot, _) in store.Rows)
         {
-            Collect(staged.Store, dots, ref count, dot => fetch.Covered.Covers(dot) && !start.Covers(dot));
+            if (start.Covers(dot) && view.Covers(dot))
+            {
+                dots[count++] = dot;
+            }
+        }
+
+        foreach (ulong dot in fetch.IsNew ? [] : staged.Entries.Dots())
+        {
+            if (fetch.Covered.Covers(dot) && !start.Covers(dot))
+            {
+                dots[count++] = dot;
+            }
         }
 
         fetch.Known = dots.AsMemory(0, count);
         fetch.Ours.Reset(fetch.Known, fetch.Transfer);
         fetch.Difference.Reset(fetch.Transfer);
-    }
-
-    private static void Collect(DotStore store, ulong[] dots, ref int count, Func<ulong, bool> isMeant)
-    {
-        foreach (DotColumn? column in store.Columns)
-        {
-            for (int block = 0; block < (column?.BlockCount ?? 0); block++)
-            {
-                foreach (ulong dot in column!.DotsOf(block))
-                {
-                    if (isMeant(dot))
-                    {
-                        dots[count++] = dot;
-                    }
-                }
-            }
-        }
     }
 }

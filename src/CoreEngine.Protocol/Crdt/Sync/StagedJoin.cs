@@ -1,6 +1,4 @@
 using System;
-using System.Collections.Generic;
-using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
@@ -18,136 +16,63 @@ internal static class StagedJoin
     internal static void Join(DocumentState state, StagedState staged)
     {
         DotStore store = state.Store;
-        DropRemoved(staged);
+        StagedEntries theirs = staged.Entries;
+        staged.Removed.ForEach(dot => theirs.Remove(dot));
         if (store.Count == 0 && store.ViewCount == 0 && store.RetiredCount == 0)
         {
-            // A new replica adopts the staged store without copying it.
-            RemoveKnown(staged.Store, state.Vector);
-            store.Abandon();
-            state.Store = staged.TakeStore();
+            // A new replica adopts the staged store without copying it. What its vector covers, it has removed.
+            theirs.RemoveWhere(state.Vector.Covers);
+            staged.HandOver();
             return;
         }
 
-        store.Join(staged.Store, new CausalContext(state.Vector), SeenBy(staged));
-        if (staged.View[0] > state.Vector[0])
+        foreach ((ulong dot, _) in store.Rows)
         {
-            Rewrite(store, staged.Store);
-        }
-    }
-
-    /// <summary>Drops staged entries that the peer removed after they were received.</summary>
-    private static void DropRemoved(StagedState staged)
-    {
-        foreach (ulong dot in staged.Removed)
-        {
-            _ = staged.Store.Remove(dot);
-        }
-
-        staged.Store.Commit();
-    }
-
-    /// <summary>The dots for which the staged state shows whether the peer still has the entry.</summary>
-    private static CausalContext SeenBy(StagedState staged)
-    {
-        var runs = new List<(ulong First, ulong Last)>(staged.Removed.Count + staged.View.Length);
-        foreach (ulong dot in staged.Removed)
-        {
-            runs.Add((dot, dot));
-        }
-
-        for (int actor = 0; actor < staged.View.Length; actor++)
-        {
-            if (staged.View[actor] > staged.Base[actor])
+            if (!staged.Base.Covers(dot) && staged.View.Covers(dot) && !theirs.Contains(dot))
             {
-                runs.Add((new Dot(actor, staged.Base[actor] + 1).Value, new Dot(actor, staged.View[actor]).Value));
+                staged.Removed.Add(dot);
             }
         }
 
-        // Sorted runs are appended, which is cheap.
-        runs.Sort();
-        var seen = new CausalContext();
-        foreach ((ulong first, ulong last) in runs)
+        // All removals come first, so that the new entries reuse their space.
+        store.Journals = null;
+        foreach (ulong dot in staged.Removed)
         {
-            seen.Add(first, last);
+            _ = store.Remove(dot);
+            store.Commit();
         }
 
-        return seen;
-    }
-
-    /// <summary>Adopts the values that the peer has folded at cuts which are not applied here yet.</summary>
-    private static void Rewrite(DotStore store, DotStore theirs)
-    {
-        foreach (DotColumn? column in theirs.Columns)
-        {
-            for (int block = 0; block < (column?.BlockCount ?? 0); block++)
-            {
-                foreach (int slot in column!.SlotsOf(block))
-                {
-                    int mine = store.Find(theirs[slot].Dot);
-                    if (mine >= 0 && (store[mine].Mark != theirs[slot].Mark
-                        || !store.ValueOf(mine).SequenceEqual(theirs.ValueOf(slot))))
-                    {
-                        store.Replace(mine, theirs.ValueOf(slot), theirs[slot].Mark);
-                    }
-                }
-            }
-        }
+        // The peer may have folded values at cuts that are not applied here yet.
+        bool hasLaterCuts = staged.View[0] > state.Vector[0];
+        Merge(store, theirs, state.Vector, (mine, part, slot) => hasLaterCuts
+            && (store[mine].Mark != part[slot].Mark || !store.ValueOf(mine).SequenceEqual(part.ValueOf(slot))));
     }
 
     /// <summary>Takes the union of the entries. Of two values under one dot, the bytewise greater wins.</summary>
-    internal static void Unite(DotStore store, DotStore theirs)
+    internal static void Unite(DotStore store, StagedEntries theirs) => Merge(
+        store, theirs, new(), (mine, part, slot) => store.ValueOf(mine).SequenceCompareTo(part.ValueOf(slot)) < 0);
+
+    /// <param name="seen">An entry that it covers and that the store lacks was removed here.</param>
+    /// <param name="isReplaced">For a dot that both have: whether our slot takes the value of theirs.</param>
+    private static void Merge(
+        DotStore store, StagedEntries theirs, VersionVector seen, Func<int, DotStore, int, bool> isReplaced)
     {
-        var rewritten = new List<(int Mine, int Theirs)>();
-        store.BeginCopy(theirs);
-        foreach (DotColumn? column in theirs.Columns)
+        foreach (DotStore part in theirs.Parts())
         {
-            for (int block = 0; block < (column?.BlockCount ?? 0); block++)
+            store.BeginCopy(part);
+            foreach ((ulong dot, int slot) in part.Rows)
             {
-                foreach (int slot in column!.SlotsOf(block))
+                int mine = store.Find(dot);
+                if (mine < 0 && !seen.Covers(dot))
                 {
-                    int mine = store.Find(theirs[slot].Dot);
-                    if (mine < 0)
-                    {
-                        store.Copy(theirs, slot);
-                    }
-                    else if (store.ValueOf(mine).SequenceCompareTo(theirs.ValueOf(slot)) < 0)
-                    {
-                        rewritten.Add((mine, slot));
-                    }
+                    store.Copy(part, slot);
+                    store.Commit();
+                }
+                else if (mine >= 0 && isReplaced(mine, part, slot))
+                {
+                    store.Replace(mine, part.ValueOf(slot), part[slot].Mark);
                 }
             }
         }
-
-        store.Commit();
-        foreach ((int mine, int slot) in rewritten)
-        {
-            store.Replace(mine, theirs.ValueOf(slot), theirs[slot].Mark);
-        }
-    }
-
-    /// <summary>Drops staged entries that our vector covers: our store is empty, so we have removed them.</summary>
-    private static void RemoveKnown(DotStore store, VersionVector known)
-    {
-        var removed = new List<ulong>();
-        for (int actor = 0; actor < int.Min(known.Length, store.Columns.Length); actor++)
-        {
-            for (int block = 0; known[actor] > 0 && block < (store.Columns[actor]?.BlockCount ?? 0); block++)
-            {
-                foreach (ulong dot in store.Columns[actor]!.DotsOf(block))
-                {
-                    if (known.Covers(dot))
-                    {
-                        removed.Add(dot);
-                    }
-                }
-            }
-        }
-
-        foreach (ulong dot in removed)
-        {
-            _ = store.Remove(dot);
-        }
-
-        store.Commit();
     }
 }

@@ -27,12 +27,12 @@ internal enum StageKind : byte
 /// Each chunk names its transfer and start position, and is ignored if they do not match. The staged state survives a
 /// restart, and a new transfer resumes from <see cref="Covered"/>.
 /// </remarks>
-internal sealed class StagedState(ValuePlacement? placement = null)
+internal sealed class StagedState(DocumentState document, ValuePlacement? placement)
 {
     private readonly ByteBuffer _cuts = new(16);
 
     /// <summary>The entries received.</summary>
-    internal DotStore Store { get; private set; } = new() { Placement = placement };
+    internal StagedEntries Entries { get; private set; } = new(placement);
 
     /// <summary>The transfer ID; 0 if nothing is staged.</summary>
     internal ulong Transfer { get; private set; }
@@ -74,12 +74,14 @@ internal sealed class StagedState(ValuePlacement? placement = null)
     /// <summary>The peer's cuts, as <see cref="DocumentState.WriteCuts"/> wrote them.</summary>
     internal ReadOnlySpan<byte> Cuts => _cuts.Written;
 
-    /// <summary>Hands over the entries, and keeps none.</summary>
-    internal DotStore TakeStore()
+    /// <summary>Replaces the document's entries with these, and keeps none.</summary>
+    internal void HandOver()
     {
-        DotStore taken = Store;
-        Store = new DotStore { Placement = placement };
-        return taken;
+        // The old entries go first, because both may not fit in memory.
+        document.Store.Abandon();
+        document.Store = Entries.Store;
+        Entries.Load();
+        Entries = new(placement);
     }
 
     internal void Clear()
@@ -88,11 +90,13 @@ internal sealed class StagedState(ValuePlacement? placement = null)
         Position = 0;
         MaxTimestamp = 0;
         Writer = 0;
-        TakeStore().Abandon();
+        Entries.Abandon();
+        Entries = new(placement);
         View.Clear();
         Base.Clear();
         Covered.Clear();
         Removed.Clear();
+        Removed.TrimExcess();
     }
 
     /// <summary>Computes the <see cref="Covered"/> vector for resuming in another transfer.</summary>
@@ -258,7 +262,8 @@ internal sealed class StagedState(ValuePlacement? placement = null)
             Base.CopyFrom(Covered);
         }
 
-        DropUncovered();
+        // These are sent again unless they were removed.
+        Entries.RemoveWhere(dot => !Covered.Covers(dot));
         if (!read || !TryReadHead(
             reader.Rest, View, Boots, out ulong timestamp, out int writer, out ReadOnlySpan<byte> cuts))
         {
@@ -276,32 +281,6 @@ internal sealed class StagedState(ValuePlacement? placement = null)
         return true;
     }
 
-    /// <summary>Drops staged entries that are not covered. They are sent again unless they were removed.</summary>
-    private void DropUncovered()
-    {
-        var dropped = new List<ulong>();
-        foreach (DotColumn? column in Store.Columns)
-        {
-            for (int block = 0; block < (column?.BlockCount ?? 0); block++)
-            {
-                foreach (ulong dot in column!.DotsOf(block))
-                {
-                    if (!Covered.Covers(dot))
-                    {
-                        dropped.Add(dot);
-                    }
-                }
-            }
-        }
-
-        foreach (ulong dot in dropped)
-        {
-            _ = Store.Remove(dot);
-        }
-
-        Store.Commit();
-    }
-
     private bool TryEntries(scoped ref ByteReader reader)
     {
         if (!StateChunk.TryReadHead(ref reader, out ulong from, out ulong to) || from != Position)
@@ -309,15 +288,9 @@ internal sealed class StagedState(ValuePlacement? placement = null)
             return false;
         }
 
-        var entries = new StateReader(Store, isReplacing: true);
-        while (!reader.IsAtEnd)
-        {
-            // The chunk was validated before it was proposed.
-            bool read = entries.TryRead(ref reader);
-            Invariant.Holds(read);
-        }
-
-        entries.End();
+        // The chunk was validated before it was proposed.
+        bool read = Entries.TryAdd(reader.Rest, document.Store);
+        Invariant.Holds(read);
         Position = to;
         return true;
     }
@@ -328,18 +301,12 @@ internal sealed class StagedState(ValuePlacement? placement = null)
         while (reader.TryVarint(out ulong gap))
         {
             dot = unchecked(dot + gap);
-            int slot = Base.Covers(dot) ? -1 : Store.Find(dot);
-            if (slot >= 0)
-            {
-                _ = Store.Remove(dot);
-            }
-            else
+            if (Base.Covers(dot) || !Entries.Remove(dot))
             {
                 Removed.Add(dot);
             }
         }
 
-        Store.Commit();
         return reader.IsAtEnd;
     }
 }

@@ -296,7 +296,7 @@ internal static class StateFetching
         fetch.Received = 0;
         fetch.RetryAtNs = sync.NowNs + sync.Options.PullNs;
         StateServing.Begin(sync, fetch.Transfer);
-        fetch.HasEntries = fetch.Covered.Length > 0 && document.Store.Count + staged.Store.Count > 0;
+        fetch.HasEntries = fetch.Covered.Length > 0 && document.Store.Count + staged.Entries.Count > 0;
         byte mode = fetch.HasEntries ? StateServing.WithSymbols : StateServing.Whole;
         sync.Body.Byte(fetch.Use == StateUse.Repair ? StateServing.InRanges : mode);
         sync.Body.Varint(orders);
@@ -330,7 +330,7 @@ internal static class StateFetching
             }
         }
 
-        sync.Fetch.HasRemoved = true;
+        sync.Fetch.EndComparison();
     }
 
     /// <summary>Proposes the join once all entries and removals are proposed.</summary>

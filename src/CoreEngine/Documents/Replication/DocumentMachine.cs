@@ -30,6 +30,10 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     /// The minimum budget for retaining local changes. Unlike events, they cannot be fetched from a peer.
     /// </summary>
     private const long EditBytesMin = 1024 * 1024;
+    private const long LargeJoinBytes = 4 * 1024 * 1024;
+
+    /// <summary>Changes wait meanwhile, so a backup whose destination hangs must not hold a join for good.</summary>
+    private const int SnapshotWaitMs = 30_000;
 
     private readonly ByteBuffer _reply = new(256);
     private readonly ConcurrentQueue<DocumentSnapshot> _ended = new();
@@ -40,6 +44,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     /// <summary>Guarded by <see cref="Gate"/> as a monitor.</summary>
     private FrozenVector _observed;
     private bool _hasClosedViews;
+    private int _images;
     private ulong _latestTimestamp;
 
     /// <param name="eventBytesMax">Bytes of events kept for other replicas.</param>
@@ -111,17 +116,16 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     {
         // After an exception the state is incomplete, so the gate stays closed.
         Gate.EnterWrite();
-        CloseEnded();
-        if (_hasClosedViews)
-        {
-            _hasClosedViews = false;
-            State.ReleaseMemory();
-        }
-
+        ReleaseViews();
         foreach (CommittedEntry entry in batch)
         {
             _reply.Clear();
             DocumentCommand kind = Verify(entry.Command);
+            if (kind == DocumentCommand.Join)
+            {
+                AwaitSnapshots();
+            }
+
             ulong before = State.Vector[State.Actor];
             DocumentLog.Apply(State, entry.Command, entry.Stamp, _reply);
             Directory?.AfterCommand();
@@ -173,7 +177,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         CloseEnded();
         return Moved is null && ReplayGuard.HasUnverifiedFailures
             ? throw new InvalidOperationException("A custom type threw during replay; snapshots resume after recovery.")
-            : new Image(this, new DocumentSnapshot(State));
+            : ImageOf(State);
     }
 
     /// <inheritdoc/>
@@ -206,7 +210,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     internal ISnapshot CaptureShared()
     {
         CloseEnded();
-        return new Image(this, new DocumentSnapshot(State.Shared()));
+        return ImageOf(State.Shared());
     }
 
     private DocumentState Begin()
@@ -283,6 +287,37 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         return true;
     }
 
+    /// <summary>A snapshot in progress would keep all that a large join replaces in memory. Reads go on meanwhile.
+    /// </summary>
+    private void AwaitSnapshots()
+    {
+        // The simulator has no files, and writes snapshots on this thread.
+        if (IsOnWorker && Files is not null && State.Staged.Entries.SpilledBytes > LargeJoinBytes)
+        {
+            Gate.ExitWrite();
+            _ = SpinWait.SpinUntil(() => Volatile.Read(ref _images) == 0, SnapshotWaitMs);
+            Gate.EnterWrite();
+            ReleaseViews();
+        }
+    }
+
+    private void ReleaseViews()
+    {
+        CloseEnded();
+        if (_hasClosedViews)
+        {
+            _hasClosedViews = false;
+            State.ReleaseMemory();
+        }
+    }
+
+    private Image ImageOf(DocumentState state)
+    {
+        var image = new Image(this, new DocumentSnapshot(state));
+        _ = Interlocked.Increment(ref _images);
+        return image;
+    }
+
     /// <summary>Closes disposed snapshot views, which only the thread that changes the state may do.</summary>
     private void CloseEnded()
     {
@@ -310,6 +345,10 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
             }
         }
 
-        public void Dispose() => machine._ended.Enqueue(snapshot);
+        public void Dispose()
+        {
+            machine._ended.Enqueue(snapshot);
+            _ = Interlocked.Decrement(ref machine._images);
+        }
     }
 }

@@ -40,6 +40,28 @@ public sealed class FaultRemedyTests
     }
 
     [Fact]
+    public async Task A_skipped_command_stays_skipped_without_the_setting_and_without_a_snapshot()
+    {
+        string[] tokens = [];
+        await using var cluster = new HostCluster(
+            1, engine => engine.AddGroup<Unsaveable>("a", options => options with { SkipCommands = tokens }));
+        await cluster.StartAllAsync();
+        _ = await cluster.Group<Unsaveable>(1).ProposeAsync(0);
+        await UntilAsync(() => cluster.Group<Unsaveable>(1).Group.Fault is not null);
+        tokens = [cluster.Group<Unsaveable>(1).Group.Fault!.Reason.Split('"')[1]];
+        foreach (int expected in (int[])[50, 25])
+        {
+            await cluster.StopAsync(1);
+            await cluster.StartAsync(1);
+            await UntilAsync(async () => (await cluster.CheckAsync(1, "ready")).Status != HealthStatus.Unhealthy);
+            Assert.Equal(expected, (await cluster.Group<Unsaveable>(1).ProposeAsync(2)).Reply);
+            tokens = [];
+        }
+
+        Assert.Empty(Directory.GetFiles(cluster.DirectoryOf(1), "snap-*"));
+    }
+
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task A_wiped_replica_with_Peers_names_the_command_in_its_health_and_its_log()
     {
@@ -61,6 +83,13 @@ public sealed class FaultRemedyTests
         _ = await group.ProposeAsync(error);
         await UntilAsync(() => group.Group.Fault is not null);
         return await cluster.CheckAsync(1, "live");
+    }
+
+    private sealed class Unsaveable() : StateMachine<int, int, int>(100, TallyJson.Default), IStateMachine
+    {
+        ISnapshot? IStateMachine.Capture() => null;
+
+        protected override int Apply(int divisor, CommandContext context) => State /= divisor;
     }
 
     private sealed class Thrower() : StateMachine<int, string, int>(0, TallyJson.Default)

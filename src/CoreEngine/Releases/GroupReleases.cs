@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Context;
@@ -28,10 +27,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     private readonly StateComparison _comparison;
     private readonly RebuildRequests _rebuilds;
     private readonly int _version;
-
-    /// <summary>The tokens in effect. A command that ran here may have been acknowledged, and skipping it in the replay
-    /// would make the replicas agree on a state without it.</summary>
-    private readonly string[] _skipped;
+    private readonly SkippedEntries _skipped;
     private ReleaseLedger _ledger = new();
 
     /// <summary>A snapshot should cover this index soon, so that a replay need not pass it again; 0 if none.</summary>
@@ -42,22 +38,13 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         GroupContext group = runtime.Context;
         (_runtime, _group, _machine, _applier) = (runtime, group, machine, runtime.Applier);
         _version = machine.Version;
-        _skipped = [.. group.Options.SkipCommands.Where(token => SkipToken.IndexOf(token) > group.RanIndex)];
-        foreach (string token in group.Options.SkipCommands.Except(_skipped))
-        {
-            group.Report(
-                LogEvent.CommandFailed,
-                $"\"{token}\" in {group.Options.KeyPrefix}SkipCommands is ignored, because this replica has already "
-                + "run that entry. Replicas that skip it will differ from this one, and may lack an acknowledged "
-                + "write");
-        }
-
+        _skipped = new SkippedEntries(group);
         Gate = machine.Attach(text => group.Report(LogEvent.CommandFailed, text), _skipped, group.Options.ProposalsMax);
         _outbox = new ReleaseOutbox(group, runtime.Driver);
         _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose);
         _comparison = new StateComparison(group, _outbox);
         _rebuilds = new RebuildRequests(group, runtime.Snapshots, _outbox, runtime.Driver);
-        _snapshotAfter = group.Options.SkipCommands.Select(SkipToken.IndexOf).DefaultIfEmpty().Max();
+        _snapshotAfter = _skipped.LastIndex;
         (_applier.Releases, _applier.Sessions.Rewritten) = (this, new());
         _applier.Stages = _applier.Stages.With(this);
         machine.Rules = machine.Rules with { SignsSnapshots = group.Options.Protocol.CertifiesSnapshots };
@@ -105,9 +92,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     internal bool IsHashing => _comparison.IsHashing;
 
     /// <summary>This replica has run every command up to this index, and skipped none.</summary>
-    internal ulong RanIndex => ulong.Max(
-        _group.RanIndex,
-        _skipped.Select(static it => SkipToken.IndexOf(it) - 1).Append(_group.Frontiers.Applied).Min());
+    internal ulong RanIndex => ulong.Max(_group.RanIndex, ulong.Min(_skipped.FirstIndex - 1, _group.Frontiers.Applied));
 
     public long Deadline => _outbox.Deadline;
 
@@ -402,7 +387,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
 
     private bool TryRaise(ReleaseEntry entry, CommandContext context)
     {
-        if (_skipped.Contains(SkipToken.Of(context.Index, context.Stamp)))
+        if (_skipped.TrySkip(context))
         {
             _ledger.SkipRaise(context.Index);
         }

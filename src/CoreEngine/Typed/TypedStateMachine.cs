@@ -1,10 +1,9 @@
 using System;
 using System.Buffers;
-using System.Collections.Generic;
-using System.Linq;
 using System.Numerics;
 using System.Threading;
 using CoreEngine.Apply;
+using CoreEngine.Releases;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Json;
 
@@ -14,7 +13,7 @@ namespace CoreEngine;
 public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 {
     private readonly ArrayBufferWriter<byte> _reply = new();
-    private IReadOnlyList<string> _skipped = [];
+    private SkippedEntries? _skipped;
     private Action<string>? _warn;
     private long _serializerErrors;
 
@@ -77,7 +76,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     /// <summary>The command that has been decoded and has no reply yet.</summary>
     private protected CommandContext? Current { get; set; }
 
-    CommandGate IReleasedMachine.Attach(Action<string> warn, IReadOnlyList<string> skipped, int waitingMax)
+    CommandGate IReleasedMachine.Attach(Action<string> warn, SkippedEntries skipped, int waitingMax)
     {
         (_warn, _skipped, Rules, Current) = (warn, skipped, default, null);
         return Gate = new(CommandSerializer, Warn, waitingMax) { UpgradeReason = UpgradeReason };
@@ -119,7 +118,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     {
         command = default!;
         rejection = default;
-        if (_skipped.Count > 0 && _skipped.Contains(SkipToken.Of(context.Index, context.Stamp)))
+        if (_skipped?.TrySkip(context) == true)
         {
             _warn?.Invoke($"skipped the command at index {context.Index}, as SkipCommands says");
             rejection = Reject(context.Index, "An operator skipped the command.");

@@ -6,6 +6,7 @@ using System.Net;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
@@ -40,7 +41,7 @@ public sealed partial class Group
     /// members. Call it before proposing a command that enlarges an in-memory state, and never in Apply.</summary>
     /// <remarks>If the <see cref="IStateMachine.MemoryBytes"/> are unknown, this replica's whole heap counts as data
     /// from then on.</remarks>
-    /// <param name="bytes">Roughly what the command adds. It paces the measurements; nothing is reserved.</param>
+    /// <param name="bytes">Roughly what the command adds, for pacing and estimates. Nothing is reserved.</param>
     /// <returns><see cref="RefusalCode.MemoryFull"/> for the fullest replica, or <c>default</c>.</returns>
     public Refusal CheckMemory(int bytes)
     {
@@ -51,7 +52,13 @@ public sealed partial class Group
             budget.CountsWholeHeap = true;
         }
 
-        return ChargeMemory(bytes);
+        Refusal refusal = ChargeMemory(bytes);
+        if (refusal.Code == RefusalCode.None && _runtime.Machine is ITypedMachine)
+        {
+            _runtime.Snapshots.Size.Announce(bytes);
+        }
+
+        return refusal;
     }
 
     /// <summary>Reserves space in this replica's heap for a large temporary allocation, such as a read's result. It

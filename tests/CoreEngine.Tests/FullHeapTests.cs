@@ -64,6 +64,45 @@ public sealed class FullHeapTests : IDisposable
     }
 
     [Theory]
+    [InlineData(ResidentBytes, 620)]
+    [InlineData(8, 420)]
+    public async Task A_replica_that_missed_a_rewrite_of_short_values_catches_up(int valueBytes, int last)
+    {
+        await StartAsync(3, valueBytes);
+        await WriteThroughAsync(last - 1);
+        await UntilAsync(async () => await AskAsync(_replicas[2], $"read {last - 1}") == $"{valueBytes}");
+        _replicas[2].Kill();
+        _ = await _replicas[2].WaitAsync();
+        await WriteThroughAsync(last);
+
+        _replicas[2].Dispose();
+        _replicas[2] = Spawn(["fill", _root.Sub("3"), "3", $"{valueBytes}", .. _addresses]);
+        await UntilAsync(async () => await AskAsync(_replicas[2], $"read {last}") == $"{valueBytes}"
+            || _replicas[2].Tail().Contains("OutOfMemory", StringComparison.Ordinal));
+        Assert.Equal("ok", await AskAsync(_replicas[2], "remove 0"));
+
+        async Task WriteThroughAsync(int end)
+        {
+            for (int batch = 0; batch <= end; batch++)
+            {
+                await UntilAsync(async () => await AskAsync(_replicas[0], $"set {batch}") == "ok", $"batch {batch}");
+            }
+        }
+    }
+
+    [Theory]
+    [InlineData("raft")]
+    [InlineData("hotstuff")]
+    public async Task A_typed_state_that_the_budget_accepted_is_saved_and_migrated(string protocol)
+    {
+        HostProcess.Format(_root.Sub("1"));
+        using ChildProcess replica = Spawn(["typed", _root.Sub("1"), protocol, $"{Cluster.FreeAddress()}"]);
+        string? counts = await replica.ReadLineAsync().WaitAsync(Timeout);
+        Assert.True(counts is not null, replica.Tail());
+        Assert.Matches(@"^(\d{6}) \1$", counts);
+    }
+
+    [Theory]
     [InlineData("set", "export 0")]
     [InlineData("set", "scan 0")]
     [InlineData("append", "list 0")]
@@ -145,6 +184,10 @@ public sealed class FullHeapTests : IDisposable
         _root.Dispose();
     }
 
+    private static ChildProcess Spawn(string[] arguments) => ChildProcess.Spawn(
+        HostProcess.Command(arguments),
+        new() { OnError = static _ => { }, Environment = { ["DOTNET_GCHeapHardLimit"] = "0x10000000" } });
+
     private static async Task<string> AskAsync(ChildProcess replica, string line)
     {
         replica.WriteLine(line);
@@ -192,8 +235,7 @@ public sealed class FullHeapTests : IDisposable
         }
 
         _replicas.Clear();
-        _replicas.AddRange(Enumerable.Range(1, _addresses.Length).Select(id => ChildProcess.Spawn(
-            HostProcess.Command(["fill", _root.Sub($"{id}"), $"{id}", $"{valueBytes}", .. _addresses]),
-            new() { Environment = { ["DOTNET_GCHeapHardLimit"] = "0x10000000" } })));
+        _replicas.AddRange(Enumerable.Range(1, _addresses.Length).Select(
+            id => Spawn(["fill", _root.Sub($"{id}"), $"{id}", $"{valueBytes}", .. _addresses])));
     }
 }

@@ -39,7 +39,7 @@ internal sealed class StreamedBackup(EngineLoop loop, GroupRuntime group) : IDis
         _state = new ViewReader(_export.Machine.AsStream());
         if (group.Machine is IJournaledViews database && group.EngineOptions.Memory is null)
         {
-            long limit = database.JournalBytes + long.Max(JournalBytesMin, group.Snapshots.Sizes.State);
+            long limit = database.JournalBytes + long.Max(JournalBytesMin, group.Snapshots.Size.Bytes);
             _state.SpoolWhen(() => database.JournalBytes > limit, group.EngineOptions.Directory);
         }
     }

@@ -61,8 +61,8 @@ internal sealed class HeapBudget(long? configuredBytes)
     /// <summary>Estimates the heap that the engine's data takes.</summary>
     internal Func<long>? DataBytes { get; set; }
 
-    /// <summary>Estimates the further heap that snapshots will take.</summary>
-    internal Func<long>? CopyBytes { get; set; }
+    /// <summary>Estimates the further heap that snapshots will take, given the present one.</summary>
+    internal Func<long, long>? CopyBytes { get; set; }
 
     /// <summary>The last measurement was raised to leave space for snapshots.</summary>
     internal bool IsLimitedByCopies { get; private set; }
@@ -132,8 +132,7 @@ internal sealed class HeapBudget(long? configuredBytes)
         {
             long used = GC.GetTotalMemory(forceFullCollection: false);
             _lowest = long.Min(_lowest, used);
-            long copies = CountsWholeHeap && _isDefault ? CopyBytes?.Invoke() ?? 0 : 0;
-            long needed = WithCopies(used, copies);
+            long needed = WithCopies(used);
             if (PercentOf(needed + Expected) >= AmplePercent)
             {
                 long share = CountsWholeHeap || DataBytes is null ? needed : DataParts * DataBytes();
@@ -145,14 +144,14 @@ internal sealed class HeapBudget(long? configuredBytes)
                 used = used > ShareCeilingBytes ? used : long.Min(used, share);
             }
 
-            needed = WithCopies(used, copies);
+            needed = WithCopies(used);
             bool wasRefusing = IsLimitedByCopies && PercentOf(_used) >= FullPercent;
             if (needed > used && PercentOf(needed) >= FullPercent && !wasRefusing)
             {
                 // The last collection may have seen a snapshot's copies, which would then count twice.
                 GC.Collect();
                 used = SurvivedBytes();
-                needed = WithCopies(used, copies);
+                needed = WithCopies(used);
             }
 
             IsLimitedByCopies = needed > used;
@@ -171,9 +170,10 @@ internal sealed class HeapBudget(long? configuredBytes)
     }
 
     /// <summary>Scales the heap to fill the budget when a snapshot would reach its share of the limit.</summary>
-    private long WithCopies(long heap, long copies)
+    private long WithCopies(long heap)
     {
-        double peak = heap + long.Min(copies, 2 * heap);
+        long copies = CountsWholeHeap && _isDefault ? CopyBytes?.Invoke(heap) ?? 0 : 0;
+        double peak = heap + copies;
         return copies == 0 ? heap : long.Max(heap, (long)(Bytes * peak / (SnapshotShare * HeapLimit.Bytes)));
     }
 

@@ -3,26 +3,49 @@ using System.Linq;
 using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.Loop;
+using CoreEngine.Snapshots;
 
 namespace CoreEngine.Shards;
 
 /// <summary>Estimates the heap that snapshots of typed states need: the text, and a copy that is read back.</summary>
 internal sealed class SnapshotCopies(EngineHost host)
 {
-    /// <summary>Objects take up to three times their JSON, and a restore holds that text twice.</summary>
-    private const int BytesPerTextByte = 5;
+    private const int ObjectBytesPerTextByte = 3;
+
+    /// <summary>A restore holds the text twice.</summary>
+    private const int Texts = 2;
+
+    /// <summary>A signed snapshot may have to be sorted, which takes the text three more times, and an index.</summary>
+    private const int SortingFactor = 2;
     private const long UnmeasuredBytesMin = 4 * 1024 * 1024;
     private const int ShrinkCheckMs = 60_000;
 
     private long _checksAtMs;
+    private (long Heap, long Text) _quiet;
 
     private IEnumerable<GroupRuntime> Groups => MemoryWatch.GroupsOf(host)
         .Where(static group => group is { Machine: ITypedMachine, Applier.Store: null, Fault: null });
 
-    /// <summary>Any thread. Commands since the last snapshot count as growth. The copies of a snapshot in progress
-    /// are in the heap already.</summary>
-    internal long Estimate() => BytesPerTextByte * Groups.Where(static group => !group.Snapshots.IsTaking)
-        .Sum(static group => group.Snapshots.Sizes.State + group.Snapshots.Sizes.Log);
+    /// <summary>Under the budget's lock. Commands since the last snapshot count as growth.</summary>
+    internal long Estimate(long heap)
+    {
+        GroupRuntime[] groups = [.. Groups];
+        long text = groups.Sum(static group => group.Snapshots.Size.Bytes + group.Snapshots.Size.Growth);
+        if (!groups.Any(static group => group.Snapshots.IsTaking))
+        {
+            _quiet = (heap, text);
+        }
+
+        // The heap has some copies of a snapshot in progress, so the state's size is carried forward from before it.
+        long state = long.Min(heap, _quiet.Heap + (ObjectBytesPerTextByte * long.Max(0, text - _quiet.Text)));
+        long copies = long.Min((ObjectBytesPerTextByte + Texts) * text, 2 * state);
+        if (groups.Any(static group => group.Options.Protocol.CertifiesSnapshots))
+        {
+            copies *= SortingFactor;
+        }
+
+        return long.Max(0, state + copies - heap);
+    }
 
     /// <summary>Replaces the guess with a snapshot's size before it refuses writes, and while it does.</summary>
     internal void Refine(HeapBudget budget, int percent)
@@ -35,8 +58,8 @@ internal sealed class SnapshotCopies(EngineHost host)
         bool mayHaveShrunk = percent >= HeapBudget.FullPercent && HeapBudget.NowMs >= _checksAtMs;
         foreach (GroupRuntime group in Groups.Where(static it => it.Options.Snapshots.LogBytes > 0))
         {
-            (long state, long log) = group.Snapshots.Sizes;
-            if (log > (mayHaveShrunk ? 0 : long.Max(UnmeasuredBytesMin, state)))
+            StateSize size = group.Snapshots.Size;
+            if (size.Growth > (mayHaveShrunk ? 0 : long.Max(UnmeasuredBytesMin, size.Bytes)))
             {
                 _checksAtMs = HeapBudget.NowMs + ShrinkCheckMs;
                 group.Snapshots.Request(null);

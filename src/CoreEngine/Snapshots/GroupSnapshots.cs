@@ -25,7 +25,6 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     private bool _isUnsupported;
     private bool _isRequested;
     private bool _isTrimHeld;
-    private long _stateBytes;
     private SnapshotSchedule _schedule;
     private SnapshotRetry _retry;
 
@@ -38,8 +37,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>Null until a backup streams a view.</summary>
     internal StateExports? Exports { get; set; }
 
-    /// <summary>Any thread: the state's size in the newest snapshot, and the bytes of the log after it.</summary>
-    internal (long State, long Log) Sizes => (_stateBytes, _schedule.UncoveredBytes);
+    internal StateSize Size { get; } = new(group.Machine as ITypedMachine);
 
     /// <summary>Null unless the group retains its log by age or size.</summary>
     internal LogRetention? Retention { get; } = LogRetention.For(shard, group, applier.Sessions);
@@ -235,6 +233,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         {
             // The newest snapshot, perhaps a peer's, covers everything applied, so reset the triggers.
             _schedule = default;
+            Size.ForgetAnnounced();
             if (_isRequested && newest > 0)
             {
                 Complete(shard.Snapshots.Newest(group.Id)!);
@@ -284,8 +283,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return false;
         }
 
-        // An upper bound, which stays if the snapshot fails.
-        _stateBytes += _schedule.UncoveredBytes;
+        Size.Cover();
         IsDue = false;
         _schedule = default;
         _taking = new SnapshotTaking(shard, group, applier, Waker(), configuration, Signed)
@@ -326,7 +324,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
         Taken++;
         LastTaken = ended.File;
-        _stateBytes = ended.File.Manifest.MachineBytes;
+        Size.Bytes = ended.File.Manifest.MachineBytes;
         shard.Counters.SnapshotBytesWritten += ended.File.Manifest.FileBytes;
         shard.Counters.SnapshotBytesCaptured += ended.File.Manifest.RawBytes;
         Trim(ended.File);
@@ -402,7 +400,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         Installed += _isFromPeer ? 1 : 0;
         _schedule = default;
         SnapshotManifest manifest = ended.File.Manifest;
-        _stateBytes = manifest.MachineBytes;
+        Size.Cover();
+        Size.Bytes = manifest.MachineBytes;
         applier.Sessions.Restore(ended.Sessions);
         bool isValid = ended.AreSessionsValid;
         isValid &= Signed?.TryRestore(ended.Checkpoints.Span, manifest.Index) ?? true;
@@ -465,7 +464,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             _requests.Reply(new SnapshotResult { Refusal = applier.BusyRefusal() });
         }
         else if ((group.Frontiers.Applied == 0 || applier.IsResuming) && _restoring is null
-            && leaderless != 0 && shard.Now - leaderless >= shard.LeaderlessTimeoutNs)
+            && leaderless != 0 && shard.Now - leaderless >= group.LeaderlessTimeoutNs)
         {
             Refuse(BootstrapWait.Annotate(group, new Refusal(RefusalCode.NoLeader)));
         }

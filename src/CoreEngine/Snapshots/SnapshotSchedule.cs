@@ -31,8 +31,6 @@ internal struct SnapshotSchedule
     /// <summary>When the awaited slot begins, or 0. Monotonic nanoseconds.</summary>
     private long _slotAtNs;
 
-    internal readonly long UncoveredBytes => _bytes;
-
     /// <summary>When time alone next changes <see cref="IsDue"/>. Monotonic nanoseconds.</summary>
     internal readonly long DeadlineFor(SnapshotOptions options)
     {

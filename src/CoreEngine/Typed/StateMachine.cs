@@ -7,6 +7,7 @@ using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Typed;
+using CoreEngine.Typed.Json;
 
 namespace CoreEngine;
 
@@ -70,6 +71,18 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     async ValueTask IStateMachine.RestoreAsync(PipeReader reader, CancellationToken cancellationToken) =>
         (State, RejectionDigest) =
             await _snapshots.ReadAsync(reader, StateMigrations, cancellationToken).ConfigureAwait(false);
+
+    /// <summary>Makes an entry of <see cref="StateMigrations"/> that converts each item of a list or set, or each value
+    /// of a dictionary. Only one item is parsed at a time, so it suits a large state.</summary>
+    /// <param name="path">The JSON names that lead to the collection, such as <c>Shop.Orders</c>; empty if the state is
+    /// the collection. A name that older snapshots lack must end with <c>?</c>.</param>
+    /// <param name="migrate">Returns the new form of an item.</param>
+    protected static Func<JsonNode?, JsonNode?> MigrateEach(string path, Func<JsonNode?, JsonNode?> migrate)
+    {
+        ArgumentNullException.ThrowIfNull(path);
+        ArgumentNullException.ThrowIfNull(migrate);
+        return new ItemMigration(path.Split('.', StringSplitOptions.RemoveEmptyEntries), migrate).Apply;
+    }
 
     /// <summary>Applies a committed command to <see cref="State"/>, deterministically, and returns its reply.</summary>
     /// <exception cref="CommandRejectedException">Fails this command only. Throw it before changing the state, which

@@ -224,16 +224,18 @@ internal sealed class StateSnapshots<TState>
         private ReadOnlyMemory<byte> ReadBack()
         {
             Func<string> next = Split(links);
-            ISerializer<TState> serializer =
-                owner._format?.With(owner._json!.WriteSorted, json => owner._json!.ReadBack(json, next(), isOld))
-                ?? owner._serializer;
+            int capacity = JsonTree.CapacityFor(state.Span);
+            ArrayBufferWriter<byte>? unsorted = null;
+            ISerializer<TState> serializer = owner._format?.With(
+                (value, output) => owner._json!.WriteSorted(value, output, unsorted ??= new(capacity)),
+                json => owner._json!.ReadBack(json, next(), isOld)) ?? owner._serializer;
             TState copy = serializer.Deserialize(state.Span);
             if (owner._json is not null && (isOld || !needsEqualBytes))
             {
                 return state;
             }
 
-            var again = new ArrayBufferWriter<byte>();
+            var again = new ArrayBufferWriter<byte>(capacity);
             serializer.Serialize(copy, again);
             return owner._json is not null || again.WrittenSpan.SequenceEqual(state.Span)
                 ? again.WrittenMemory

@@ -16,6 +16,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     private SkippedEntries? _skipped;
     private Action<string>? _warn;
     private long _serializerErrors;
+    private long _commandBytes;
 
     private protected TypedStateMachine(ISerializer<TCommand> commands, ISerializer<TReply> replies)
     {
@@ -35,6 +36,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         get => Rules;
         set => Rules = value;
     }
+
+    long ITypedMachine.CommandBytes => Volatile.Read(ref _commandBytes);
 
     CommandContext? IReleasedMachine.Failed => Current;
 
@@ -118,6 +121,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     {
         command = default!;
         rejection = default;
+        _commandBytes += bytes.Length;
         if (_skipped?.TrySkip(context) == true)
         {
             _warn?.Invoke($"skipped the command at index {context.Index}, as SkipCommands says");

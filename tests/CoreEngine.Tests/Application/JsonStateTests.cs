@@ -125,6 +125,49 @@ public sealed partial class JsonStateTests
     }
 
     [Fact]
+    public async Task Items_are_migrated_one_at_a_time_between_migrations_of_the_whole_state()
+    {
+        static JsonNode? Double(JsonNode? tag) =>
+            tag!.Parent is null ? new JsonObject { ["Name"] = $"{tag["Name"]}{tag["Name"]}" } : null;
+        var machine = new Machine<Renamed>(
+            new([]), Machine<Roll>.Each("Users", Double), Rename, Machine<Roll>.Each("Customers", Double));
+        Renamed state = await machine.RestoreAsync(await Old("a", "b").SaveAsync());
+        Assert.Equal([new("aaaa"), new Tag("bbbb")], state.Customers);
+    }
+
+    [Theory]
+    [InlineData("", "[1,2]", "[2,3]")]
+    [InlineData("a.b", """{"b":[1],"a":{"c":1,"b":{"x":1}}}""", """{"b":[1],"a":{"c":1,"b":{"x":2}}}""")]
+    [InlineData("a.b", """{"a":null}""", """{"a":null}""")]
+    [InlineData("a?", """{"a":[1]}""", """{"a":[2]}""")]
+    [InlineData("a?", """{"b":[1]}""", """{"b":[1]}""")]
+    [InlineData("a", """{"b":[1]}""", null)]
+    [InlineData("a", """{"a":1}""", null)]
+    [InlineData("a.b", """{"a":[{"b":[1]}]}""", null)]
+    public void An_item_migration_follows_its_path_or_fails(string path, string json, string? expected)
+    {
+        string Run() => Machine<Roll>.Each(path, static item => (int)item! + 1)(JsonNode.Parse(json))!.ToJsonString();
+        if (expected is null)
+        {
+            Assert.Contains($"$.{path}", Assert.Throws<InvalidDataException>(Run).Message, StringComparison.Ordinal);
+            return;
+        }
+
+        Assert.Equal(expected, Run());
+    }
+
+    [Fact]
+    public async Task A_sorted_snapshot_has_names_in_UTF16_order_and_items_in_the_order_of_their_text()
+    {
+        var odd = new Machine<Odd>(new()) { Rules = new(true, 0, NeedsEqualSnapshots: true) };
+        odd.State.Sets = new() { ["\uFF21"] = [], ["\U0001F600"] = [], ["b"] = ["b", "\u00E9", "B"], [""] = [] };
+        Assert.Contains(
+            """{"":[],"b":["B","\u00E9","b"],"\uD83D\uDE00":[],"\uFF21":[]}""",
+            Encoding.UTF8.GetString(await odd.SaveAsync()),
+            StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task The_old_format_is_written_until_the_group_is_strict()
     {
         Machine<Roll> old = Old("a");
@@ -208,6 +251,9 @@ public sealed partial class JsonStateTests
             : base(initial, StateTypes.Default) => (Rules, StateMigrations) = (new(true, 0, false), migrations);
 
         protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations { get; }
+
+        internal static Func<JsonNode?, JsonNode?> Each(string path, Func<JsonNode?, JsonNode?> migrate) =>
+            MigrateEach(path, migrate);
 
         internal StateSummary Hash() => ((IComparableState)((IStateMachine)this).Capture()!).Hash(default);
 

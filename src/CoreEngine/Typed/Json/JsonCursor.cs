@@ -29,6 +29,9 @@ internal ref struct JsonCursor
         _ => JsonValueKind.Null,
     };
 
+    /// <summary>Where the current token starts.</summary>
+    internal readonly int Position => (int)_reader.TokenStartIndex;
+
     /// <summary>Decodes a name from <see cref="NextMember"/>.</summary>
     internal static string Unescape(ReadOnlySpan<byte> name) => name.Contains((byte)'\\')
         ? JsonElement.Parse([(byte)'"', .. name, (byte)'"']).GetString()!
@@ -37,7 +40,7 @@ internal ref struct JsonCursor
     /// <summary>The text of the whole value. A scalar can be taken again.</summary>
     internal ReadOnlySpan<byte> Take()
     {
-        int start = (int)_reader.TokenStartIndex;
+        int start = Position;
         _reader.Skip();
         return _json[start..(int)_reader.BytesConsumed];
     }

@@ -52,16 +52,16 @@ internal sealed class StateJson
     internal static string SortedText(JsonElement value, Shape shape)
     {
         var text = new ArrayBufferWriter<byte>();
-        JsonOutput.Write(text, value, (writer, root) => WriteSorted(writer, root, shape));
+        SortedJson.Write(text, JsonMarshal.GetRawUtf8Value(value), shape);
         return Encoding.UTF8.GetString(text.WrittenSpan);
     }
 
-    internal void WriteSorted(object? state, IBufferWriter<byte> output)
+    /// <param name="json">Holds the unsorted text meanwhile.</param>
+    internal void WriteSorted(object? state, IBufferWriter<byte> output, ArrayBufferWriter<byte> json)
     {
-        var json = new ArrayBufferWriter<byte>();
+        json.ResetWrittenCount();
         JsonOutput.Write(json, state, Contract.Reading);
-        using var document = JsonDocument.Parse(json.WrittenMemory, JsonTree.Deep);
-        JsonOutput.Write(output, document.RootElement, (writer, root) => WriteSorted(writer, root, Contract.Shape));
+        SortedJson.Write(output, json.WrittenSpan, Contract.Shape);
     }
 
     /// <param name="isOld">It must also survive on a replica that runs 0.2.0.</param>
@@ -82,26 +82,11 @@ internal sealed class StateJson
             return Contract.Read<object?>(json);
         }
 
-        if (migrations is not [])
-        {
-            JsonNode? state = migrations.Aggregate(
-                JsonNode.Parse(json, null, JsonTree.Deep), static (node, migrate) => migrate(node));
-            var migrated = new ArrayBufferWriter<byte>(JsonTree.CapacityFor(json));
-            JsonOutput.Write(migrated, state, static (writer, node) => node?.WriteTo(writer));
-            json = state is null ? "null"u8 : migrated.WrittenSpan;
-        }
-
         JsonContract contract = shape is [] ? new(Contract.Original, JsonUse.OldState, _comparers) : Contract;
-        var adapted = new ArrayBufferWriter<byte>(JsonTree.CapacityFor(json));
-        using (var writer = new Utf8JsonWriter(adapted))
-        {
-            var root = new JsonCursor(json);
-            new Adapter(writer, shape is []).Write(ref root, contract.Shape, Shape.Parse(shape) ?? Shape.Any, _initial);
-        }
-
+        ReadOnlySpan<byte> adapted = Adapt(json, shape, contract.Shape, migrations);
         try
         {
-            return contract.Read<object?>(adapted.WrittenSpan);
+            return contract.Read<object?>(adapted);
         }
         catch (JsonException error)
         {
@@ -117,42 +102,43 @@ internal sealed class StateJson
             .Aggregate(0UL, (hash, member) => hash ^ JsonTree.Mix(JsonTree.Hash(member.Name), HashInitialNames(
                 member.Value, shape.Members.GetValueOrDefault(member.Name)?.Shape ?? Shape.Any)));
 
-    private static void WriteSorted(Utf8JsonWriter writer, JsonElement value, Shape shape)
+    private static ReadOnlySpan<byte> Migrate(ReadOnlySpan<byte> json, Func<JsonNode?, JsonNode?>[] migrations)
     {
-        if (value.ValueKind == JsonValueKind.Object && shape.Kind != Shape.Opaque)
+        while (migrations is not [])
         {
-            (string tag, shape) = (shape.Discriminator, shape.CaseOf(value) ?? Shape.Any);
-            bool keepsOrder = shape.Type?.Name == typeof(OrderedDictionary<,>).Name;
-            writer.WriteStartObject();
-            foreach (JsonProperty property in value.EnumerateObject()
-                .OrderBy(each => keepsOrder || each.NameEquals(tag) ? "" : each.Name, StringComparer.Ordinal))
+            // Consecutive migrations of the whole state pass on one tree, whose nodes may hold .NET values.
+            Func<JsonNode?, JsonNode?>[] whole = [.. migrations.TakeWhile(static it => it.Target is not ItemMigration)];
+            try
             {
-                if (shape.Members.GetValueOrDefault(property.Name) is var member and not { IsComputed: true })
-                {
-                    writer.WritePropertyName(property.Name);
-                    WriteSorted(writer, property.Value, shape.ValueOf(member));
-                }
+                json = ItemMigration.Run(
+                    whole is [] ? migrations[0] : root => whole.Aggregate(root, static (node, next) => next(node)),
+                    json);
+            }
+            catch (OutOfMemoryException error) when (whole is not [])
+            {
+                throw new InvalidDataException(
+                    $"A migration has no memory for the tree of a state of {json.Length >> 20} MiB. The snapshot is "
+                    + "intact. Use MigrateEach in StateMigrations, or raise the heap limit.", error);
             }
 
-            writer.WriteEndObject();
+            migrations = migrations[int.Max(whole.Length, 1)..];
         }
-        else if (value.ValueKind == JsonValueKind.Array && shape.IsCollection)
-        {
-            writer.WriteStartArray();
-            IEnumerable<JsonElement> items = value.EnumerateArray();
-            foreach (JsonElement item in shape.Kind == Shape.List ? items : items.OrderBy(
-                each => JsonTree.IsComposite(each) ? SortedText(each, shape.Item) : each.GetRawText(),
-                StringComparer.Ordinal))
-            {
-                WriteSorted(writer, item, shape.Item);
-            }
 
-            writer.WriteEndArray();
-        }
-        else
+        return json;
+    }
+
+    private ReadOnlySpan<byte> Adapt(
+        ReadOnlySpan<byte> json, byte[] shape, Shape own, Func<JsonNode?, JsonNode?>[] migrations)
+    {
+        json = Migrate(json, migrations);
+        var adapted = new ArrayBufferWriter<byte>(JsonTree.CapacityFor(json));
+        using (var writer = new Utf8JsonWriter(adapted))
         {
-            writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
+            var root = new JsonCursor(json);
+            new Adapter(writer, shape is []).Write(ref root, own, Shape.Parse(shape) ?? Shape.Any, _initial);
         }
+
+        return adapted.WrittenSpan;
     }
 
     /// <summary>Drops the unknown members that hold no data, and takes missing ones from the initial state.</summary>

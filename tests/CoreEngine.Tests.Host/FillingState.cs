@@ -1,0 +1,99 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Net;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
+using System.Threading.Tasks;
+using CoreEngine.Apply;
+using CoreEngine.Crypto;
+using CoreEngine.Model;
+
+namespace CoreEngine.Tests.Host;
+
+/// <summary><c>Host typed DIRECTORY raft|hotstuff ADDRESS</c> fills a typed state until the budget refuses, saves it,
+/// and opens it with a migration of every record. It prints how many it wrote and how many were migrated.</summary>
+internal static partial class FillingState
+{
+    private const int Batch = 1000;
+
+    internal static async Task RunAsync(string directory, bool isByzantine, string address)
+    {
+        var options = new EngineOptions
+        {
+            Replica = 1,
+            Directory = directory,
+            Listen = IPEndPoint.Parse(address),
+            ProposalTimeout = TimeSpan.FromMinutes(1),
+            SegmentBytes = 1024 * 1024,
+            Log = Console.Error.WriteLine,
+        };
+        GroupOptions protocol = isByzantine
+            ? GroupOptions.HotStuff(Ed25519Keys.Generate(1).Single(), new() { AllowUnauthenticatedPeers = true })
+            : GroupOptions.Raft();
+        int written = await FillAsync(options, protocol);
+        await using Engine engine = await Engine.OpenAsync(options);
+        IGroup<Shop> shop = (await engine.OpenGroupAsync("shop", new Shop(migrates: true), protocol)).As<Shop>();
+        var read = await shop.QueryAsync(static it => it.State.Values.Count(static order => order.Count == 2));
+        Console.WriteLine($"{written} {read.Value}");
+    }
+
+    private static async Task<int> FillAsync(EngineOptions options, GroupOptions protocol)
+    {
+        await using Engine engine = await Engine.OpenAsync(options);
+        var machine = new Shop(migrates: false);
+        Group group = await engine.OpenGroupAsync("shop", machine, protocol);
+        Order[] orders = [.. Enumerable.Repeat(new Order(new string('x', 40), 1), Batch)];
+        int count = 0;
+        do
+        {
+            while (group.CheckMemory(60 * Batch).Code == RefusalCode.None)
+            {
+                count = (await group.As<Shop>().ProposeAsync(orders)).Reply;
+            }
+
+            SnapshotResult snapshot = await group.SnapshotAsync();
+            if (!snapshot.IsTaken)
+            {
+                throw new IOException($"{snapshot}");
+            }
+
+            GC.Collect();
+        }
+        while (group.CheckMemory(1 << 20).Code == RefusalCode.None);
+
+        // The next release would be another process.
+        await engine.CloseGroupAsync(group.Number);
+        machine.State.Clear();
+        machine.State.TrimExcess();
+        return count;
+    }
+
+    internal sealed record Order(string Text, int Count);
+
+    [JsonSerializable(typeof(Dictionary<int, Order>))]
+    [JsonSerializable(typeof(Order[]))]
+    internal sealed partial class ShopJson : JsonSerializerContext;
+
+    private sealed class Shop(bool migrates)
+        : StateMachine<Dictionary<int, Order>, Order[], int>([], ShopJson.Default), ITypedMachine
+    {
+        /// <summary>One member never disagrees with itself, which is what would switch the sorting on.</summary>
+        ApplyRules ITypedMachine.Rules
+        {
+            get => Rules;
+            set => Rules = value with { NeedsEqualSnapshots = value.SignsSnapshots };
+        }
+
+        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => migrates
+            ? [MigrateEach("", static order => new JsonObject { ["Text"] = (string?)order!["Text"], ["Count"] = 2 })]
+            : [];
+
+        protected override int Apply(Order[] command, CommandContext context)
+        {
+            Array.ForEach(command, order => State.Add(State.Count, order));
+            return State.Count;
+        }
+    }
+}

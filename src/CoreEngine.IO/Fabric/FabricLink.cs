@@ -135,10 +135,10 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index)
     /// <summary>Handles a fabric control message from the peer.</summary>
     internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (State == FabricState.Up && header.Flags == FabricSetup.WrittenFlag && header.Correlation == _epoch)
+        if (State == FabricState.Up && header.Flags == FabricSetup.WrittenFlag && header.ReceiverEpoch == _epoch)
         {
-            _in[0].Claim(header.Term);
-            _in[1].Claim(header.Sequence);
+            _in[0].Claim(header.WrittenIn(0));
+            _in[1].Claim(header.WrittenIn(1));
         }
 
         if (State != FabricState.Greeting)
@@ -150,7 +150,8 @@ internal sealed class FabricLink(FabricShared shared, uint peer, int index)
         {
             ReceiveSetup(body);
         }
-        else if (header.Flags == FabricSetup.ReadyFlag && header.Term == _epoch && header.Sequence == _remote?.Epoch)
+        else if (header.Flags == FabricSetup.ReadyFlag
+            && header.ReceiverEpoch == _epoch && header.SenderEpoch == _remote?.Epoch)
         {
             Channel.Inboxes.Acknowledged();
             _isReady = true;

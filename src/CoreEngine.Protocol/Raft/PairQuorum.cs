@@ -93,12 +93,12 @@ internal static class PairQuorum
         ulong epoch = BinaryPrimitives.ReadUInt64LittleEndian(message.Body);
         bool isCurrent = header.Term == state.Term && header.From == state.Leader
             && epoch == state.ConfigEpoch && epoch <= state.CommitIndex;
-        if (!isCurrent || header.Correlation != state.Incarnation)
+        if (!isCurrent || header.Incarnation != state.Incarnation)
         {
             return ReceiveResult.Stale;
         }
 
-        state.LeaderDurable = ulong.Max(state.LeaderDurable, header.Sequence);
+        state.LeaderDurable = ulong.Max(state.LeaderDurable, header.LogIndex);
         Commit(state, outputs);
         return ReceiveResult.Accepted;
     }

@@ -284,7 +284,7 @@ internal static class Quiescence
         state.LeaderContactNs = state.NowNs;
         state.TrustsLeaderNode = false;
         ElectionTimer.OnLeaderHeard(state);
-        bool hasAll = header.Sequence == state.LastIndex
+        bool hasAll = header.LogIndex == state.LastIndex
             && state.CommitIndex == state.LastIndex
             && state.Matched == state.LastIndex
             && !CorruptionRules.NeedsRepair(state)
@@ -317,7 +317,7 @@ internal static class Quiescence
         }
 
         // A delayed agreement may belong to an earlier idle period.
-        bool isIdle = IsIdle(state) && header.Sequence == state.LastIndex
+        bool isIdle = IsIdle(state) && header.LogIndex == state.LastIndex
             && state.NowNs - state.QuietSinceNs >= state.Options.QuiesceAfterNs;
         if (!isIdle)
         {
@@ -330,7 +330,7 @@ internal static class Quiescence
             Request(state, member, outputs);
         }
 
-        peer.AgreedAt = header.Sequence;
+        peer.AgreedAt = header.LogIndex;
         peer.OpenRequests = int.Max(0, peer.OpenRequests - 1);
         peer.ContactNs = state.NowNs;
         QuiesceIfAgreed(state);

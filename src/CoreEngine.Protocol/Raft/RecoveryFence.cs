@@ -39,19 +39,19 @@ internal static class RecoveryFence
 
     internal static ReceiveResult OnRequest(RaftState state, in MessageHeader header, Outputs outputs)
     {
-        if (header.Sequence != state.Configuration.ForcedEpoch || !Lists(state, header.From, header.Correlation))
+        if (header.ForcedEpoch != state.Configuration.ForcedEpoch || !Lists(state, header.From, header.Incarnation))
         {
             return ReceiveResult.Stranger;
         }
 
         outputs.Send().Header =
-            state.HeaderTo(MessageType.FenceReply, header.From, header.Sequence, header.Correlation);
+            state.HeaderTo(MessageType.FenceReply, header.From, header.ForcedEpoch, header.Incarnation);
         return ReceiveResult.Accepted;
     }
 
     internal static ReceiveResult OnReply(RaftState state, in MessageHeader header)
     {
-        if (header.Sequence != state.Configuration.ForcedEpoch || header.Correlation != state.Incarnation)
+        if (header.ForcedEpoch != state.Configuration.ForcedEpoch || header.Incarnation != state.Incarnation)
         {
             return ReceiveResult.Stale;
         }
@@ -62,7 +62,7 @@ internal static class RecoveryFence
             unfenced.Clear();
         }
 
-        _ = unfenced.Add((header.From, header.Sequence));
+        _ = unfenced.Add((header.From, header.ForcedEpoch));
         return ReceiveResult.Accepted;
     }
 

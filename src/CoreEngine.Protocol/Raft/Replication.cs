@@ -211,7 +211,7 @@ internal static class Replication
         CommitStall.OnReply(state, peer, header.Flags, body);
         SuccessorTrial.OnAppendReply(state, member, header.Flags);
         peer.HasStalled = (header.Flags & Handover.StalledFlag) != 0;
-        peer.Level = (int)ulong.Min(header.Correlation, int.MaxValue);
+        peer.Level = (int)ulong.Min(header.FeatureLevel, int.MaxValue);
         peer.KnowsPairs = peer.Level >= FeatureLevels.Zones;
         peer.AcceptsSlowHeartbeats = state.IsCrowded && (header.Flags & SlowHeartbeats.Flag) != 0;
         peer.RoundEchoed = ulong.Max(peer.RoundEchoed, header.Sequence);

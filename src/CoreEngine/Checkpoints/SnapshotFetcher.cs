@@ -124,7 +124,7 @@ internal sealed class SnapshotFetcher(
 
         if (header.From == _source && type == MessageType.SnapshotOffer && _isQuerying)
         {
-            _path = header.Sequence == 0 ? null : new PeerPath(_source);
+            _path = header.ChunkWindow == 0 ? null : new PeerPath(_source);
             return ReceiveOffer(body);
         }
 

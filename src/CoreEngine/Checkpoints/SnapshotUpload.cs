@@ -63,7 +63,7 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
             return ReceiveResult.Stale;
         }
 
-        if (header.Sequence == 0)
+        if (header.ChunkWindow == 0)
         {
             _inflight.Clear();
             (_next, _window) = (address.Offset, ChunkAddress.Window);
@@ -75,7 +75,7 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
             _ = _inflight.Dequeue();
         }
 
-        _window = _next == 0 ? 0 : (int)ulong.Min(header.Sequence, ChunkAddress.WindowMax);
+        _window = _next == 0 ? 0 : (int)ulong.Min(header.ChunkWindow, ChunkAddress.WindowMax);
         _probe = header.Correlation;
         return ReceiveResult.Accepted;
     }

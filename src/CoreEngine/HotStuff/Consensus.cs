@@ -119,7 +119,7 @@ internal sealed class Consensus : IHotStuffHost
 
     internal DropReason Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        DropReason reason = header.Term != Ring.Epoch || JoiningKeys is not null ? DropReason.Stale
+        DropReason reason = header.KeyEpoch != Ring.Epoch || JoiningKeys is not null ? DropReason.Stale
             : _writes.IsBacklogged ? DropReason.OverBudget
             : Core.Receive(header.From, (MessageType)header.Type, body);
         FollowLedger();

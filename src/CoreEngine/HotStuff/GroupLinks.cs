@@ -13,9 +13,7 @@ using CoreEngine.Protocol.HotStuff;
 namespace CoreEngine.HotStuff;
 
 /// <summary>Sends a group's frames and tracks what the peers report. Reports are hints and decide nothing.</summary>
-/// <remarks>The correlation field holds the hash of the group's settings, and the term field a core's epoch.
-/// In a status the term field is <c>Unix milliseconds &lt;&lt; 8 | flags</c>; 0.2.0 sends 0 and ignores it.
-/// The mark of <see cref="PeerDelivery"/> is in the sequence field, or in a sync reply's term field.</remarks>
+/// <remarks><see cref="FrameFields"/> describes the headers.</remarks>
 /// <param name="isVoting">Whether this replica votes.</param>
 internal sealed class GroupLinks(
     ShardContext shard, PeerIncarnations peers, GroupContext group, Ledger ledger, ulong settings, Func<bool> isVoting)
@@ -75,7 +73,7 @@ internal sealed class GroupLinks(
     {
         var type = (MessageType)header.Type;
         bool isProbe = type == MessageType.HotStuffStatus && length == 0;
-        ulong mark = type == MessageType.HotStuffSyncReply ? header.Term : header.Sequence;
+        ulong mark = type == MessageType.HotStuffSyncReply ? header.SyncReplyMark : header.Sequence;
         if (mark == 0 || !(isProbe || IsMarked(type)))
         {
             return;
@@ -147,7 +145,7 @@ internal sealed class GroupLinks(
             Peers.Add(peer = new PeerReport(shard, header.From));
         }
 
-        if (header.Correlation != settings && peer is { IsMismatchLogged: false })
+        if (header.SettingsHash != settings && peer is { IsMismatchLogged: false })
         {
             peer.IsMismatchLogged = true;
             group.Report(
@@ -156,7 +154,7 @@ internal sealed class GroupLinks(
                 + "same name, protocol, trusted keys, MaxIdempotencyKeys and RoundsPerLeader on every replica");
         }
 
-        return header.Correlation == settings ? peer : null;
+        return header.SettingsHash == settings ? peer : null;
     }
 
     /// <summary>Reads a status: the last index in the header, and <c>u64 trimmed</c> as the body, followed by a
@@ -172,13 +170,13 @@ internal sealed class GroupLinks(
             return body.IsEmpty && peer.ReadsReports ? DropReason.None : DropReason.Malformed;
         }
 
-        (peer.LastIndex, peer.Trimmed) = (header.Sequence, BinaryPrimitives.ReadUInt64LittleEndian(body));
+        (peer.LastIndex, peer.Trimmed) = (header.LogIndex, BinaryPrimitives.ReadUInt64LittleEndian(body));
         peer.ValidUntilNs = shard.Now + (shard.Options.ElectionMax.Ticks * 100);
-        peer.IsVoting = (header.Term & NotVotingFlag) == 0;
-        peer.ReadsReports = (header.Term & ReadsReportsFlag) != 0;
-        peer.AnswersReads = (header.Term & AnswersReadsFlag) != 0;
-        peer.IsFull = (header.Term & FullFlag) != 0;
-        long wallMs = long.Min((long)(header.Term >> FlagBits), long.MaxValue / NsPerMs);
+        peer.IsVoting = (header.ClockAndFlags & NotVotingFlag) == 0;
+        peer.ReadsReports = (header.ClockAndFlags & ReadsReportsFlag) != 0;
+        peer.AnswersReads = (header.ClockAndFlags & AnswersReadsFlag) != 0;
+        peer.IsFull = (header.ClockAndFlags & FullFlag) != 0;
+        long wallMs = long.Min((long)(header.ClockAndFlags >> FlagBits), long.MaxValue / NsPerMs);
         peer.ClockOffsetNs = wallMs == 0 ? null : (wallMs * NsPerMs) - long.Max(shard.WallNs, 0);
         if (!HasQuorum)
         {

@@ -368,8 +368,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         (MessageType)header.Type switch
         {
             MessageType.HotStuffStatus => Links.ReadStatus(peer, header, body),
-            MessageType.HotStuffSyncRequest => SyncServer.Request(peer, header.Sequence, body),
-            MessageType.HotStuffSyncReply => CatchUp.Receive(peer, header.Sequence, body),
+            MessageType.HotStuffSyncRequest => SyncServer.Request(peer, header.LogIndex, body),
+            MessageType.HotStuffSyncReply => CatchUp.Receive(peer, header.LogIndex, body),
             MessageType.HotStuffBatch => _rejected.ReceiveBatch(header, body),
             MessageType.HotStuffRejection => _rejected.ReceiveRejection(header, body),
             MessageType.HotStuffKeyQuery or MessageType.HotStuffKeyReply => ReceiveKey(header, body),
@@ -386,7 +386,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         var key = VerifyingKey.Read(body);
         if ((MessageType)header.Type == MessageType.HotStuffKeyReply)
         {
-            return Reconfigurations.Readiness?.Receive(header.From, key, header.Sequence) ?? DropReason.Stale;
+            return Reconfigurations.Readiness?.Receive(header.From, key, header.KeyState) ?? DropReason.Stale;
         }
 
         _ = Links.Send(header.From, MessageType.HotStuffKeyReply, (ulong)Consensus.StateOf(key), body);

@@ -94,7 +94,7 @@ internal sealed class RejectedCommands(
         }
 
         _rejection.Clear();
-        BinaryPrimitives.WriteUInt64LittleEndian(_rejection.Take(sizeof(ulong)), header.Term);
+        BinaryPrimitives.WriteUInt64LittleEndian(_rejection.Take(sizeof(ulong)), header.KeyEpoch);
         while (batch.TryRead(out EntryFlags kind, out ReadOnlySpan<byte> payload))
         {
             _rejection.Take(1)[0] = CommandBatch.IsAccepted(validator, kind, payload) ? (byte)0 : (byte)1;

@@ -64,7 +64,7 @@ internal sealed class IdentityCheck(ShardContext shard)
             return false;
         }
 
-        if (!GroupIdentity.IsCarriedBy(type) || header.Correlation == 0 || header.Correlation == group.IdentityHash)
+        if (!GroupIdentity.IsCarriedBy(type) || header.IdentityHash == 0 || header.IdentityHash == group.IdentityHash)
         {
             if (_hadConflict && _conflicts.TryGetValue((group.Id, header.From), out Conflict? resolved))
             {
@@ -103,7 +103,7 @@ internal sealed class IdentityCheck(ShardContext shard)
     private void ReportOtherId(in FrameHeader header)
     {
         if (GroupIdentity.IsCarriedBy((MessageType)header.Type)
-            && _byHash.TryGetValue(header.Correlation, out GroupContext? group)
+            && _byHash.TryGetValue(header.IdentityHash, out GroupContext? group)
             && group.Configuration.Epoch == 0
             && ConflictOf(group, header.From).Message is null)
         {

@@ -125,7 +125,7 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
             && (body.Length - HeaderBytes) % ItemBytes == 0
             && BinaryPrimitives.ReadUInt32LittleEndian(body) < (uint)Durability.QuorumDurable
             && BinaryPrimitives.ReadUInt32LittleEndian(body[4..]) == 0;
-        if (!isValid || header.Correlation != group.Context.BootId)
+        if (!isValid || header.BootId != group.Context.BootId)
         {
             shard.Counters.Count(isValid ? ReceiveResult.Stale : ReceiveResult.Malformed);
             return;

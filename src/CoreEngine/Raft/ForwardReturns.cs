@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -48,7 +49,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
             header.From,
             header.Term,
             header.Sequence,
-            header.Correlation);
+            header.BootId);
         bool isSent = loop.Shard.Transport.TrySend(header.From, Lane.Bulk, reply, reason, refused);
         loop.Shard.FlushNeeded |= isSent;
         return isSent;
@@ -62,7 +63,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
             return ReceiveResult.Malformed;
         }
 
-        if (header.Correlation != group.Context.BootId)
+        if (header.BootId != group.Context.BootId)
         {
             return ReceiveResult.Stale;
         }

@@ -1,5 +1,6 @@
 using System;
 using System.Buffers.Binary;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -182,8 +183,8 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             _forgetfulTerm = core.Status.Term;
         }
 
-        last = _seen.LastOf(slot, header.Correlation);
-        return _seen.IsNew(slot, header.Correlation, header.Sequence);
+        last = _seen.LastOf(slot, header.BootId);
+        return _seen.IsNew(slot, header.BootId, header.Sequence);
     }
 
     private void AcknowledgeEarly(ReadOnlySpan<byte> body, in ProposeResult result)
@@ -273,7 +274,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         // Older builds do not say which frame they refuse. It could be one from before a restart, so the most that
         // such a reply justifies is Unknown.
         bool namesFrame = header.Sequence != 0;
-        if (namesFrame && header.Correlation != group.Context.BootId)
+        if (namesFrame && header.BootId != group.Context.BootId)
         {
             return ReceiveResult.Stale;
         }

@@ -215,18 +215,18 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         }
 
         MemberIncarnations known = RaftDriver.Of(group).Incarnations;
-        bool isOverruled = header.Correlation < known.ForcedEpoch || header.Sequence < known.AgreedEpoch
+        bool isOverruled = header.ForcedEpoch < known.ForcedEpoch || header.AgreedEpoch < known.AgreedEpoch
             || (group.Core.Status.Leader == body.Replica && loop.Peers.IsLinked(body.Replica));
         if (isOverruled || !loop.Peers.IsRefused(body.Replica, body.Incarnation))
         {
             return ReceiveResult.Stale;
         }
 
-        known.Reported = (header.Sequence, header.Correlation);
+        known.Reported = (header.AgreedEpoch, header.ForcedEpoch);
         loop.Shard.Options.Report(
             LogEvent.IncarnationAccepted,
             $"replica {body.Replica} is accepted with incarnation {body.Incarnation:x16}: replica {header.From} says "
-            + $"that group '{group.Name}' added it at entry {header.Sequence}");
+            + $"that group '{group.Name}' added it at entry {header.AgreedEpoch}");
         Readmit(body.Replica, body.Incarnation);
         return ReceiveResult.Accepted;
     }

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Peers;
@@ -147,7 +148,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     public ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> content)
     {
         uint replica = header.From;
-        if (header.Correlation == 0 || !NodeBeatBody.TryRead(content, out NodeBeatBody body))
+        if (header.BootId == 0 || !NodeBeatBody.TryRead(content, out NodeBeatBody body))
         {
             return ReceiveResult.Malformed;
         }
@@ -162,10 +163,10 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         ExcusePause();
 
         // After a quick restart, heartbeats of the two boots may be reordered. The live one keeps sending.
-        bool isSameBoot = header.Correlation == node.BootId;
+        bool isSameBoot = header.BootId == node.BootId;
         bool isSilent = _loop.Shard.Now - node.ContactNs >= _timeoutNs;
         bool isLate = isSameBoot ? header.Sequence <= node.Round
-            : header.Correlation == node.EarlierBootId && (!isSilent || header.Sequence <= node.EarlierRound);
+            : header.BootId == node.EarlierBootId && (!isSilent || header.Sequence <= node.EarlierRound);
         if (isLate)
         {
             return ReceiveResult.Stale;
@@ -175,7 +176,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         (node.EarlierBootId, node.EarlierRound) = isSameBoot
             ? (node.EarlierBootId, node.EarlierRound)
             : (node.BootId, node.Round);
-        node.BootId = header.Correlation;
+        node.BootId = header.BootId;
         node.Round = header.Sequence;
         node.ContactNs = _loop.Shard.Now;
         node.IsExcused = false;

@@ -118,7 +118,7 @@ internal sealed class SnapshotSender
 
         // A member of 0.3.0 echoes no mark. Its reply without progress is taken for the answer to the probe.
         bool hasMark = header.Sequence is > 0 and <= long.MaxValue;
-        long received = (long)ulong.Clamp(header.Correlation, (ulong)body.Next, (ulong)_identity.FileBytes);
+        long received = (long)ulong.Clamp(header.ReceivedBytes, (ulong)body.Next, (ulong)_identity.FileBytes);
         long marked = hasMark ? (long)header.Sequence - _markShift : 0;
         bool isLost = hasMark ? marked > received && marked <= _next : _isProbing && received <= _received;
         if (isLost || _reached == 0)

@@ -4,6 +4,7 @@ using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
@@ -140,14 +141,14 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
 
         ulong round = BinaryPrimitives.ReadUInt64LittleEndian(body);
         var reader = new ByteReader(body[sizeof(ulong)..]);
-        if (header.Sequence == VectorRequest)
+        if (header.DocumentMessage == VectorRequest)
         {
             _body.Clear();
             _body.Raw(body[..sizeof(ulong)]);
             machine.State.Vector.Write(_body);
             _ = document.TrySend(header.From, VectorReply, _body.Written, Lane.Control);
         }
-        else if (header.Sequence == VectorReply && round <= _round && _vector.TryRead(ref reader))
+        else if (header.DocumentMessage == VectorReply && round <= _round && _vector.TryRead(ref reader))
         {
             foreach (Wait wait in _waits)
             {

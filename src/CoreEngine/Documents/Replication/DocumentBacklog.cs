@@ -2,6 +2,7 @@ using System;
 using System.Buffers;
 using System.Collections.Generic;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Protocol.Crdt.Sync;
 
@@ -40,7 +41,7 @@ internal sealed class DocumentBacklog(DocumentReplication document)
 
     /// <summary>Whether handling a frame takes time in proportion to the state.</summary>
     internal static bool ScansState(in FrameHeader header) =>
-        header.Sequence < DocumentWaits.FirstMessage && (SyncMessage)header.Sequence
+        header.DocumentMessage < DocumentWaits.FirstMessage && (SyncMessage)header.DocumentMessage
             is SyncMessage.Open or SyncMessage.Opened or SyncMessage.Symbols or SyncMessage.More
             or SyncMessage.Ranges or SyncMessage.Pages or SyncMessage.Select;
 

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
@@ -326,13 +327,13 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>Handles a message, on the thread that has the state.</summary>
     internal void Deliver(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (header.Sequence >= DocumentWaits.FirstMessage)
+        if (header.DocumentMessage >= DocumentWaits.FirstMessage)
         {
             _waits.Receive(header, body);
         }
         else
         {
-            _sync.Receive(header.From, (SyncMessage)header.Sequence, body, _loop.Shard.Now, _loop.Shard.WallNs);
+            _sync.Receive(header.From, (SyncMessage)header.DocumentMessage, body, _loop.Shard.Now, _loop.Shard.WallNs);
         }
     }
 

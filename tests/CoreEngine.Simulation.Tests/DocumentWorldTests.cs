@@ -92,4 +92,14 @@ public sealed class DocumentWorldTests
         SeedResult result = Simulator.Run(new() { Seed = (ulong)seed, FaultsNs = faultsNs, HasDocument = true });
         Assert.True(result.Failure is null, $"{result.Failure}");
     }
+
+    /// <summary>Replica 4 discards a corrupt log, restarts, and then cannot reach the control group.</summary>
+    [Fact]
+    [Trait("Category", "Slow")]
+    public void ADiscardedDocument_ReusesNoDotAfterARestart()
+    {
+        SeedResult result = Simulator.Run(
+            new() { Seed = 31771345396571, FaultsNs = 20 * SimulatorOptions.Second, HasDocument = true });
+        Assert.True(result.Failure is null, $"{result.Failure}");
+    }
 }

@@ -89,6 +89,7 @@ public sealed class LocalGroupTests
         Assert.True((await cluster.Group(1).SnapshotAsync()).IsTaken);
         await cluster.StopAsync(1);
         await cluster.StartAsync(1);
+        Assert.True(cluster.Group(1).Runtime.Context.WasDiscarded);
         await cluster.CommitAsync(79).WaitAsync(Cluster.Patience);
         Assert.Equal([77UL, 78UL, 79UL], HeadsOf(cluster, 1));
     }

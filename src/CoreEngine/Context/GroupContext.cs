@@ -93,6 +93,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>The index of the last snapshot that came from another replica; 0 if the log shows none.</summary>
     internal ulong CopiedAt { get; set; }
 
+    /// <summary>This start or an earlier one has discarded the log of this local group.</summary>
+    internal bool WasDiscarded { get; set; }
+
     /// <summary>The state may be older than it was before the group opened, so it must not be served.</summary>
     internal bool IsReplaying => Frontiers.Applied < ServedFrom;
 

@@ -140,7 +140,7 @@ internal sealed class DocumentOpening(
             loop.Shard.Options.ElectionMax.Ticks * 100)
         {
             IsReserved = document.Machine.Directory is not null,
-            WasDiscarded = log.Options.DiscardsState,
+            WasDiscarded = log.Context.WasDiscarded,
         });
         foreach (Peer peer in loop.Shard.Options.Peers)
         {

@@ -14,9 +14,22 @@ namespace CoreEngine.Recovery;
 internal static class FreshStart
 {
     /// <summary>Stages the markers and clears the recovered state.</summary>
-    /// <returns>False, with nothing changed, if the log has no space now.</returns>
-    internal static bool TryStage(ShardContext shard, RecoveredGroup recovered, uint group)
+    /// <returns>False, with nothing discarded, if the log has no space now.</returns>
+    internal static bool TryStage(ShardContext shard, RecoveredGroup recovered, uint group, GroupDescriptor wanted)
     {
+        // Peers may have what the old log held. That is recorded first, so that no later start takes it for new.
+        bool hadLog = !recovered.IsUntouched || recovered.Error is not null || recovered.PossibleLoss != default;
+        if (hadLog && recovered.Descriptor is not { WasDiscarded: true })
+        {
+            GroupDescriptor marked = (recovered.Descriptor ?? wanted) with { WasDiscarded = true };
+            if (!shard.Log.TryAppend(marked.ToRecord(group)))
+            {
+                return false;
+            }
+
+            recovered.Descriptor = marked;
+        }
+
         SnapshotFile? snapshot = shard.Snapshots.Newest(group);
         ulong term = ulong.Max(recovered.Term, recovered.Suffix.LastTerm);
         term = ulong.Max(term, snapshot?.Manifest.Term ?? 0);

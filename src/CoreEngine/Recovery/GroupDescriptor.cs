@@ -12,7 +12,7 @@ namespace CoreEngine.Recovery;
 /// <remarks>
 /// Body, little endian: <c>u64 contract | u32 version | u32 memberCount | u32 member ... | u32 nameLength | name
 /// in UTF-8</c>. Version 1 means Raft. Version 2, which older builds refuse, appends <c>u8 protocol |
-/// u64 settings</c>.
+/// u64 settings</c>. Version 1 may end with the byte 1 for <see cref="WasDiscarded"/>, which older builds ignore.
 /// </remarks>
 internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Members, ProtocolKind Protocol =
     ProtocolKind.Raft)
@@ -25,11 +25,15 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
     /// <summary>A hash of the protocol's permanent settings; 0 for Raft.</summary>
     internal ulong Settings { get; init; }
 
+    /// <summary>An earlier log of this local group was discarded.</summary>
+    internal bool WasDiscarded { get; init; }
+
     internal byte[] ToRecord(uint group)
     {
         byte[] name = Encoding.UTF8.GetBytes(Name);
         bool isRaft = Protocol == ProtocolKind.Raft;
-        int length = FixedBytes + (4 * Members.Length) + name.Length + (isRaft ? 0 : ProtocolBytes);
+        ReadOnlySpan<byte> mark = WasDiscarded ? [1] : [];
+        int length = FixedBytes + (4 * Members.Length) + name.Length + (isRaft ? mark.Length : ProtocolBytes);
         byte[] record = new byte[RecordHeader.SizeOf(length)];
         Span<byte> body = record.AsSpan(RecordHeader.Bytes);
         BinaryPrimitives.WriteUInt64LittleEndian(body, Contract);
@@ -44,7 +48,11 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
 
         BinaryPrimitives.WriteInt32LittleEndian(body, name.Length);
         name.CopyTo(body[4..]);
-        if (!isRaft)
+        if (isRaft)
+        {
+            mark.CopyTo(body[(4 + name.Length)..]);
+        }
+        else
         {
             body[4 + name.Length] = (byte)Protocol;
             BinaryPrimitives.WriteUInt64LittleEndian(body[(5 + name.Length)..], Settings);
@@ -90,6 +98,7 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
             ? new GroupDescriptor(Encoding.UTF8.GetString(body.Slice(4, nameLength)), contract, members, protocol)
             {
                 Settings = version == RaftVersion ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(body[^sizeof(ulong)..]),
+                WasDiscarded = version == RaftVersion && body[(4 + nameLength)..] is [1],
             }
             : null;
     }

@@ -89,7 +89,7 @@ internal static class GroupOpening
                 CheckReachable(loop, wanted);
             }
 
-            bool hasBegun = !request.Options.DiscardsState || FreshStart.TryStage(loop.Shard, recovered, group);
+            bool hasBegun = !request.Options.DiscardsState || FreshStart.TryStage(loop.Shard, recovered, group, wanted);
             step = hasBegun && TryStageContinuation(loop.Shard.Log, recovered, group) ? OpeningStep.Joined : step;
         }
 
@@ -125,6 +125,7 @@ internal static class GroupOpening
         };
         var group = new GroupRuntime(loop, setup, parts.CreateDriver, StagesOf) { CommitProof = parts.Frontiers.Proof };
         group.Context.CopiedAt = recovered.CopiedAt;
+        group.Context.WasDiscarded = recovered.Descriptor is { WasDiscarded: true };
         if (!group.Context.IsInternal)
         {
             group.Context.RestartIndex = parts.WasStoppedCleanly

@@ -30,6 +30,7 @@ internal sealed class ControlClient(IControlPort port, ControlClientOptions opti
 
     /// <summary>True once <see cref="_newId"/> was checked for reports from an earlier copy of the document.</summary>
     private bool _isVetted;
+    private bool _hasVetted;
 
     /// <summary>
     /// True from a successful registration, which the local control state may lack, to the next boot.
@@ -162,7 +163,12 @@ internal sealed class ControlClient(IControlPort port, ControlClientOptions opti
         }
 
         _isVetted = true;
-        if (Control.Find(options.Document)?.ReportOf((ushort)_newId) is not null)
+        ControlDocument? document = Control.Find(options.Document);
+
+        // Before the first cut, a discarded copy may have written offline under the first ID, and never reported.
+        bool mayBeUsed = options.WasDiscarded && State.Actor == 0 && !_hasVetted && document?.Cut.Vector is null or [];
+        _hasVetted = true;
+        if (mayBeUsed || document?.ReportOf((ushort)_newId) is not null)
         {
             // The local document was lost, and peers may have more events than it reported. Never reuse a dot.
             (_toRetire, _newId) = ((int)_newId, 0);
@@ -260,7 +266,7 @@ internal sealed class ControlClient(IControlPort port, ControlClientOptions opti
 
     private void HandleReply(in ControlReply reply, ulong index)
     {
-        Refusal ??= RefusalOf(reply);
+        Refusal ??= reply.RefusalOf(_requestKind);
         if (_requestKind == ControlKind.Report)
         {
             HandleReportReply(reply);
@@ -323,15 +329,6 @@ internal sealed class ControlClient(IControlPort port, ControlClientOptions opti
         _reported = isTaken || isForgotten ? _sentVersion : _reported;
         _reportAtNs = port.Now + options.ReportNs;
     }
-
-    /// <summary>Why a reply means that the document can never open; null if it does not.</summary>
-    private string? RefusalOf(in ControlReply reply) => (_requestKind, reply.Verdict) switch
-    {
-        (_, ControlVerdict.NameTaken) => "its ID is registered under another name. Use that name or an unused ID.",
-        (ControlKind.Document, ControlVerdict.Full) => $"the cluster has reached its limit of {reply.Value} documents.",
-        (ControlKind.Assign, ControlVerdict.Full) => $"the cluster has used all of its {reply.Value} actor IDs.",
-        _ => null,
-    };
 
     /// <summary>Warns once that too many members of the control group have lost their state.</summary>
     private void WarnStateLoss(ulong known)

@@ -57,4 +57,13 @@ internal readonly record struct ControlReply(ControlVerdict Verdict, ulong Value
 
     internal static ControlReply Read(ReadOnlySpan<byte> source) =>
         new((ControlVerdict)source[0], BinaryPrimitives.ReadUInt64LittleEndian(source[1..]));
+
+    /// <summary>Why this reply means that the document can never open; null if it does not.</summary>
+    internal string? RefusalOf(ControlKind request) => (request, Verdict) switch
+    {
+        (_, ControlVerdict.NameTaken) => "its ID is registered under another name. Use that name or an unused ID.",
+        (ControlKind.Document, ControlVerdict.Full) => $"the cluster has reached its limit of {Value} documents.",
+        (ControlKind.Assign, ControlVerdict.Full) => $"the cluster has used all of its {Value} actor IDs.",
+        _ => null,
+    };
 }

@@ -21,7 +21,7 @@ internal sealed record ControlClientOptions(
     /// <summary>The document's ID is reserved, so it may be written before it is registered.</summary>
     internal bool IsReserved { get; init; }
 
-    /// <summary>An earlier copy of the document was discarded when it was opened.</summary>
+    /// <summary>An earlier copy of the document was discarded, by this start or an earlier one.</summary>
     internal bool WasDiscarded { get; init; }
 }
 

@@ -3,6 +3,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
+using System.IO;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
@@ -32,8 +33,8 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     private const long EditBytesMin = 1024 * 1024;
     private const long LargeJoinBytes = 4 * 1024 * 1024;
 
-    /// <summary>Changes wait meanwhile, so a backup whose destination hangs must not hold a join for good.</summary>
-    private const int SnapshotWaitMs = 30_000;
+    /// <summary>Changes wait meanwhile, so a slower backup is aborted, and one that hangs is passed over.</summary>
+    private const int SnapshotWaitMs = 15_000;
 
     private readonly ByteBuffer _reply = new(256);
     private readonly ConcurrentQueue<DocumentSnapshot> _ended = new();
@@ -45,6 +46,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     private FrozenVector _observed;
     private bool _hasClosedViews;
     private int _images;
+    private volatile bool _abortsImages;
     private ulong _latestTimestamp;
 
     /// <param name="eventBytesMax">Bytes of events kept for other replicas.</param>
@@ -295,11 +297,19 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         if (IsOnWorker && Files is not null && State.Staged.Entries.SpilledBytes > LargeJoinBytes)
         {
             Gate.ExitWrite();
-            _ = SpinWait.SpinUntil(() => Volatile.Read(ref _images) == 0, SnapshotWaitMs);
+            if (!TryAwaitImages())
+            {
+                _abortsImages = true;
+                _ = TryAwaitImages();
+                _abortsImages = false;
+            }
+
             Gate.EnterWrite();
             ReleaseViews();
         }
     }
+
+    private bool TryAwaitImages() => SpinWait.SpinUntil(() => Volatile.Read(ref _images) == 0, SnapshotWaitMs);
 
     private void ReleaseViews()
     {
@@ -337,6 +347,11 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
             var chunk = new ByteBuffer(ChunkBytes);
             while (snapshot.TryWrite(chunk, ChunkBytes))
             {
+                if (machine._abortsImages)
+                {
+                    throw new IOException("The document needs its memory to catch up with a peer. Try again.");
+                }
+
                 BinaryPrimitives.WriteInt32LittleEndian(writer.GetSpan(sizeof(int)), chunk.Length);
                 writer.Advance(sizeof(int));
                 writer.Write(chunk.Written);

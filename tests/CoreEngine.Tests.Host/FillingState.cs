@@ -12,13 +12,11 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Tests.Host;
 
-/// <summary><c>Host typed DIRECTORY raft|hotstuff ADDRESS</c> fills a typed state until the budget refuses, saves it,
-/// and opens it with a migration of every record. It prints how many it wrote and how many were migrated.</summary>
+/// <summary><c>Host typed DIRECTORY raft|hotstuff ADDRESS TEXT</c> fills a typed state until the budget refuses, saves
+/// it, and opens it with a migration of every record. It prints how many it wrote and migrated.</summary>
 internal static partial class FillingState
 {
-    private const int Batch = 1000;
-
-    internal static async Task RunAsync(string directory, bool isByzantine, string address)
+    internal static async Task RunAsync(string directory, bool isByzantine, string address, string text)
     {
         var options = new EngineOptions
         {
@@ -32,23 +30,23 @@ internal static partial class FillingState
         GroupOptions protocol = isByzantine
             ? GroupOptions.HotStuff(Ed25519Keys.Generate(1).Single(), new() { AllowUnauthenticatedPeers = true })
             : GroupOptions.Raft();
-        int written = await FillAsync(options, protocol);
+        int written = await FillAsync(options, protocol, text);
         await using Engine engine = await Engine.OpenAsync(options);
         IGroup<Shop> shop = (await engine.OpenGroupAsync("shop", new Shop(migrates: true), protocol)).As<Shop>();
         var read = await shop.QueryAsync(static it => it.State.Values.Count(static order => order.Count == 2));
         Console.WriteLine($"{written} {read.Value}");
     }
 
-    private static async Task<int> FillAsync(EngineOptions options, GroupOptions protocol)
+    private static async Task<int> FillAsync(EngineOptions options, GroupOptions protocol, string text)
     {
         await using Engine engine = await Engine.OpenAsync(options);
         var machine = new Shop(migrates: false);
         Group group = await engine.OpenGroupAsync("shop", machine, protocol);
-        Order[] orders = [.. Enumerable.Repeat(new Order(new string('x', 40), 1), Batch)];
+        Order[] orders = [.. Enumerable.Repeat(new Order(text, 1), 30_000 / text.Length)];
         int count = 0;
         do
         {
-            while (group.CheckMemory(60 * Batch).Code == RefusalCode.None)
+            while (group.CheckMemory(orders.Length * text.Length).Code == RefusalCode.None)
             {
                 count = (await group.As<Shop>().ProposeAsync(orders)).Reply;
             }

@@ -24,8 +24,8 @@ internal static class Program
         ["format", string directory] => Task.Run(() => Engine.Format(directory, new(5, 5), 1, 1024 * 1024)),
         ["fill", string directory, string replica, string valueBytes, .. string[] addresses] =>
             FillingReplica.RunAsync(directory, replica, valueBytes, addresses),
-        ["typed", string directory, string protocol, string address] =>
-            FillingState.RunAsync(directory, protocol == "hotstuff", address),
+        ["typed", string directory, string protocol, string address, string text] =>
+            FillingState.RunAsync(directory, protocol == "hotstuff", address, text),
         _ => ServeAsync(args),
     };
 

@@ -91,15 +91,20 @@ public sealed class FullHeapTests : IDisposable
     }
 
     [Theory]
-    [InlineData("raft")]
-    [InlineData("hotstuff")]
-    public async Task A_typed_state_that_the_budget_accepted_is_saved_and_migrated(string protocol)
+    [InlineData("raft", 'x', 40, 300_000)]
+    [InlineData("raft", '\u0436', 1000, 5000)]
+    [InlineData("hotstuff", 'x', 40, 150_000)]
+    [InlineData("hotstuff", '\u0436', 1000, 2500)]
+    public async Task A_typed_state_that_the_budget_accepted_is_saved_and_migrated(
+        string protocol, char letter, int length, int recordsMin)
     {
         HostProcess.Format(_root.Sub("1"));
-        using ChildProcess replica = Spawn(["typed", _root.Sub("1"), protocol, $"{Cluster.FreeAddress()}"]);
+        using ChildProcess replica =
+            Spawn(["typed", _root.Sub("1"), protocol, $"{Cluster.FreeAddress()}", new(letter, length)]);
         string? counts = await replica.ReadLineAsync().WaitAsync(Timeout);
         Assert.True(counts is not null, replica.Tail());
-        Assert.Matches(@"^(\d{6}) \1$", counts);
+        int records = int.Parse(Assert.Single(counts.Split(' ').Distinct()), CultureInfo.InvariantCulture);
+        Assert.InRange(records, recordsMin, int.MaxValue);
     }
 
     [Theory]

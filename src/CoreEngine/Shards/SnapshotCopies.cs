@@ -10,10 +10,11 @@ namespace CoreEngine.Shards;
 /// <summary>Estimates the heap that snapshots of typed states need: the text, and a copy that is read back.</summary>
 internal sealed class SnapshotCopies(EngineHost host)
 {
-    private const int ObjectBytesPerTextByte = 3;
+    /// <summary>Objects take up to so many times their JSON, and escaped JSON so many times its objects.</summary>
+    private const int RatioMax = 3;
 
-    /// <summary>A restore holds the text twice.</summary>
-    private const int Texts = 2;
+    /// <summary>From here a guess that is too high would soon refuse writes.</summary>
+    private const int NearlyFullPercent = 90;
 
     /// <summary>A signed snapshot may have to be sorted, which takes the text three more times, and an index.</summary>
     private const int SortingFactor = 2;
@@ -37,8 +38,11 @@ internal sealed class SnapshotCopies(EngineHost host)
         }
 
         // The heap has some copies of a snapshot in progress, so the state's size is carried forward from before it.
-        long state = long.Min(heap, _quiet.Heap + (ObjectBytesPerTextByte * long.Max(0, text - _quiet.Text)));
-        long copies = long.Min((ObjectBytesPerTextByte + Texts) * text, 2 * state);
+        long state = long.Min(heap, _quiet.Heap + (RatioMax * long.Max(0, text - _quiet.Text)));
+        text = long.Min(text, RatioMax * state);
+
+        // A restore holds the text twice beside the objects. A migration, or a buffer that grows, holds it three times.
+        long copies = (2 * text) + long.Max(text, long.Min(RatioMax * text, state));
         if (groups.Any(static group => group.Options.Protocol.CertifiesSnapshots))
         {
             copies *= SortingFactor;
@@ -59,7 +63,8 @@ internal sealed class SnapshotCopies(EngineHost host)
         foreach (GroupRuntime group in Groups.Where(static it => it.Options.Snapshots.LogBytes > 0))
         {
             StateSize size = group.Snapshots.Size;
-            if (size.Growth > (mayHaveShrunk ? 0 : long.Max(UnmeasuredBytesMin, size.Bytes)))
+            long tolerated = percent < NearlyFullPercent ? size.Bytes : size.Bytes / 4;
+            if (size.Growth > (mayHaveShrunk ? 0 : long.Max(UnmeasuredBytesMin, tolerated)))
             {
                 _checksAtMs = HeapBudget.NowMs + ShrinkCheckMs;
                 group.Snapshots.Request(null);

@@ -118,7 +118,7 @@ internal sealed class StateJson
             {
                 throw new InvalidDataException(
                     $"A migration has no memory for the tree of a state of {json.Length >> 20} MiB. The snapshot is "
-                    + "intact. Use MigrateEach in StateMigrations, or raise the heap limit.", error);
+                    + "intact. List MigrateEach directly in StateMigrations, or raise the heap limit.", error);
             }
 
             migrations = migrations[int.Max(whole.Length, 1)..];

@@ -19,6 +19,7 @@ internal sealed class NamePacking
     /// <summary>The deleted names that still have a register, by bucket.</summary>
     private readonly Dictionary<int, HashSet<string>> _loose = [];
     private readonly SortedSet<int> _due = [];
+    private int _looseCount;
     private volatile bool _hasRuns;
     private bool _isLevelRequested;
 
@@ -48,7 +49,9 @@ internal sealed class NamePacking
             names = _loose[bucket] = [];
         }
 
+        int before = names.Count;
         _ = isLoose ? names.Add(name) : names.Remove(name);
+        _looseCount += names.Count - before;
         _ = names.Count >= int.Max(1, NamesMin) ? _due.Add(bucket) : _due.Remove(bucket);
         if (names.Count == 0)
         {
@@ -59,7 +62,9 @@ internal sealed class NamePacking
     /// <summary>Shard's thread. An older build would take a packed name for unused, so the level comes first.</summary>
     internal void Turn(DocumentReplication partition)
     {
-        if (_due.Count > 0 || (HasRuns && !_isLevelRequested))
+        // Runs make each creation dearer, so the first waits until the buckets are half full on average.
+        bool isWorthwhile = HasRuns || _looseCount >= NamesMin / 2 * DeletedNames.Buckets;
+        if ((isWorthwhile && _due.Count > 0) || (HasRuns && !_isLevelRequested))
         {
             Pack(partition);
         }

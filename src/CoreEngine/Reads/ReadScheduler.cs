@@ -361,7 +361,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         bool needsNoLeader = read.Level == ReadLevel.Local
             && (group.ServedFrom <= group.Frontiers.Committed || group.Configuration.Members.Length == 1);
         long deadlineNs = read.TimeoutNs != 0 || needsNoLeader ? request.DeadlineNs
-            : long.Max(shard.Now + shard.LeaderlessTimeoutNs, read.Level == ReadLevel.Local ? group.EmptyUntilNs : 0);
+            : long.Max(shard.Now + group.LeaderlessTimeoutNs, read.Level == ReadLevel.Local ? group.EmptyUntilNs : 0);
         if (IndexedReads.IsLost(group, read))
         {
             _now.Add((request, new Refusal(RefusalCode.NoHistory, read.Amount)));

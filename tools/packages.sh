@@ -5,7 +5,7 @@
 # Replaces the assemblies in a copy of the tool with ReadyToRun images. Only changed assemblies are compiled again.
 precompile() {
     local project=$root/tools/ReadyToRun
-    say "precompiling the tool"
+    say "precompiling out/coreengine, which takes about a minute"
     dotnet publish "$project" -c "$configuration" -o "$project/bin/images" --nologo -v q \
         -p:UseSharedCompilation=false -nodeReuse:false >&2 \
         && cp "$project"/bin/images/{CoreEngine*,System.CommandLine}.dll "$1"

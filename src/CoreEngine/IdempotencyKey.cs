@@ -62,7 +62,7 @@ public readonly record struct IdempotencyKey
         return Of(StrictUtf8.GetBytes(id), retention);
     }
 
-    /// <summary>Creates a key from a GUID.</summary>
+    /// <summary>Creates a key from a GUID. It differs from the key of the GUID's text.</summary>
     /// <param name="name">Unique to the command.</param>
     /// <param name="retention">As for the constructor.</param>
     /// <param name="entries">As for the constructor.</param>

@@ -62,7 +62,7 @@ internal static class DemoReport
         Line(output, "data", $"no acknowledged write was lost, and {replicas} hold the same state");
         Line(output, "verdict", $"linearizable: all {results.Judgement!.Verdict.Operations:N0} checked answers are "
             + "those that a single server could have given");
-        Line(output, "control", "the same check rejects a copy of the record with one outdated answer added");
+        Line(output, "self-test", "the same check fails, as it must, when one outdated answer is planted");
         foreach ((string label, string text) in results.Evidence.Where(static line => line.Label.Length > 0))
         {
             Line(output, label, text);
@@ -74,7 +74,7 @@ internal static class DemoReport
         }
 
         output.WriteLine();
-        output.WriteLine("Add --verbose for rates, latencies and log indexes.");
+        output.WriteLine("Add --verbose for rates, latencies and log indexes, and --keep DIR to keep the files.");
     }
 
     private static void WriteThroughput(TextWriter output, DemoResults results, string condition)

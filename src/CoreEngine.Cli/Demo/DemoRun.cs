@@ -87,7 +87,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     private async Task RunRegionsAsync(CancellationToken stop)
     {
         await StartAsync(stop);
-        screen.Note($"regions, in order of replica and preference: {DemoRegions.Names}; proxies delay their links");
+        screen.Note($"replicas 1 to 3 stand for {DemoRegions.Names}, with delayed links; the first should lead");
         await Cluster.WaitAsync(
             static views => ServerCluster.LeaderOf(views)?.Replica == 1,
             "the preferred region did not take the leadership",
@@ -110,7 +110,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         }
 
         _clients = DemoClients.Start(directory, Honest);
-        screen.Note("clients read and write at the three honest replicas, and some record every answer");
+        screen.Note("clients read and write at the three honest replicas; some clients keep their answers");
         await Cluster.WaitAsync(_ => Clients.Read().Counts.Ok > 0, "no client was served", Patience, stop);
         await LoadAsync(1 - WarmUpPart, stop);
         await FinishAsync(stop);
@@ -123,7 +123,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         ServerProcess leader = await Cluster.FindLeaderAsync(Patience, stop);
         screen.Note($"three replicas run as three processes; replica {leader.Replica} leads");
         _clients = DemoClients.Start(directory, Cluster.Endpoints);
-        screen.Note("clients read and write at all three, and some record every answer");
+        screen.Note("clients read and write at all three; some clients keep their answers for a check");
     }
 
     /// <summary>Warm-up, then the phase whose throughput is reported.</summary>
@@ -238,7 +238,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
             Patience,
             stop);
         _results.Final = [.. views.Skip(Faulty).Select(static view => view!)];
-        screen.Note($"clients stopped; {keys.Count} keys read back at every replica; checking the answers");
+        screen.Note($"clients stopped; the {keys.Count} checked keys were read back at every replica");
         IReadOnlyList<HistoryEvent> events = HistoryFiles.Load(files);
         _results.HistoryPath = options.History ?? directory.File("history.jsonl");
         HistoryFiles.Save(_results.HistoryPath, events);

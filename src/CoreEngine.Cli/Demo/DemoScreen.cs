@@ -151,6 +151,6 @@ internal sealed class DemoScreen(bool isVerbose)
 
     private static string Summary(ReplicaView?[] views) =>
         string.Join(", ", views.Select(static (view, place) => view is null
-        ? $"replica {place + 1} down"
+        ? $"replica {place + 1} gave no status"
         : $"replica {view.Replica} {view.Role} committed {view.Committed}"));
 }

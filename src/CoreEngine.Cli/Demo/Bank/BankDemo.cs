@@ -50,6 +50,9 @@ internal sealed class BankDemo(DemoOptions options, BankCluster cluster, TextWri
     {
         await output.WriteLineAsync(
             $"{BankCluster.ReplicaCount} processes hold {Account.Count} accounts of {Account.OpeningBalance} each.");
+        await output.WriteLineAsync(
+            "Each range of accounts is a shard. Of two transfers that touch one account at once, one aborts.\n"
+            + "A snapshot reads all accounts at one moment.");
         await cluster.StartAsync();
         await ShowMapAsync();
         await WorkAsync(0.15);

@@ -40,7 +40,7 @@ internal sealed class TextDemo(DemoDirectory directory, TextWriter output) : IDi
         cluster.Partition();
         await UntilAsync("no partition was detected", async () => (await _callers[^1].LookAsync())?.Links == 0, stop);
         await TypeAsync(stop);
-        string[] apart = await ShowAsync("Replica 3 is partitioned. Each typed before the full stop; 3 also deleted");
+        string[] apart = await ShowAsync("Replica 3 is partitioned. Each typed at the same place; 3 also deleted");
 
         cluster.Heal();
         await UntilAsync("the replicas did not converge", AreEqualAsync, stop);

@@ -45,6 +45,12 @@ internal static class ChangeAdmission
             return default;
         }
 
+        if (store.RetiredCount > 0)
+        {
+            document.Replication.Machine.IsShortOfMemory = true;
+            document.Replication.WakeFromAnyThread();
+        }
+
         // A document keeps the space of deleted entries for new ones, so the heap does not show it as free.
         long free = store.Arena.BytesReserved - store.Arena.BytesInUse + (long)(tableBytes * (RefusalLoad - load));
         int reusable = int.Clamp(budget.PercentOf(free), 0, ReusablePercentMax);

@@ -45,6 +45,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     /// <summary>Guarded by <see cref="Gate"/> as a monitor.</summary>
     private FrozenVector _observed;
     private bool _hasClosedViews;
+    private bool _isReleasing;
     private int _images;
     private volatile bool _abortsImages;
     private ulong _latestTimestamp;
@@ -83,6 +84,9 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     internal bool IsOnWorker { get; private set; }
 
     public bool NeedsWorker => State.IsLarge;
+
+    /// <summary>Any thread sets it: a change was refused while a view kept removed entries.</summary>
+    internal bool IsShortOfMemory { get; set; }
 
     internal TypeReplayGuard ReplayGuard { get; } = new();
 
@@ -168,6 +172,12 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     {
         Directory?.Packing.Turn(document);
         ReplayGuard.Record(document);
+
+        // Only a command frees what a snapshot has kept, and none comes while changes are refused.
+        if (IsShortOfMemory && !_isReleasing && (_hasClosedViews || !_ended.IsEmpty))
+        {
+            _isReleasing = document.TryPropose([]);
+        }
     }
 
     /// <summary>The state's version vector, for a token. Any thread that may read the state.</summary>
@@ -317,6 +327,8 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         if (_hasClosedViews)
         {
             _hasClosedViews = false;
+            _isReleasing = false;
+            IsShortOfMemory = false;
             State.ReleaseMemory();
         }
     }

@@ -22,6 +22,9 @@ public sealed class FullHeapTests : IDisposable
     private readonly List<ChildProcess> _replicas = [];
     private string[] _addresses = [];
 
+    /// <summary>The replicas up to this ID get 320 MiB.</summary>
+    private int _largerHeaps;
+
     [Theory]
     [InlineData(ResidentBytes, true)]
     [InlineData(8, false)]
@@ -68,6 +71,8 @@ public sealed class FullHeapTests : IDisposable
     [InlineData(8, 420)]
     public async Task A_replica_that_missed_a_rewrite_of_short_values_catches_up(int valueBytes, int last)
     {
+        // A snapshot during the rewrite keeps old values, which could fill the budgets of the two that write.
+        _largerHeaps = 2;
         await StartAsync(3, valueBytes);
         await WriteThroughAsync(last - 1);
         await UntilAsync(async () => await AskAsync(_replicas[2], $"read {last - 1}") == $"{valueBytes}");
@@ -189,9 +194,9 @@ public sealed class FullHeapTests : IDisposable
         _root.Dispose();
     }
 
-    private static ChildProcess Spawn(string[] arguments) => ChildProcess.Spawn(
+    private static ChildProcess Spawn(string[] arguments, int heapMiB = 256) => ChildProcess.Spawn(
         HostProcess.Command(arguments),
-        new() { OnError = static _ => { }, Environment = { ["DOTNET_GCHeapHardLimit"] = "0x10000000" } });
+        new() { OnError = static _ => { }, Environment = { ["DOTNET_GCHeapHardLimit"] = $"0x{heapMiB << 20:x}" } });
 
     private static async Task<string> AskAsync(ChildProcess replica, string line)
     {
@@ -240,7 +245,7 @@ public sealed class FullHeapTests : IDisposable
         }
 
         _replicas.Clear();
-        _replicas.AddRange(Enumerable.Range(1, _addresses.Length).Select(
-            id => Spawn(["fill", _root.Sub($"{id}"), $"{id}", $"{valueBytes}", .. _addresses])));
+        _replicas.AddRange(Enumerable.Range(1, _addresses.Length).Select(id => Spawn(
+            ["fill", _root.Sub($"{id}"), $"{id}", $"{valueBytes}", .. _addresses], id <= _largerHeaps ? 320 : 256)));
     }
 }

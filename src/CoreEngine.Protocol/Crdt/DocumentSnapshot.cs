@@ -64,7 +64,7 @@ internal sealed class DocumentSnapshot
         _staged = new Part(state.Staged.Entries.Store, reached, DocumentChunkKind.Staged);
         _spilled = state.Staged.Entries.Spilled;
         _spilled?.Hold();
-        _spilledParts = _spilled?.Read().GetEnumerator();
+        _spilledParts = _spilled?.Read();
         _head.Byte((byte)DocumentChunkKind.Head);
         state.WriteHead(_head);
         state.Staged.Write(_head);

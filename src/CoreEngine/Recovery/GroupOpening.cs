@@ -171,7 +171,12 @@ internal static class GroupOpening
     {
         GroupContext context = group.Context;
         ImmutableArray<IGroupStage> stages = [new KeyTableWatch(context.Shard, context, group.Applier)];
-        stages = context.Machine is IReleasedMachine typed ? stages.Add(new GroupReleases(group, typed)) : stages;
+        if (context.Machine is IReleasedMachine typed)
+        {
+            var skipped = new SkippedEntries(context, hasDirectory: context.EngineOptions.Memory is null);
+            stages = stages.Add(new GroupReleases(group, typed, skipped));
+        }
+
         return context.Options.Keys is null ? stages : stages.Add(new GroupCheckpoints(group));
     }
 

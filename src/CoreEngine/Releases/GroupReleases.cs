@@ -33,13 +33,14 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     /// <summary>A snapshot should cover this index soon, so that a replay need not pass it again; 0 if none.</summary>
     private ulong _snapshotAfter;
 
-    internal GroupReleases(GroupRuntime runtime, IReleasedMachine machine)
+    internal GroupReleases(GroupRuntime runtime, IReleasedMachine machine, SkippedEntries skipped)
     {
         GroupContext group = runtime.Context;
         (_runtime, _group, _machine, _applier) = (runtime, group, machine, runtime.Applier);
         _version = machine.Version;
-        _skipped = new SkippedEntries(group);
-        Gate = machine.Attach(text => group.Report(LogEvent.CommandFailed, text), _skipped, group.Options.ProposalsMax);
+        _skipped = skipped;
+        Gate = machine.Attach(
+            text => group.Report(LogEvent.CommandFailed, text), _skipped.TrySkip, group.Options.ProposalsMax);
         _outbox = new ReleaseOutbox(group, runtime.Driver);
         _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose);
         _comparison = new StateComparison(group, _outbox);

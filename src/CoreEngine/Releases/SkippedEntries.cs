@@ -13,14 +13,17 @@ namespace CoreEngine.Releases;
 internal sealed class SkippedEntries
 {
     private readonly GroupContext _group;
+    private readonly bool _hasDirectory;
     private readonly string[] _tokens;
     private string[] _recorded;
 
-    internal SkippedEntries(GroupContext group)
+    /// <param name="hasDirectory">False if the engine runs in memory, where nothing is recorded.</param>
+    internal SkippedEntries(GroupContext group, bool hasDirectory)
     {
         _group = group;
+        _hasDirectory = hasDirectory;
         string path = Path.Combine(group.EngineOptions.Directory, FileName);
-        _recorded = group.EngineOptions.Memory is null && File.Exists(path) ? File.ReadAllLines(path) : [];
+        _recorded = hasDirectory && File.Exists(path) ? File.ReadAllLines(path) : [];
         ulong covered = group.Shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0;
 
         // A command that ran here may have been acknowledged. Skipping it in the replay would lose it.
@@ -48,7 +51,7 @@ internal sealed class SkippedEntries
     private string FileName => $"skipped-{_group.Id}.txt";
 
     /// <summary>On the thread that applies the entry. Blocks the first time that it returns true for one.</summary>
-    internal bool TrySkip(in CommandContext entry)
+    internal bool TrySkip(CommandContext entry)
     {
         if (_tokens.Length == 0)
         {
@@ -61,7 +64,7 @@ internal sealed class SkippedEntries
             return false;
         }
 
-        if (_group.EngineOptions.Memory is null && !_recorded.Contains(token))
+        if (_hasDirectory && !_recorded.Contains(token))
         {
             Record(token);
         }

@@ -3,7 +3,6 @@ using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using CoreEngine.Apply;
 using CoreEngine.Protocol.Sessions;
-using CoreEngine.Releases;
 
 namespace CoreEngine.Typed;
 
@@ -20,7 +19,7 @@ internal interface IReleasedMachine : ITypedMachine
     void VerifyRelease();
 
     /// <summary>Joins the state machine to its group, before any other call.</summary>
-    CommandGate Attach(Action<string> warn, SkippedEntries skipped, int waitingMax);
+    CommandGate Attach(Action<string> warn, Predicate<CommandContext> skips, int waitingMax);
 
     /// <summary>On the state machine's thread. Null if the application supplies its own snapshots.</summary>
     IComparableState? CaptureComparable();

@@ -3,7 +3,6 @@ using System.Buffers;
 using System.Numerics;
 using System.Threading;
 using CoreEngine.Apply;
-using CoreEngine.Releases;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Json;
 
@@ -13,7 +12,7 @@ namespace CoreEngine;
 public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 {
     private readonly ArrayBufferWriter<byte> _reply = new();
-    private SkippedEntries? _skipped;
+    private Predicate<CommandContext>? _skips;
     private Action<string>? _warn;
     private long _serializerErrors;
     private long _commandBytes;
@@ -79,9 +78,9 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     /// <summary>The command that has been decoded and has no reply yet.</summary>
     private protected CommandContext? Current { get; set; }
 
-    CommandGate IReleasedMachine.Attach(Action<string> warn, SkippedEntries skipped, int waitingMax)
+    CommandGate IReleasedMachine.Attach(Action<string> warn, Predicate<CommandContext> skips, int waitingMax)
     {
-        (_warn, _skipped, Rules, Current) = (warn, skipped, default, null);
+        (_warn, _skips, Rules, Current) = (warn, skips, default, null);
         return Gate = new(CommandSerializer, Warn, waitingMax) { UpgradeReason = UpgradeReason };
     }
 
@@ -122,7 +121,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         command = default!;
         rejection = default;
         _commandBytes += bytes.Length;
-        if (_skipped?.TrySkip(context) == true)
+        if (_skips?.Invoke(context) == true)
         {
             _warn?.Invoke($"skipped the command at index {context.Index}, as SkipCommands says");
             rejection = Reject(context.Index, "An operator skipped the command.");

@@ -54,7 +54,7 @@ internal sealed class DotColumn
         : _blocks[block].Slots.AsSpan(0, _blocks[block].Count);
 
     /// <summary>Ascending within each column. The columns must not change meanwhile.</summary>
-    internal static IEnumerable<(ulong Dot, int Slot)> RowsOf(IEnumerable<DotColumn?> columns)
+    internal static IEnumerator<(ulong Dot, int Slot)> RowsOf(IEnumerable<DotColumn?> columns)
     {
         foreach (DotColumn? column in columns)
         {

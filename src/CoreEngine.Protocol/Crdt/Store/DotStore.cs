@@ -97,7 +97,7 @@ internal sealed partial class DotStore
     internal ReadOnlySpan<DotColumn?> Columns => _columns.AsSpan(0, _columnCount);
 
     /// <summary>The live entries, ascending by dot. The store must not change meanwhile.</summary>
-    internal IEnumerable<(ulong Dot, int Slot)> Rows => DotColumn.RowsOf(_columns);
+    internal IEnumerator<(ulong Dot, int Slot)> Rows => DotColumn.RowsOf(_columns);
 
     internal ref readonly DotEntry this[int slot] => ref _entries[slot];
 

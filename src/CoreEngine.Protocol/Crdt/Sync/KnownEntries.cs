@@ -22,9 +22,9 @@ internal static class KnownEntries
             }
         }
 
-        foreach (ulong dot in fetch.IsNew ? [] : staged.Entries.Dots())
+        foreach (ulong dot in staged.Entries.Dots())
         {
-            if (fetch.Covered.Covers(dot) && !start.Covers(dot))
+            if (!fetch.IsNew && fetch.Covered.Covers(dot) && !start.Covers(dot))
             {
                 dots[count++] = dot;
             }

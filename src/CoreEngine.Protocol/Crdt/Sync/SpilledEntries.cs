@@ -19,7 +19,7 @@ internal sealed class SpilledEntries(IValueFile file)
 
     internal long Bytes { get; private set; }
 
-    internal IEnumerable<(ulong Dot, int Chunk)> Rows => DotColumn.RowsOf(_columns.Values);
+    internal IEnumerator<(ulong Dot, int Chunk)> Rows => DotColumn.RowsOf(_columns.Values);
 
     internal bool Contains(ulong dot) => _columns.GetValueOrDefault(ActorOf(dot))?.Find(dot) >= 0;
 
@@ -64,7 +64,7 @@ internal sealed class SpilledEntries(IValueFile file)
 
     /// <summary>The present entries, loaded one chunk at a time. Any thread may enumerate them, during a
     /// <see cref="Hold"/>.</summary>
-    internal IEnumerable<DotStore> Read() => LoadEach([.. _chunks]);
+    internal IEnumerator<DotStore> Read() => LoadEach([.. _chunks]);
 
     /// <summary>Keeps the file open until one more <see cref="Release"/>.</summary>
     internal void Hold() => _holders++;
@@ -79,7 +79,7 @@ internal sealed class SpilledEntries(IValueFile file)
 
     private static int ActorOf(ulong dot) => (int)(dot >> Dot.SequenceBits);
 
-    private IEnumerable<DotStore> LoadEach(Chunk[] chunks)
+    private IEnumerator<DotStore> LoadEach(Chunk[] chunks)
     {
         foreach (Chunk chunk in chunks)
         {

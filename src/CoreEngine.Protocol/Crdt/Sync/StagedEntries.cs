@@ -15,24 +15,34 @@ internal sealed class StagedEntries(ValuePlacement? placement)
 
     internal long SpilledBytes => Spilled?.Bytes ?? 0;
 
-    internal IEnumerable<ulong> Dots()
+    internal IEnumerator<ulong> Dots()
     {
         foreach ((ulong dot, _) in Store.Rows)
         {
             yield return dot;
         }
 
-        foreach ((ulong dot, _) in Spilled?.Rows ?? [])
+        if (Spilled is null)
+        {
+            yield break;
+        }
+
+        foreach ((ulong dot, _) in Spilled.Rows)
         {
             yield return dot;
         }
     }
 
     /// <summary>All entries, in stores that are loaded one at a time.</summary>
-    internal IEnumerable<DotStore> Parts()
+    internal IEnumerator<DotStore> Parts()
     {
         yield return Store;
-        foreach (DotStore part in Spilled?.Read() ?? [])
+        if (Spilled is null)
+        {
+            yield break;
+        }
+
+        foreach (DotStore part in Spilled.Read())
         {
             yield return part;
         }
@@ -93,7 +103,12 @@ internal sealed class StagedEntries(ValuePlacement? placement)
     /// <summary>Moves all entries into <see cref="Store"/>.</summary>
     internal void Load()
     {
-        foreach (DotStore part in Spilled?.Read() ?? [])
+        if (Spilled is null)
+        {
+            return;
+        }
+
+        foreach (DotStore part in Spilled.Read())
         {
             Store.BeginCopy(part);
             foreach ((_, int slot) in part.Rows)
@@ -104,7 +119,7 @@ internal sealed class StagedEntries(ValuePlacement? placement)
             Store.Commit();
         }
 
-        Spilled?.Release();
+        Spilled.Release();
         Spilled = null;
     }
 

@@ -31,7 +31,7 @@ internal sealed class Operator(Site site, Random random)
 
     private IDeployment Deployment => site.Deployment;
 
-    private IEnumerable<Parts> SingleCopyParts => site.Clients.Kinds.Where(static it => it >= Parts.Named);
+    private IEnumerable<Parts> SingleCopyParts => site.Clients.Kinds.Intersect([Parts.Named, Parts.Rooms]);
 
     internal async Task FormAsync(int replicas = 3)
     {

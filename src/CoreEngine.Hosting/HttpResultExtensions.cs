@@ -26,7 +26,7 @@ public static class HttpResultExtensions
     {
         if (!result.Point.IsGranted)
         {
-            return TypedResults.Problem(result.Point.Refusal.Statement, statusCode: Status503ServiceUnavailable);
+            return TypedResults.Problem(result.Point.Refusal.ToString(), statusCode: Status503ServiceUnavailable);
         }
 
         return result.Value is null ? TypedResults.NotFound() : TypedResults.Ok(result.Value);

@@ -13,8 +13,8 @@ public readonly record struct IdempotencyKey
     /// <summary>Creates a 128-bit key.</summary>
     /// <param name="high">Upper half.</param>
     /// <param name="low">Lower half.</param>
-    /// <param name="retention">The minimum time to remember the key, in whole seconds from one second to a
-    /// week.</param>
+    /// <param name="retention">The minimum time to remember the key, from one second to a week. It is rounded up to
+    /// whole seconds.</param>
     /// <param name="entries">The minimum number of later log entries for which to remember it.</param>
     /// <exception cref="ArgumentOutOfRangeException">The retention is too short or too long.</exception>
     public IdempotencyKey(ulong high, ulong low, TimeSpan retention, uint entries = 0)
@@ -24,7 +24,7 @@ public readonly record struct IdempotencyKey
             retention, TimeSpan.FromMilliseconds(Limits.SessionTimeoutMsMax));
         High = high;
         Low = low;
-        RetentionSeconds = (uint)retention.TotalSeconds;
+        RetentionSeconds = (uint)Math.Ceiling(retention.TotalSeconds);
         RetentionEntries = entries;
     }
 

@@ -2,6 +2,7 @@ using System;
 using System.Linq;
 using System.Threading.Tasks;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.HttpResults;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests;
@@ -16,6 +17,10 @@ public sealed class HttpResultTests
         Assert.Equal(IdempotencyKey.Of("é1"u8, Minute), IdempotencyKey.Of("é1", Minute));
         Assert.All(["", "\ud800"], id => Assert.ThrowsAny<ArgumentException>(() => IdempotencyKey.Of(id, Minute)));
     }
+
+    [Fact]
+    public void A_key_is_kept_for_at_least_its_retention() =>
+        Assert.Equal(2u, IdempotencyKey.Of("1", TimeSpan.FromMilliseconds(1100)).RetentionSeconds);
 
     [Fact]
     public async Task Each_outcome_has_its_status()
@@ -37,7 +42,10 @@ public sealed class HttpResultTests
         Assert.Equal(404, StatusOf((await tally.QueryAsync(_ => (string?)null)).ToHttpResult()));
         await cluster[1].DisposeAsync();
         Assert.Equal(503, StatusOf((await tally.ProposeAsync(new Add("a"))).ToHttpResult()));
-        Assert.Equal(503, StatusOf((await tally.QueryAsync(it => it.Calls)).ToHttpResult()));
+        var refused = await tally.QueryAsync(it => it.Calls);
+        var problem = (ProblemHttpResult)refused.ToHttpResult();
+        Assert.Equal(503, problem.StatusCode);
+        Assert.Equal(refused.Point.Refusal.ToString(), problem.ProblemDetails.Detail);
     }
 
     [Theory]

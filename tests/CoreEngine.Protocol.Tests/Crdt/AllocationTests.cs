@@ -76,40 +76,6 @@ public sealed class AllocationTests
     }
 
     [Fact]
-    public void Join_AllocatesNothing()
-    {
-        var one = new CrdtReplica(1);
-        var other = new CrdtReplica(2);
-        Fill(one, 10_000);
-        other.Pull(one);
-        for (int i = 0; i < 100; i++)
-        {
-            _ = one.Do(ObjectKind.Set, "s", OperationCode.Add, $"one {i}");
-            _ = other.Do(ObjectKind.Set, "s", OperationCode.Add, $"other {i}");
-        }
-
-        (CausalContext ours, CausalContext theirs) = (new(one.State.Vector), new(other.State.Vector));
-        var fresh = new ulong[100];
-        for (int i = 0; i < 100; i++)
-        {
-            fresh[i] = new Model.Dot(2, other.Sequence - (ulong)i).Value;
-        }
-
-        Assert.Equal(0, BytesOf(20, () =>
-        {
-            one.State.Store.Join(other.State.Store, ours, theirs);
-            foreach (ulong dot in fresh)
-            {
-                Assert.True(one.State.Store.Remove(dot));
-            }
-
-            one.State.Store.Commit();
-        }));
-        one.State.Store.Join(other.State.Store, ours, theirs);
-        Assert.Equal(10_200, one.State.Store.Count);
-    }
-
-    [Fact]
     public void Elements_TakeFewBytes_AndRemovedOnesNoneAfterACut()
     {
         var replica = new CrdtReplica(1);

@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Wire;
@@ -6,17 +7,21 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Tests.Crdt;
 
 /// <summary>A state, or a part of one, as a value: entries and the events that they reflect.</summary>
+/// <remarks>Its join is the definition (Almeida, Shoker, Baquero), against which the deltas are checked.</remarks>
 internal sealed class CrdtPart
 {
-    internal DotStore Store { get; } = new();
+    private readonly SortedSet<ulong> _seen = [];
 
-    internal CausalContext Context { get; private init; } = new();
+    internal DotStore Store { get; } = new();
 
     internal static CrdtPart Of(CrdtReplica replica)
     {
-        var part = new CrdtPart();
-        part.Join(replica.State.Store, new CausalContext(replica.State.Vector));
-        return part;
+        VersionVector vector = replica.State.Vector;
+        return Of(
+            replica.State.Store,
+            from actor in Enumerable.Range(0, vector.Length)
+            from sequence in Enumerable.Range(1, (int)vector[actor])
+            select new Dot(actor, (ulong)sequence).Value);
     }
 
     internal static CrdtPart Join(params CrdtPart[] parts)
@@ -24,57 +29,51 @@ internal sealed class CrdtPart
         var joined = new CrdtPart();
         foreach (CrdtPart part in parts)
         {
-            joined.Join(part.Store, part.Context);
+            joined.Join(part.Store, part._seen);
         }
 
         return joined;
     }
 
     /// <summary>One part for each event: its entry, or the knowledge that it has none any more.</summary>
-    internal List<CrdtPart> Decompose()
-    {
-        var parts = new List<CrdtPart>();
-        for (int actor = 0; actor < Context.Vector.Length; actor++)
-        {
-            for (ulong sequence = 1; sequence <= Context.Vector[actor]; sequence++)
-            {
-                ulong dot = new Dot(actor, sequence).Value;
-                var part = new CrdtPart();
-                part.Context.Add(dot);
-                int slot = Store.Find(dot);
-                if (slot >= 0)
-                {
-                    var path = new ByteBuffer();
-                    Store.Objects.WritePath(Store[slot].Object, path);
-                    int row = part.Store.Objects.Open(path.Written);
-                    _ = part.Store.Add(dot, row, Store.ElementOf(slot), Store.ValueOf(slot), Store[slot].Mark);
-                    part.Store.Commit();
-                }
-
-                parts.Add(part);
-            }
-        }
-
-        return parts;
-    }
+    internal List<CrdtPart> Decompose() => [.. _seen.Select(dot => Of(Store, [dot]))];
 
     internal byte[] Bytes()
     {
         var bytes = new ByteBuffer();
-        Context.Vector.Write(bytes);
-        foreach ((ulong first, ulong last) in Context.Runs)
+        foreach (ulong dot in _seen)
         {
-            bytes.Varint(first);
-            bytes.Varint(last);
+            bytes.Varint(dot);
         }
 
         StateWriter.WriteAll(Store, bytes);
         return bytes.Written.ToArray();
     }
 
-    private void Join(DotStore store, CausalContext context)
+    private static CrdtPart Of(DotStore store, IEnumerable<ulong> seen)
     {
-        Store.Join(store, Context, context);
-        Context.Join(context);
+        var part = new CrdtPart();
+        part.Join(store, seen);
+        return part;
+    }
+
+    private void Join(DotStore store, IEnumerable<ulong> seen)
+    {
+        foreach (ulong dot in seen)
+        {
+            bool isNew = _seen.Add(dot);
+            int slot = store.Find(dot);
+            if (slot < 0)
+            {
+                _ = Store.Remove(dot);
+            }
+            else if (isNew)
+            {
+                Store.BeginCopy(store);
+                Store.Copy(store, slot);
+            }
+
+            Store.Commit();
+        }
     }
 }

@@ -89,18 +89,11 @@ public sealed class KernelTests
                 }
             }
 
-            (DotStore store, CausalContext context) joined = (new DotStore(), new CausalContext());
-            foreach (int at in new[] { 2, 0, 1, 2 })
-            {
-                DocumentState state = replicas[at].State;
-                var theirs = new CausalContext(state.Vector);
-                joined.store.Join(state.Store, joined.context, theirs);
-                joined.context.Join(theirs);
-            }
-
+            CrdtPart[] parts = System.Array.ConvertAll(replicas, CrdtPart.Of);
+            var joined = CrdtPart.Join(parts[2], parts[0], parts[1], parts[2]);
             CrdtReplica.Settle(replicas);
-            Assert.Equal(replicas[0].State.Store.Digest, joined.store.Digest);
-            Assert.Equal(replicas[0].State.Store.Count, joined.store.Count);
+            Assert.Equal(replicas[0].State.Store.Digest, joined.Store.Digest);
+            Assert.Equal(replicas[0].State.Store.Count, joined.Store.Count);
         }
     }
 

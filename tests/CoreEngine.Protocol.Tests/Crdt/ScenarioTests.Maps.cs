@@ -13,7 +13,7 @@ using static CoreEngine.Protocol.Crdt.OperationCode;
 
 namespace CoreEngine.Protocol.Tests.Crdt;
 
-/// <summary>Maps, registers, clocks and causal contexts.</summary>
+/// <summary>Maps, registers and clocks.</summary>
 public sealed partial class ScenarioTests
 {
     [Fact]
@@ -239,58 +239,6 @@ public sealed partial class ScenarioTests
         Assert.Equal("one,other", _a.Elements(MvRegister, "r"));
         _b.Pull(_a);
         Assert.Equal("one,other", _b.Elements(MvRegister, "r"));
-    }
-
-    [Fact]
-    public void Crdt_S41_DotsOutOfOrder_EndAsOneRun()
-    {
-        var context = new CausalContext();
-        foreach (ulong sequence in new ulong[] { 1, 2, 4, 5, 3 })
-        {
-            context.Add(new Dot(7, sequence).Value);
-        }
-
-        Assert.Empty(context.Runs);
-        Assert.Equal(5UL, context.Vector[7]);
-    }
-
-    [Fact]
-    public void Crdt_S42_ThousandActorsWithGapsJoinedBothWays_GiveEqualBytes()
-    {
-        (CrdtPart one, CrdtPart other) = (new CrdtPart(), new CrdtPart());
-        var random = new Prng(42);
-        for (int actor = 1; actor <= 1000; actor++)
-        {
-            for (ulong sequence = 1; sequence <= 30; sequence++)
-            {
-                // Of what both know, one may have seen it go.
-                Learn(one, new Dot(actor, sequence), random.Chance(1, 2), random.Chance(4, 5));
-                Learn(other, new Dot(actor, sequence), random.Chance(1, 2), random.Chance(4, 5));
-            }
-        }
-
-        (CrdtPart forth, CrdtPart back) = (CrdtPart.Join(one, other), CrdtPart.Join(other, one));
-        Assert.Equal(forth.Bytes(), back.Bytes());
-        Assert.Equal(forth.Store.Digest, back.Store.Digest);
-        Assert.True(forth.Context.IsEqualTo(back.Context));
-        Assert.True(forth.Context.Runs.Count > 1000);
-        Assert.InRange(forth.Store.Count, 1000, 22_000);
-    }
-
-    private static void Learn(CrdtPart part, Dot dot, bool isKnown, bool isThere)
-    {
-        if (!isKnown)
-        {
-            return;
-        }
-
-        part.Context.Add(dot.Value);
-        if (isThere)
-        {
-            int row = part.Store.Objects.Open(CrdtReplica.Path((Set, "s")));
-            _ = part.Store.Add(dot.Value, row, BitConverter.GetBytes(dot.Value), [], 0);
-            part.Store.Commit();
-        }
     }
 
     private static List<ObjectKind> KindsAt(CrdtReplica replica, string key)

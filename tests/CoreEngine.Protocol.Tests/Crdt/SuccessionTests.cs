@@ -55,38 +55,21 @@ public sealed class SuccessionTests
         }
     }
 
-    /// <summary>One side has x by an event and knows that a later one was removed, the other has x by that one and
-    /// knows that the first was: nothing is left.</summary>
     [Fact]
-    public void Join_BringsNothingBack_ThatLiesInAGap()
-    {
-        var writer = new CrdtReplica(1);
-        _ = writer.Do(ObjectKind.Set, "s", OperationCode.Add, "x");
-        CrdtPart first = CrdtPart.Of(writer);
-        _ = writer.Do(ObjectKind.Set, "s", OperationCode.Remove, "x");
-        _ = writer.Do(ObjectKind.Set, "s", OperationCode.Add, "x");
-        CrdtPart last = CrdtPart.Of(writer);
-        first.Context.Add(new Dot(1, writer.Sequence).Value);
-        Assert.Single(first.Context.Runs);
-        Assert.Equal(0, CrdtPart.Join(first, last).Store.Count);
-        Assert.Equal(0, CrdtPart.Join(last, first).Store.Count);
-    }
-
-    [Fact]
-    public void Join_LeavesAnOpenViewAsItIs()
+    public void Update_LeavesAnOpenViewAsItIs()
     {
         CrdtReplica[] replicas = [new(1), new(2)];
         _ = replicas[0].Count("c", 3);
         replicas[1].Pull(replicas[0]);
         replicas[0].Pull(replicas[1]);
-        CrdtPart part = CrdtPart.Of(replicas[1]);
-        StateView view = part.Store.Open(part.Context.Vector);
-        string before = Show(part.Store, view);
+        DotStore store = replicas[1].State.Store;
+        StateView view = store.Open(replicas[1].State.Vector);
+        string before = Show(store, view);
         _ = replicas[0].Count("c", 4);
-        part.Store.Join(replicas[0].State.Store, part.Context, new CausalContext(replicas[0].State.Vector));
-        Assert.Equal(replicas[0].State.Store.Digest, part.Store.Digest);
-        Assert.Equal(before, Show(part.Store, view));
-        part.Store.Close(view);
+        replicas[1].Pull(replicas[0]);
+        Assert.Equal(replicas[0].State.Store.Digest, store.Digest);
+        Assert.Equal(before, Show(store, view));
+        store.Close(view);
     }
 
     /// <summary>Somebody who watches is told of what goes and what comes: then nothing takes anything's place.

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
-using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Sync;
@@ -109,52 +108,6 @@ public sealed class SyncScenarioTests
             Assert.Equal(writers[0].State.Store.Digest, replica.Store.Digest);
             Assert.Equal(writers[0].State.Vector, replica.Vector);
         }
-    }
-
-    [Fact]
-    public void Crdt_S41_LateDot_ClosesTheContext()
-    {
-        var context = new CausalContext();
-        foreach (ulong sequence in new ulong[] { 1, 2, 4, 5, 3 })
-        {
-            context.Add(new Dot(7, sequence).Value);
-        }
-
-        Assert.Empty(context.Runs);
-        Assert.Equal(5UL, context.Vector[7]);
-    }
-
-    /// <summary>A thousand actors with a thousand gaps each on either side, all in different places: a second or two of
-    /// work. Whoever moves the rest of the list for each run that comes in moves terabytes, which takes minutes.
-    /// </summary>
-    [Fact(Timeout = 60_000)]
-    public async Task Crdt_S42_CostOfAMerge_IsLinearInActorsAndGaps()
-    {
-        const int Actors = 1000;
-        const int Gaps = 1000;
-        (CausalContext one, CausalContext other) = (new CausalContext(), new CausalContext());
-        for (int actor = 1; actor <= Actors; actor++)
-        {
-            for (ulong gap = 1; gap <= Gaps; gap++)
-            {
-                one.Add(new Dot(actor, 4 * gap).Value);
-                other.Add(new Dot(actor, (4 * gap) + 2).Value);
-            }
-        }
-
-        (CausalContext forth, CausalContext back) = (new CausalContext(), new CausalContext());
-        await Task.Run(() =>
-        {
-            long before = GC.GetAllocatedBytesForCurrentThread();
-            forth.Join(one);
-            forth.Join(other);
-            back.Join(other);
-            back.Join(one);
-            long perRun = (GC.GetAllocatedBytesForCurrentThread() - before) / (2 * forth.Runs.Count);
-            Assert.True(perRun < 200, $"{perRun} bytes allocated for each run");
-        });
-        Assert.Equal(2 * Actors * Gaps, forth.Runs.Count);
-        Assert.True(forth.IsEqualTo(back));
     }
 
     /// <summary>A transaction over a set and a counter, and a chain of transactions at different replicas: no third one

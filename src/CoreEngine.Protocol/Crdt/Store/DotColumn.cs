@@ -24,25 +24,11 @@ internal sealed class DotColumn
 
     internal int Count { get; private set; }
 
-    internal ulong Only => _only;
-
-    /// <summary>The slot of the only entry.</summary>
-    internal int OnlySlot => _slot;
-
     /// <summary>The number of blocks, at least 1. A block is empty only if it is the only one.</summary>
     internal int BlockCount => int.Max(1, _blockCount);
 
     internal long BytesReserved =>
         _blockCount == 0 ? 0 : (long)_blockCount * _blocks[0].Dots.Length * (sizeof(ulong) + sizeof(int));
-
-    /// <summary>The block in which a dot belongs, and the offset there of the first dot that is not less.</summary>
-    internal int BlockOf(ulong dot, out int at)
-    {
-        int block = _blockCount == 0 ? 0 : BlockFor(dot);
-        at = DotsOf(block).BinarySearch(dot);
-        at = at < 0 ? ~at : at;
-        return block;
-    }
 
     /// <summary>The dots of a block, ascending.</summary>
     internal ReadOnlySpan<ulong> DotsOf(int block) => _blockCount == 0
@@ -141,9 +127,6 @@ internal sealed class DotColumn
 
         return slot;
     }
-
-    /// <summary>Gives the only entry a new dot.</summary>
-    internal void ReplaceDot(ulong next) => _only = next;
 
     /// <summary>Moves an entry's slot to a new dot.</summary>
     internal void ReplaceDot(ulong dot, ulong next)

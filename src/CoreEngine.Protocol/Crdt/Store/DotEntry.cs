@@ -1,6 +1,5 @@
 using System;
 using System.Runtime.InteropServices;
-using System.Runtime.Intrinsics;
 
 namespace CoreEngine.Protocol.Crdt;
 
@@ -56,18 +55,6 @@ internal partial struct DotEntry
     /// <summary>0 if live. Otherwise the epoch of its removal: views up to that epoch still see it.</summary>
     [FieldOffset(60)]
     public uint Removed;
-
-    /// <summary>Overlays the fields that an in-place update changes: weight, dot and inline bytes.</summary>
-    [FieldOffset(0)]
-    public Vector256<ulong> Head;
-
-    /// <summary>Overlays the lengths and the mark.</summary>
-    [FieldOffset(40)]
-    public ulong Shape;
-
-    /// <summary>Overlays the inline bytes, object, hash, lengths, mark and the two forward links.</summary>
-    [FieldOffset(24)]
-    public Vector256<ulong> Body;
 
     /// <summary>Bytes of element and value.</summary>
     public readonly int Length => ElementLength + ValueLength;

@@ -1,6 +1,5 @@
 using System;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine.Protocol.Crdt;
 
@@ -48,68 +47,4 @@ internal sealed partial class DotStore
         _columns[(int)(next >> Dot.SequenceBits)]!.ReplaceDot(dot, next);
         return true;
     }
-
-    /// <summary>Joins an actor in place if each side has one entry of it and theirs supersedes ours.</summary>
-    private bool TryUpdateInPlace(
-        DotColumn? mine, DotStore other, DotColumn? column, CausalContext known, CausalContext theirs)
-    {
-        if (_views.Count > 0 || mine is not { Only: > 0 } || column is not { Only: > 0 }
-            || known.Covers(column.Only) || !theirs.Covers(mine.Only))
-        {
-            return false;
-        }
-
-        ref DotEntry entry = ref _entries[mine.OnlySlot];
-        ref readonly DotEntry next = ref other._entries[column.OnlySlot];
-        if (!IsSameObject(entry, other, next) || !new EntryPattern(entry, next).Matches(entry, next))
-        {
-            return false;
-        }
-
-        Digest = unchecked(Digest - entry.Weight + next.Weight);
-        entry.Head = next.Head;
-        mine.ReplaceDot(column.Only);
-        return true;
-    }
-
-    /// <summary>
-    /// Joins consecutive actors while each side has one entry of the actor, and theirs is the same, older, or a newer
-    /// one of the same element.
-    /// </summary>
-    /// <returns>The first actor that needs the general join.</returns>
-    private int JoinInPlace(DotStore other, ReadOnlySpan<ulong> known, ReadOnlySpan<ulong> theirs, int actor)
-    {
-        int actors = int.Min(int.Min(_columnCount, other._columnCount), int.Min(known.Length, theirs.Length));
-        int from = actor - 1;
-        while (actor > from && actor < actors)
-        {
-            from = actor;
-            actor = IsUnchanged(other, actor, known[actor], theirs[actor])
-                ? actor + 1
-                : JoinMatching(other, known[..actors], theirs[..actors], actor);
-        }
-
-        return actor;
-    }
-
-    /// <summary>Whether the join trivially keeps an actor's only entry, or neither side has a column for it.</summary>
-    private bool IsUnchanged(DotStore other, int actor, ulong known, ulong theirs)
-    {
-        if (_columns[actor] is not { } mine || other._columns[actor] is not { } column)
-        {
-            return _columns[actor] == other._columns[actor];
-        }
-
-        return mine.Only != 0 && column.Only != 0
-            && (mine.Only == column.Only || (!Covers(theirs, mine.Only) && Covers(known, column.Only)));
-    }
-
-    /// <summary>Whether both entries belong to the same object, and ours is unmarked and inline.</summary>
-    /// <remarks>Elements of sets and fields are excluded, because their counts and indexes must follow.</remarks>
-    private bool IsSameObject(in DotEntry entry, DotStore other, in DotEntry next) =>
-        entry.IsInline && entry.Mark == 0 && !ObjectItems.IsCounted(Objects[entry.Object].Kind)
-        && Objects.IsSame(entry.Object, other.Objects, next.Object);
-
-    /// <summary>Whether a dot's sequence is at most <paramref name="last"/>. False for dot 0.</summary>
-    private static bool Covers(ulong last, ulong dot) => unchecked((dot & Dot.SequenceMax) - 1) < last;
 }

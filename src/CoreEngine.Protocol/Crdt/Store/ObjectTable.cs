@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Runtime.CompilerServices;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
 
@@ -111,26 +110,6 @@ internal sealed class ObjectTable(ByteArena arena)
         }
 
         return -1;
-    }
-
-    /// <summary>Whether a row here and a row of another table have the same path.</summary>
-    [MethodImpl(MethodImplOptions.NoInlining)]
-    internal bool IsSame(int row, ObjectTable other, int otherRow)
-    {
-        while (row != 0 && otherRow != 0)
-        {
-            ref ObjectRow ours = ref _rows[row];
-            ref ObjectRow theirs = ref other._rows[otherRow];
-            if (ours.Path != theirs.Path || ours.Kind != theirs.Kind
-                || !NameOf(row).SequenceEqual(other.NameOf(otherRow)))
-            {
-                return false;
-            }
-
-            (row, otherRow) = (ours.Parent, theirs.Parent);
-        }
-
-        return row == otherRow;
     }
 
     /// <summary>Enumerates the objects under one name. Concurrent writers may create several kinds there.</summary>

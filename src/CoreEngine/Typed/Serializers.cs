@@ -26,6 +26,16 @@ public static class Serializers
         return inner is IJsonFormat<TInner> json ? new Wrapped<TInner, TOuter>(json, wrap) : wrap(inner);
     }
 
+    /// <summary>Turns on the checks of a serializer from this class, for use outside a typed state machine. Any other
+    /// serializer is returned unchanged.</summary>
+    /// <remarks>Writing throws <see cref="ArgumentException"/> if JSON would change the value. Reading throws
+    /// <see cref="System.Text.Json.JsonException"/> for a member that the type cannot hold.</remarks>
+    public static ISerializer<T> Whole<T>(ISerializer<T> serializer)
+    {
+        ArgumentNullException.ThrowIfNull(serializer);
+        return serializer is IJsonFormat<T> json ? WholeValues<T>.Of(json) : serializer;
+    }
+
     private sealed class Wrapped<TInner, TOuter>(
         IJsonFormat<TInner> inner, Func<ISerializer<TInner>, ISerializer<TOuter>> wrap) : IJsonFormat<TOuter>
     {

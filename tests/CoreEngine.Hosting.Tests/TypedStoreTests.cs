@@ -1,0 +1,78 @@
+using System;
+using System.Collections.Generic;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Threading.Tasks;
+using CoreEngine.Recipes;
+using CoreEngine.Recipes.Storage;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests;
+
+/// <summary>Stores values that plain System.Text.Json would change silently.</summary>
+public sealed partial class TypedStoreTests
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_value_is_carried_whole_or_refused(bool isWrapped)
+    {
+        await using var cluster = await InMemoryCluster.StartAsync(1);
+        await using var store = await ShardedStore.OpenAsync(
+            cluster[1], "store", new() { Timeout = TimeSpan.FromMinutes(1) });
+        ISerializer<Account> json = Serializers.Json<Account>(StoredJson.Default);
+        if (isWrapped)
+        {
+            json = Serializers.Wrap(json, inner => inner);
+        }
+
+        Assert.True((await store.PutAsync("a", new Account().Add(100), json)).IsCommitted);
+        Assert.True((await store.RunTransactionAsync(
+            async it => it.Put("a", (await it.GetAsync("a", json))!.Add(1), json))).IsCommitted);
+        _ = await Assert.ThrowsAsync<ArgumentException>(async () => await store.PutAsync("a", new Savings(), json));
+        Account stored = Assert.Single((await store.ScanAsync(KeyRange.All, json, limit: 9)).Items).Value;
+        Assert.Equal(101, stored.Balance);
+        Assert.Equal([100, 1], stored.Amounts);
+
+        Assert.True((await store.PutAsync("older", "{}"u8)).IsCommitted);
+        Assert.Equal("EUR", (await store.GetAsync("older", json))!.Currency);
+        Assert.True((await store.PutAsync("newer", """{"Limit":5}"""u8)).IsCommitted);
+        _ = await Assert.ThrowsAsync<JsonException>(async () => await store.GetAsync("newer", json));
+
+        ISerializer<OpenAccount> open = Serializers.Json<OpenAccount>(StoredJson.Default);
+        OpenAccount newer = (await store.GetAsync("newer", open))!;
+        Assert.True((await store.PutAsync("newer", newer with { Balance = 2 }, open)).IsCommitted);
+        Assert.Equal("""{"Balance":2,"Limit":5}"""u8.ToArray(), await store.GetAsync("newer"));
+    }
+
+    internal class Account
+    {
+        public int Balance { get; private set; }
+
+        public List<int> Amounts { get; } = [];
+
+        public string Currency { get; init; } = "EUR";
+
+        public Account Add(int amount)
+        {
+            Balance += amount;
+            Amounts.Add(amount);
+            return this;
+        }
+    }
+
+    internal sealed class Savings : Account
+    {
+        public int Rate { get; set; } = 3;
+    }
+
+    internal sealed record OpenAccount(int Balance)
+    {
+        [JsonExtensionData]
+        public Dictionary<string, JsonElement>? Others { get; set; }
+    }
+
+    [JsonSerializable(typeof(Account))]
+    [JsonSerializable(typeof(OpenAccount))]
+    internal sealed partial class StoredJson : JsonSerializerContext;
+}

@@ -1,8 +1,10 @@
 using System;
+using System.IO;
 using System.Linq;
+using System.Text.Json;
 using System.Threading.Tasks;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.HttpResults;
+using Microsoft.Extensions.DependencyInjection;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests;
@@ -31,21 +33,28 @@ public sealed class HttpResultTests
         [
             (new("a"), "1", 200), (new("a"), "1", 200), (new("b"), "1", 422), (new("a", -1), "2", 409),
             (new("nan"), "3", 202), (new(new string('x', 600_000)), "4", 422),
+            (new("c") { ReplyPadding = 70_000 }, "5", 202), (new("c") { ReplyPadding = 70_000 }, "5", 410),
         ];
         foreach ((Add command, string id, int status) in calls)
         {
             CommandResult<Total> result = await tally.ProposeAsync(command, IdempotencyKey.Of(id, Minute));
             Assert.Equal(status, StatusOf(result.ToHttpResult()));
+            if (status >= 400)
+            {
+                JsonElement body = await WriteWithoutReflectionAsync(result.ToHttpResult());
+                Assert.Equal(result.Error, (status == 409 ? body : body.GetProperty("detail")).GetString());
+            }
         }
 
         Assert.Equal(1, ((IValueHttpResult)(await tally.QueryAsync(it => it.State["a"])).ToHttpResult()).Value);
         Assert.Equal(404, StatusOf((await tally.QueryAsync(_ => (string?)null)).ToHttpResult()));
+        Assert.Equal(422, StatusOf((await tally.QueryAsync(it => it.Calls, Read.Lease)).ToHttpResult()));
         await cluster[1].DisposeAsync();
         Assert.Equal(503, StatusOf((await tally.ProposeAsync(new Add("a"))).ToHttpResult()));
         var refused = await tally.QueryAsync(it => it.Calls);
-        var problem = (ProblemHttpResult)refused.ToHttpResult();
-        Assert.Equal(503, problem.StatusCode);
-        Assert.Equal(refused.Point.Refusal.ToString(), problem.ProblemDetails.Detail);
+        JsonElement problem = await WriteWithoutReflectionAsync(refused.ToHttpResult());
+        Assert.Equal(503, StatusOf(refused.ToHttpResult()));
+        Assert.Equal(refused.Point.Refusal.ToString(), problem.GetProperty("detail").GetString());
     }
 
     [Theory]
@@ -72,6 +81,16 @@ public sealed class HttpResultTests
         release.SetResult();
         await Task.WhenAll(query, stop);
         Assert.Equal((CommandStatus.Unknown, status), (result.Status, StatusOf(result.ToHttpResult())));
+    }
+
+    private static async Task<JsonElement> WriteWithoutReflectionAsync(IResult result)
+    {
+        await using ServiceProvider services = new ServiceCollection().AddLogging()
+            .ConfigureHttpJsonOptions(it => it.SerializerOptions.TypeInfoResolverChain.Clear())
+            .BuildServiceProvider();
+        using var body = new MemoryStream();
+        await result.ExecuteAsync(new DefaultHttpContext { RequestServices = services, Response = { Body = body } });
+        return JsonElement.Parse(body.ToArray());
     }
 
     private static int? StatusOf(IResult result) => ((IStatusCodeHttpResult)result).StatusCode;

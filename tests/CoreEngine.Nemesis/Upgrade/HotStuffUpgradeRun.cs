@@ -1,4 +1,6 @@
 using System;
+using System.Collections.Generic;
+using System.Diagnostics;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -42,7 +44,7 @@ internal sealed class HotStuffUpgradeRun
         return $"{verdict}; {await SignatureAudit.RunAsync(stage.Cluster, stage.Scratch)}";
     }
 
-    /// <summary>Lets the release fill all volumes with log, and requires this build to free them.</summary>
+    /// <summary>Lets the release fill the volumes with log, and requires this build to free them.</summary>
     internal static async Task RecoverFullDisksAsync(string releasedTool, Action<string> say)
     {
         if (Needs.Missing(Need.MemoryDisk) is { } reason)
@@ -61,16 +63,7 @@ internal sealed class HotStuffUpgradeRun
             DataPlace = id => stage.Make(() => new MemoryDisk(stage.Scratch, $"disk-{id}", 12)).Path,
         });
         string[] write = ["SET", "large", new string('x', 100_000)];
-        using (RespConnection connection = await cluster.ConnectAsync(cluster.Replica(1)))
-        {
-            RespReply reply;
-            do
-            {
-                reply = await connection.CallAsync(write);
-            }
-            while (reply.String?.Contains("free space", StringComparison.Ordinal) != true);
-        }
-
+        await FillAsync(cluster, write);
         await cluster.KillAllAsync();
         foreach (ServerProcess replica in cluster.Replicas)
         {
@@ -84,6 +77,27 @@ internal sealed class HotStuffUpgradeRun
         }
 
         say("this build freed the volumes that the release had filled");
+    }
+
+    /// <summary>Writes at each replica in turn: once two volumes are full, the others may never fill.</summary>
+    private static async Task FillAsync(NemesisCluster cluster, string[] write)
+    {
+        var watch = Stopwatch.StartNew();
+        var full = new HashSet<int>();
+        for (int i = 0; full.Count < 2; i = (i + 1) % cluster.Replicas.Count)
+        {
+            using RespConnection connection = await cluster.ConnectAsync(cluster.Replicas[i]);
+            RespReply reply = await connection.CallAsync(write);
+            if (reply.String?.Contains("free space", StringComparison.Ordinal) == true)
+            {
+                full.Add(i);
+            }
+
+            if (watch.Elapsed > TimeSpan.FromMinutes(5))
+            {
+                throw new ClusterException($"the release did not fill two volumes; its last reply: {reply.String}");
+            }
+        }
     }
 
     private async Task UpgradeAsync(Action<string> say)

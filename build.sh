@@ -300,6 +300,7 @@ main() {
             want_test_tools
             want_redis_clients
             build
+            use_precompiled_tool CoreEngine.Cli.Tests CoreEngine.Nemesis
             # A simulator seed must give the same run in a Debug build.
             configuration=Debug build_project src/CoreEngine.Cli
             export COREENGINE_DEBUG_TOOL=$root/src/CoreEngine.Cli/bin/Debug/$framework/CoreEngine.Cli.dll

@@ -32,6 +32,12 @@ internal static class StartPlan
             return StartStep.Open;
         }
 
+        // The members may have begun to add it since, and then no longer say that it is excluded.
+        if (host.Roster.WasExcluded)
+        {
+            return StartStep.Join;
+        }
+
         IntentExchange intents = host.Loop.Service<IntentExchange>();
         if (intents.MustListen(wait))
         {

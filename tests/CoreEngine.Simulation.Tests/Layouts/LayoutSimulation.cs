@@ -26,7 +26,9 @@ internal sealed class LayoutSimulation(Site site, string home, bool hasInSyncSet
     private Node[] Running => [.. _monitor.Nodes.Where(static node => node.Server.IsRunning)];
 
     /// <param name="writer">Gets each event of the site as a line.</param>
-    internal static RestoreResult Run(ulong seed, SimulationMemory memory, Action<string>? writer = null)
+    /// <param name="script">Replaces the random steps.</param>
+    internal static RestoreResult Run(
+        ulong seed, SimulationMemory memory, Action<string>? writer = null, Action<LayoutSimulation>? script = null)
     {
         using var site = new Site(seed, memory);
         site.Trace.Writer = writer;
@@ -35,7 +37,8 @@ internal sealed class LayoutSimulation(Site site, string home, bool hasInSyncSet
         string? failure = null;
         try
         {
-            simulation.Run();
+            script ??= static it => it.Run();
+            script(simulation);
         }
         catch (Exception error) when (error is ScenarioException or InvariantException or EngineOpenException)
         {
@@ -48,6 +51,22 @@ internal sealed class LayoutSimulation(Site site, string home, bool hasInSyncSet
         }
 
         return new(failure, site.Trace.Hash, site.Reached);
+    }
+
+    /// <summary>The members list a wiped replica before its start has looked at what they said.</summary>
+    internal void StartSlowly()
+    {
+        Grow(3);
+        Audit();
+        StartEmpty(3, replicas: 3);
+        Node slow = _members[^1];
+        slow.IsStartDelayed = true;
+        Run(10 * Second, site.Heal);
+        MembershipMonitor.Require(!_members[0].Roster.Excludes(slow.Id, slow.Incarnation), "it is not being added");
+        slow.IsStartDelayed = false;
+        slow.Tick();
+        MembershipMonitor.Require(slow.Options.Join, "it takes itself for a founder");
+        Audit();
     }
 
     private void Run()

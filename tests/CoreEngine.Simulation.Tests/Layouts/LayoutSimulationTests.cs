@@ -32,6 +32,14 @@ public sealed class LayoutSimulationTests
         Assert.Equal(result.Hash, LayoutSimulation.Run(1, memory).Hash);
     }
 
+    [Fact]
+    public void AWipedReplicaThatIsAddedWhileItStarts_Joins()
+    {
+        using var memory = new SimulationMemory();
+        RestoreResult result = LayoutSimulation.Run(1, memory, script: it => it.StartSlowly());
+        Assert.True(result.Failure is null, result.Failure);
+    }
+
     private static void AssertPasses(int first, int seeds)
     {
         using var memory = new SimulationMemory();

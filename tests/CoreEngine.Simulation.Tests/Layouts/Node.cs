@@ -87,6 +87,8 @@ internal sealed class Node : IEngineHost, IEngineShard
 
     internal bool HasInSyncSet { get; init; }
 
+    internal bool IsStartDelayed { get; set; }
+
     internal uint Id => Server.Id;
 
     internal int Replicas { get; private set; }
@@ -142,7 +144,7 @@ internal sealed class Node : IEngineHost, IEngineShard
     private void ContinueStart()
     {
         StartStep step = StartPlan.Next(this, LoneStart.DefaultWait(Options));
-        if (Server.HasGroups || step == StartStep.Listen)
+        if (Server.HasGroups || IsStartDelayed || step == StartStep.Listen)
         {
             return;
         }

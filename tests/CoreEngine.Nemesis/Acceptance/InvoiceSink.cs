@@ -4,6 +4,7 @@ using System.Collections.Generic;
 using System.Globalization;
 using System.IO;
 using System.Net;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 
@@ -15,6 +16,7 @@ internal sealed class InvoiceSink : IAsyncDisposable
 {
     private readonly HttpListener _listener = new();
     private readonly HashSet<string> _ids = [];
+    private readonly CancellationTokenSource _stop = new();
     private readonly Task _serving;
     private ulong _fence;
 
@@ -38,17 +40,20 @@ internal sealed class InvoiceSink : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        // A wait that begins while the listener closes never ends by itself.
+        await _stop.CancelAsync();
         _listener.Close();
         await _serving;
+        _stop.Dispose();
     }
 
     private async Task ServeAsync()
     {
-        while (_listener.IsListening)
+        while (!_stop.IsCancellationRequested)
         {
             try
             {
-                HttpListenerContext context = await _listener.GetContextAsync();
+                HttpListenerContext context = await _listener.GetContextAsync().WaitAsync(_stop.Token);
                 using HttpListenerResponse response = context.Response;
                 using var body = new StreamReader(context.Request.InputStream);
                 string sale = await body.ReadToEndAsync();
@@ -56,7 +61,8 @@ internal sealed class InvoiceSink : IAsyncDisposable
                 response.StatusCode = (int)(isWhole ? Apply(context, sale) : HttpStatusCode.RequestTimeout);
                 response.KeepAlive = false;
             }
-            catch (Exception error) when (error is HttpListenerException or IOException or ObjectDisposedException)
+            catch (Exception error) when (error is HttpListenerException or IOException or ObjectDisposedException
+                or OperationCanceledException)
             {
                 // The sender was killed, or the listener has closed.
             }

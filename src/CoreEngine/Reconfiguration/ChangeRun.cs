@@ -319,10 +319,12 @@ internal sealed class ChangeRun(
         .FirstOrDefault();
 
     /// <summary>Any leader heals a group, but a document needs every member that stores it.</summary>
+    /// <remarks>A newcomer's own copy of a group is empty, and so does not count.</remarks>
     private GroupJoin[] FindUnhealed(ChangeReply[] replies) =>
     [
         .. replies.SelectMany(static reply => reply.ClosedCopies ?? [])
-            .Where(it => !Healed.Contains(it.Group) && !_surveys.Values.Any(survey => survey.Groups.Contains(it.Group)))
+            .Where(it => !Healed.Contains(it.Group))
+            .Where(it => !_surveys.Any(survey => !plan.Adds(survey.Key) && survey.Value.Groups.Contains(it.Group)))
             .Where(it => _surveys.GetValueOrDefault(it.Replica)?.Served?.Contains(it.Group) != true),
     ];
 

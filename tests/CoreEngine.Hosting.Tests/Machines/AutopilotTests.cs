@@ -298,7 +298,7 @@ public sealed class AutopilotTests
         await (await cluster.Engine(1).OpenDocumentAsync("later", new() { Number = 8 })).CloseAsync();
         foreach (uint[] members in new uint[][] { [1, 2], [1, 2, 3] })
         {
-            Group[] groups = await OpenAsync(members);
+            Group[] groups = await OpenAsync(members, at: members);
             _ = await Task.WhenAll(groups.Select(static async it => await it.WaitForLeaderAsync()));
             await Task.WhenAll(members.Select(
                 async id => await cluster.Engine((int)id).CloseGroupAsync(groups[0].Number)));
@@ -307,17 +307,22 @@ public sealed class AutopilotTests
         await cluster.StopAsync([3], losesDisks: true);
         await StartAsync(cluster, 3);
         await UntilSaysAsync(cluster, 3, "'on3' cannot heal");
-        Group[] reopened = await OpenAsync([1, 2, 3]);
+
+        // The new disk's own empty copy heals nothing. No event marks that a change has not ended, hence the delay.
+        Group[] reopened = await OpenAsync([1, 2, 3], at: [3]);
+        await Task.Delay(TimeSpan.FromSeconds(2));
+        await UntilSaysAsync(cluster, 3, "'on3' cannot heal");
+        _ = await OpenAsync([1, 2, 3], at: [1, 2]);
         await ExpectAsync(cluster, 2, [1, 2, 3]);
-        Assert.Equal(cluster.Engine(3).Incarnation, reopened[2].Members.Members[2].Incarnation);
+        Assert.Equal(cluster.Engine(3).Incarnation, reopened[0].Members.Members[2].Incarnation);
         Assert.Single(Directory.GetFiles(cluster.Root, "discarded-7.txt", SearchOption.AllDirectories));
 
         await cluster.StopAsync([1], losesDisks: true);
         document = await cluster.Engine(3).OpenDocumentAsync("lazy", options with { BeginsAnew = false });
         Assert.Equal(5, (await document.Counter("n").ReadAsync()).Value);
 
-        Task<Group[]> OpenAsync(uint[] members) => Task.WhenAll(members.Select(async id => await cluster.Engine((int)id)
-            .OpenGroupAsync(
+        Task<Group[]> OpenAsync(uint[] members, uint[] at) => Task.WhenAll(at.Select(
+            async id => await cluster.Engine((int)id).OpenGroupAsync(
                 $"on{members.Length}",
                 new StatelessMachine(),
                 new() { Group = 10 + members[^1], InitialMembers = members })));

@@ -118,10 +118,15 @@ internal sealed class GroupStore(StoreLimits? limits = null)
     /// versions or of decisions lie; or null if the whole range has less.</summary>
     internal StoreKey? FindSliceEnd(KeyRange range, long bytes)
     {
-        StoreKey? end = FirstKeyAfter(bytes, State.Versions.Chains.In(range).Select(static chain =>
-            (chain.Key, chain.Versions.Sum(version => (long)VersionTable.SizeOf(chain.Key, version.Value)))));
-        return FirstKeyAfter(bytes, State.Decisions.In(range with { End = end ?? range.End }).Select(static decision =>
-            (decision.Id.Anchor, (long)DecisionBytes + decision.Id.Anchor.Length))) ?? end;
+        StoreKey? end = FirstKeyAfter(bytes, range, VersionsIn);
+        return FirstKeyAfter(bytes, range with { End = end ?? range.End }, DecisionsIn) ?? end;
+
+        IEnumerable<(StoreKey, int)> VersionsIn(KeyRange part) => State.Versions.Chains.In(part).SelectMany(
+            static chain => chain.Versions,
+            static (chain, version) => (chain.Key, VersionTable.SizeOf(chain.Key, version.Value)));
+
+        IEnumerable<(StoreKey, int)> DecisionsIn(KeyRange part) => State.Decisions.In(part)
+            .Select(static decision => (decision.Id.Anchor, DecisionBytes + decision.Id.Anchor.Length));
     }
 
     /// <summary>Encodes the next chunk of a range that is not served. There is always at least one chunk.</summary>
@@ -167,18 +172,18 @@ internal sealed class GroupStore(StoreLimits? limits = null)
         await StoreImage.ReadAsync(State, reader, cancellationToken).ConfigureAwait(false);
     }
 
-    private static StoreKey? FirstKeyAfter(long bytes, IEnumerable<(StoreKey Key, long Bytes)> items)
+    /// <remarks>The group waits for this, so it skips the remaining records of a busy key.</remarks>
+    private static StoreKey? FirstKeyAfter(
+        long bytes, KeyRange range, Func<KeyRange, IEnumerable<(StoreKey Key, int Bytes)>> recordsIn)
     {
-        StoreKey? previous = default;
-        foreach ((StoreKey key, long size) in items)
+        foreach ((StoreKey key, int size) in recordsIn(range))
         {
-            if (bytes <= 0 && previous is { } last && key != last)
-            {
-                return key;
-            }
-
             bytes -= size;
-            previous = key;
+            if (bytes <= 0)
+            {
+                KeyRange rest = range with { Start = key.Successor() };
+                return recordsIn(rest).Select(static record => (StoreKey?)record.Key).FirstOrDefault();
+            }
         }
 
         return default;

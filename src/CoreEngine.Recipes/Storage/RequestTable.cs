@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.Linq;
 using System.Runtime.InteropServices;
@@ -14,8 +15,8 @@ internal sealed class RequestTable<T> : IComparer<int>
     private const int PageRows = 8192;
     private const int FirstRows = 16;
 
-    /// <summary>Beyond this many new rows, as after a restore, sorting all is cheaper than inserting each.</summary>
-    private const int InsertedRowsMax = 4096;
+    /// <summary>A new write's ID nearly always belongs among this many of the youngest.</summary>
+    private const int YoungRows = 1024;
 
     private readonly List<(RequestId Id, T Value)[]> _pages = [new (RequestId, T)[FirstRows]];
 
@@ -49,7 +50,7 @@ internal sealed class RequestTable<T> : IComparer<int>
         }
     }
 
-    public int Compare(int x, int y) => At(x).Id.IsOlderThan(At(y).Id) ? -1 : At(x).Id == At(y).Id ? 0 : 1;
+    public int Compare(int x, int y) => At(x).Id.CompareAge(At(y).Id);
 
     internal T? Find(RequestId id) => LinkTo(id) is var row and not 0 ? At(row).Value : null;
 
@@ -150,24 +151,43 @@ internal sealed class RequestTable<T> : IComparer<int>
         return _next.Count - 1;
     }
 
-    /// <summary>New IDs are among the youngest, so each is inserted near the end.</summary>
+    /// <summary>Sorts the new rows and merges them in from the back, so that each old row moves at most once.
+    /// </summary>
     private void Sort()
     {
-        if (_order.Count - _sortedEnd > InsertedRowsMax)
+        int count = _order.Count - _sortedEnd;
+        if (count == 0)
         {
-            _order.Sort(_first, _order.Count - _first, this);
-            _sortedEnd = _order.Count;
+            return;
         }
 
-        for (Span<int> order = CollectionsMarshal.AsSpan(_order); _sortedEnd < order.Length; _sortedEnd++)
+        _order.Sort(_sortedEnd, count, this);
+        int[] added = ArrayPool<int>.Shared.Rent(count);
+        Span<int> order = CollectionsMarshal.AsSpan(_order);
+        order[_sortedEnd..].CopyTo(added);
+        int end = _sortedEnd;
+        for (int i = count - 1; i >= 0; i--)
         {
-            int row = order[_sortedEnd];
-            int near = int.Max(_first, _sortedEnd - 1024);
-            near = Compare(order[near], row) < 0 ? near : _first;
-            int at = _order.BinarySearch(near, _sortedEnd - near, row, this);
-            at = at < 0 ? ~at : at;
-            order[at.._sortedEnd].CopyTo(order[(at + 1)..]);
-            order[at] = row;
+            int at = PlaceOf(added[i], end);
+            order[at..end].CopyTo(order[(at + i + 1)..]);
+            order[at + i] = added[i];
+            end = at;
         }
+
+        ArrayPool<int>.Shared.Return(added);
+        _sortedEnd = _order.Count;
+    }
+
+    /// <summary>Where a row belongs among the sorted ones before <paramref name="end"/>.</summary>
+    private int PlaceOf(int row, int end)
+    {
+        int start = end - YoungRows;
+        if (start < _first || Compare(_order[start], row) >= 0)
+        {
+            start = _first;
+        }
+
+        int at = _order.BinarySearch(start, end - start, row, this);
+        return at < 0 ? ~at : at;
     }
 }

@@ -9,17 +9,28 @@ namespace CoreEngine.Recipes.Storage;
 internal readonly record struct RequestId(StoreKey Anchor, ulong Timestamp, ulong Nonce) : IComparable<RequestId>
 {
     /// <summary>Orders by anchor first, so that the decisions of a key range are adjacent.</summary>
-    public int CompareTo(RequestId other) => Anchor.CompareTo(other.Anchor) is var order and not 0
-        ? order
-        : (Timestamp, Nonce).CompareTo((other.Timestamp, other.Nonce));
+    public int CompareTo(RequestId other)
+    {
+        int order = Anchor.CompareTo(other.Anchor);
+        return order != 0 ? order : CompareTimes(other);
+    }
 
     /// <summary>IDs of about the same millisecond get nearby buckets, which stay in the cache while they are added or
     /// evicted. The nonce is random, so the anchor need not be read.</summary>
     public override int GetHashCode() =>
         (int)(((Timestamp >> 16 << 8) + (Timestamp & 0xFFFF) + (Nonce & 0x3FFF)) & int.MaxValue);
 
-    internal bool IsOlderThan(RequestId other) =>
-        (Timestamp, Nonce, Anchor).CompareTo((other.Timestamp, other.Nonce, other.Anchor)) < 0;
+    /// <summary>Orders the oldest first.</summary>
+    internal int CompareAge(in RequestId other)
+    {
+        int order = CompareTimes(other);
+        return order != 0 ? order : Anchor.CompareTo(other.Anchor);
+    }
+
+    internal bool IsOlderThan(RequestId other) => CompareAge(other) < 0;
+
+    private int CompareTimes(in RequestId other) =>
+        Timestamp != other.Timestamp ? Timestamp.CompareTo(other.Timestamp) : Nonce.CompareTo(other.Nonce);
 }
 
 /// <summary>A key with its value. A null value is a deletion.</summary>

@@ -153,6 +153,20 @@ public sealed class GroupStoreTests
     }
 
     [Fact]
+    public void A_slice_ends_at_the_key_after_a_busy_one()
+    {
+        var host = new Host { Stamp = Second };
+        host.Put("c", new byte[32]);
+        for (int i = 0; i < 100; i++)
+        {
+            host.Put("a", new byte[32]);
+        }
+
+        Assert.Equal((StoreKey)"c", host.Store.FindSliceEnd(KeyRange.All, 1000));
+        Assert.Null(host.Store.FindSliceEnd(KeyRange.Of("a"), 1000));
+    }
+
+    [Fact]
     public void Locks_and_unfinished_decisions_are_bounded()
     {
         var host = new Host(new() { LockBytesMax = 600, ReadLocksMax = 1, UnfinishedMax = 1 });

@@ -32,7 +32,25 @@ public sealed class RequestTableTests
         }
 
         Assert.Equal(model.Values.Order(), table.All.Select(row => row.Value).Order());
-
-        static RequestId IdOf(long number) => new("k", (ulong)number / 3, (ulong)number % 3);
     }
+
+    [Fact]
+    public void Imported_batches_of_mixed_ages_are_evicted_oldest_first()
+    {
+        const int Rows = 20_000;
+        var table = new RequestTable<int>();
+        foreach (int[] batch in Enumerable.Range(0, Rows).Select(i => i * 7919 % Rows).Chunk(5000))
+        {
+            Assert.All(batch, number => Assert.True(table.TryAdd(IdOf(number), number, isEvictable: true)));
+            Assert.Equal(0, table.FindOldest()?.Value);
+        }
+
+        for (int number = 0; number < Rows; number++)
+        {
+            Assert.Equal(number, table.FindOldest()?.Value);
+            table.Remove(IdOf(number), isEvictable: true);
+        }
+    }
+
+    private static RequestId IdOf(long number) => new("k", (ulong)number / 3, (ulong)number % 3);
 }

@@ -110,11 +110,30 @@ public sealed class CommitProof
         TReply reply,
         ISerializer<TReply> replies,
         [NotNullWhen(true)] out VerifiedCommit? commit,
-        [NotNullWhen(false)] out string? error) =>
-        TryVerifyReply(
-            keys, cluster, group, Serialize(command, commands), Serialize(reply, replies), out commit, out error)
-        || (SerializeSorted(reply, replies) is [_, ..] sorted
-            && TryVerifyReply(keys, cluster, group, Serialize(command, commands), sorted, out commit, out error));
+        [NotNullWhen(false)] out string? error)
+    {
+        // The context alone may omit a value, and its bytes would then stand for another command.
+        ISerializer<TCommand> whole = Serializers.Whole(commands);
+        ReadOnlySpan<byte> sent;
+        try
+        {
+            sent = Serialize(command, whole);
+        }
+        catch (ArgumentException loss) when (commands is IJsonFormat<TCommand>)
+        {
+            commit = null;
+            error = $"No proof can be for this command. {loss.Message}";
+            return false;
+        }
+
+        if (TryVerifyReply(keys, cluster, group, sent, Serialize(reply, replies), out commit, out error))
+        {
+            return true;
+        }
+
+        ReadOnlySpan<byte> sorted = SerializeSorted(reply, replies);
+        return !sorted.IsEmpty && TryVerifyReply(keys, cluster, group, sent, sorted, out commit, out error);
+    }
 
     /// <summary>Verifies that the proof covers this command and its outcome, <b>which may be a refusal or a
     /// rejection</b>. Read it from <see cref="VerifiedCommit.Outcome"/>.</summary>

@@ -216,6 +216,29 @@ public sealed class OutcomeTests
     }
 
     [Fact]
+    public async Task A_typed_command_is_compared_with_the_values_that_its_context_omits()
+    {
+        await using var cluster = new SignedCluster { Machine = static () => new Cashier() };
+        await cluster.StartAsync(1, 2, 3, 4);
+        await cluster.UntilAsync(() => ((Cashier)cluster[1].Runtime.Machine).Rules is { IsStrict: true });
+        (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
+        ISerializer<Charge> commands = Serializers.Json<Charge>(ChargeJson.Default);
+        ISerializer<long> replies = Serializers.Json<long>(ChargeJson.Default);
+        var free = new Charge { Fee = 0 };
+
+        CommandResult<long> result = await cluster.RetryAsync(
+            async () => await cluster[1].As<Cashier>().ProposeAsync(free), it => it.Status == CommandStatus.Applied);
+        CommitProof honest = await ProveAsync(cluster, 1, result.Receipt.Coordinate);
+        CommitProof other = await ProveAsync(cluster, 1, (await CommitAsync(cluster, [.. "{}"u8])).Coordinate);
+
+        Assert.False(other.TryVerifyTypedReply(keys, id, 1, free, commands, 5, replies, out _, out _));
+        Assert.True(honest.TryVerifyTypedReply(keys, id, 1, free, commands, 0, replies, out _, out var error), error);
+        var tipped = new TippedCharge { Fee = 0, Tip = 1 };
+        Assert.False(honest.TryVerifyTypedReply(keys, id, 1, tipped, commands, 0, replies, out _, out error));
+        Assert.Contains(nameof(TippedCharge), error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_database_that_is_ahead_of_the_replay_does_not_sign_the_replies_that_it_lacks()
     {
         await using var cluster = new SqliteCluster(4);
@@ -327,6 +350,16 @@ public sealed class OutcomeTests
             order.ToDictionary(key => key, _ => command);
     }
 
+    private sealed class TippedCharge : Charge
+    {
+        public long Tip { get; set; }
+    }
+
+    private sealed class Cashier() : StateMachine<long, Charge, long>(0, ChargeJson.Default)
+    {
+        protected override long Apply(Charge command, CommandContext context) => command.Fee;
+    }
+
     /// <summary>Replies with zeros: a unit of them for each count in the command's first byte.</summary>
     private sealed class Replier(int unit) : IStateMachine
     {
@@ -346,3 +379,12 @@ public sealed class OutcomeTests
 
 [JsonSerializable(typeof(Dictionary<char, long>))]
 internal sealed partial class ListerJson : JsonSerializerContext;
+
+internal class Charge
+{
+    public long Fee { get; set; } = 5;
+}
+
+[JsonSourceGenerationOptions(DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault)]
+[JsonSerializable(typeof(Charge))]
+internal sealed partial class ChargeJson : JsonSerializerContext;

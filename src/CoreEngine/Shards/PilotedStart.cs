@@ -39,7 +39,16 @@ internal sealed class PilotedStart(EngineOptions options)
         Engine engine = await Engine.OpenAsync(options with { Join = joins }, cancellationToken).ConfigureAwait(false);
         EngineHost host = engine.Host;
         StartStep step = await ListenAsync(host).ConfigureAwait(false);
-        string? objection = await FindObjectionAsync(step, host.Roster.WasRestored).ConfigureAwait(false);
+        string? backup = null;
+        if (step == StartStep.Form && !host.Roster.WasRestored)
+        {
+            backup = await FindBackupAsync(Backups?.Directory).ConfigureAwait(false);
+
+            // Reading a backup takes long enough for a member to answer.
+            step = await ListenAsync(host).ConfigureAwait(false);
+        }
+
+        string? objection = FindObjection(step, host.Roster.WasRestored, backup);
         if (step != StartStep.Join && objection is null)
         {
             return engine;
@@ -90,7 +99,7 @@ internal sealed class PilotedStart(EngineOptions options)
         return [.. later.Where((_, index) => answers[index])];
     }
 
-    private async Task<string?> FindObjectionAsync(StartStep step, bool isRestored)
+    private string? FindObjection(StartStep step, bool isRestored, string? backup)
     {
         if (step == StartStep.Join && isRestored)
         {
@@ -99,8 +108,7 @@ internal sealed class PilotedStart(EngineOptions options)
         }
 
         // The loss of every disk looks like a first start, except for the backups.
-        if (step == StartStep.Form && !isRestored && Backups is var (directory, advice)
-            && await FindBackupAsync(directory).ConfigureAwait(false) is { } file)
+        if (step == StartStep.Form && backup is { } file && Backups is var (_, advice))
         {
             return $"Replica {options.Replica} is empty and no member answers, but {file} shows that the cluster has "
                 + "run. Start the members, or to begin empty, move the backups away. If all disks are lost, copy the "

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
@@ -144,6 +145,33 @@ public sealed class AutopilotTests
         (cluster.Settings["RestoreFrom"], cluster.Settings["Backups:Directory"]) = (backup, null);
         await StartAsync(cluster, 1);
         await ExpectAsync(cluster, 2, [1]);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_newcomer_joins_a_member_that_answers_while_it_reads_a_backup()
+    {
+        await using HostCluster cluster = Create(1);
+        await StartAsync(cluster, 1);
+        await ExpectAsync(cluster, 1, [1]);
+        await cluster.StopAsync(1);
+        string pipe = Path.Combine(cluster.Root, "a.backup");
+        using Process creation = Process.Start("mkfifo", [pipe]);
+        await creation.WaitForExitAsync();
+
+        cluster.Settings["Replicas"] = "2";
+        cluster.Settings["Backups:Directory"] = cluster.Root;
+        Task newcomer = Task.Run(() => cluster.StartAsync(2));
+        Task<FileStream> writer = Task.Run(() => File.Open(pipe, FileMode.Open, FileAccess.Write, FileShare.ReadWrite));
+        await using (await writer.WaitAsync(TimeSpan.FromMinutes(1)))
+        {
+            File.Delete(pipe);
+            await StartAsync(cluster, 1);
+            await Polling.UntilAsync(() => cluster.Log.Contains("this replica was empty, and is being added"));
+        }
+
+        await newcomer;
+        await Polling.UntilAsync(() => Fleet.VotersOf(cluster.Tally(2, "a").Group) is [1, 2]);
     }
 
     [Theory]

@@ -3,6 +3,7 @@ using System.IO;
 using System.Linq;
 using System.Text.Json;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Xunit;
@@ -56,6 +57,16 @@ public sealed class HttpResultTests
         Assert.Equal(503, StatusOf(refused.ToHttpResult()));
         Assert.Equal(refused.Point.Refusal.ToString(), problem.GetProperty("detail").GetString());
     }
+
+    [Theory]
+    [InlineData(RefusalCode.SessionExpired, 410)]
+    [InlineData(RefusalCode.SequenceTooOld, 410)]
+    [InlineData(RefusalCode.InvalidCommand, 422)]
+    [InlineData(RefusalCode.NoHistory, 422)]
+    [InlineData(RefusalCode.NotSupportedByProtocol, 422)]
+    [InlineData(RefusalCode.QueueFull, 503)]
+    public void Only_a_temporary_refusal_invites_a_retry(RefusalCode code, int status) =>
+        Assert.Equal(status, StatusOf(new QueryResult<int>(new() { Refusal = new(code) }, 0).ToHttpResult()));
 
     [Theory]
     [InlineData(true, 503)]

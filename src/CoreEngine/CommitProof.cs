@@ -1,5 +1,4 @@
 using System;
-using System.Buffers;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
@@ -10,7 +9,6 @@ using CoreEngine.Model.Signing;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Typed;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine;
 
@@ -112,27 +110,35 @@ public sealed class CommitProof
         [NotNullWhen(true)] out VerifiedCommit? commit,
         [NotNullWhen(false)] out string? error)
     {
-        // The context alone may omit a value, and its bytes would then stand for another command.
-        ISerializer<TCommand> whole = Serializers.Whole(commands);
-        ReadOnlySpan<byte> sent;
-        try
+        ArgumentNullException.ThrowIfNull(commands);
+        ArgumentNullException.ThrowIfNull(replies);
+
+        // The application's serializer reads the proof's command only once the group is known to have applied it.
+        if (!TryVerifyOutcome(keys, cluster, group, ReadCommand(out _), out commit, out error))
         {
-            sent = Serialize(command, whole);
-        }
-        catch (ArgumentException loss) when (commands is IJsonFormat<TCommand>)
-        {
-            commit = null;
-            error = $"No proof can be for this command. {loss.Message}";
             return false;
         }
 
-        if (TryVerifyReply(keys, cluster, group, sent, Serialize(reply, replies), out commit, out error))
+        VerifiedOutcome outcome = commit.Outcome!;
+        if (outcome.Status != CommandStatus.Applied)
+        {
+            error = $"The command has no reply. Its outcome is {outcome}.";
+        }
+        else if (!ProvenValues.IsCommand(commit.Command.Span, command, commands))
+        {
+            error = "The proof is for another command.";
+        }
+        else if (!ProvenValues.IsReply(outcome.Reply.Span, reply, replies))
+        {
+            error = "A quorum signed another reply.";
+        }
+        else
         {
             return true;
         }
 
-        ReadOnlySpan<byte> sorted = SerializeSorted(reply, replies);
-        return !sorted.IsEmpty && TryVerifyReply(keys, cluster, group, sent, sorted, out commit, out error);
+        commit = null;
+        return false;
     }
 
     /// <summary>Verifies that the proof covers this command and its outcome, <b>which may be a refusal or a
@@ -162,29 +168,6 @@ public sealed class CommitProof
         }
 
         return commit is not null;
-    }
-
-    private static ReadOnlySpan<byte> Serialize<T>(T value, ISerializer<T> serializer)
-    {
-        ArgumentNullException.ThrowIfNull(serializer);
-        var bytes = new ArrayBufferWriter<byte>();
-        serializer.Serialize(value, bytes);
-        return bytes.WrittenSpan;
-    }
-
-    /// <summary>A JSON reply as a group with keys writes it; empty if no group could have.</summary>
-    private static ReadOnlySpan<byte> SerializeSorted<T>(T reply, ISerializer<T> replies)
-    {
-        try
-        {
-            return replies is IJsonFormat<T> json
-                ? Serialize(reply, json.ForReplies(static () => new() { IsStrict = true, SortsReplies = true }))
-                : default;
-        }
-        catch (UnserializableException)
-        {
-            return default;
-        }
     }
 
     private bool TryVerifySignatures(

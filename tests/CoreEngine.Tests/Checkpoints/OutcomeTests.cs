@@ -216,26 +216,30 @@ public sealed class OutcomeTests
     }
 
     [Fact]
-    public async Task A_typed_command_is_compared_with_the_values_that_its_context_omits()
+    public async Task Typed_values_are_compared_with_the_members_that_their_JSON_omits()
     {
         await using var cluster = new SignedCluster { Machine = static () => new Cashier() };
         await cluster.StartAsync(1, 2, 3, 4);
         await cluster.UntilAsync(() => ((Cashier)cluster[1].Runtime.Machine).Rules is { IsStrict: true });
         (TrustedKeys keys, ClusterId id) = TrustOf(cluster);
-        ISerializer<Charge> commands = Serializers.Json<Charge>(ChargeJson.Default);
-        ISerializer<long> replies = Serializers.Json<long>(ChargeJson.Default);
+        ISerializer<Charge> json = Serializers.Json<Charge>(ChargeJson.Default);
         var free = new Charge { Fee = 0 };
+        var usual = new Charge();
+        var tipped = new TippedCharge { Tip = 1 };
 
-        CommandResult<long> result = await cluster.RetryAsync(
+        CommandResult<Charge> result = await cluster.RetryAsync(
             async () => await cluster[1].As<Cashier>().ProposeAsync(free), it => it.Status == CommandStatus.Applied);
-        CommitProof honest = await ProveAsync(cluster, 1, result.Receipt.Coordinate);
-        CommitProof other = await ProveAsync(cluster, 1, (await CommitAsync(cluster, [.. "{}"u8])).Coordinate);
+        CommitProof proof = await ProveAsync(cluster, 1, result.Receipt.Coordinate);
+        Assert.Null(ErrorOf(free, free));
 
-        Assert.False(other.TryVerifyTypedReply(keys, id, 1, free, commands, 5, replies, out _, out _));
-        Assert.True(honest.TryVerifyTypedReply(keys, id, 1, free, commands, 0, replies, out _, out var error), error);
-        var tipped = new TippedCharge { Fee = 0, Tip = 1 };
-        Assert.False(honest.TryVerifyTypedReply(keys, id, 1, tipped, commands, 0, replies, out _, out error));
-        Assert.Contains(nameof(TippedCharge), error, StringComparison.Ordinal);
+        // The context writes the free charge like this. A proposer writes the usual one so, if a release added Fee.
+        proof = await ProveAsync(cluster, 1, (await CommitAsync(cluster, [.. "{}"u8])).Coordinate);
+        Assert.Null(ErrorOf(usual, usual));
+        Assert.All([free, tipped], it => Assert.Equal("The proof is for another command.", ErrorOf(it, usual)));
+        Assert.All([free, tipped], it => Assert.Equal("A quorum signed another reply.", ErrorOf(usual, it)));
+
+        string? ErrorOf(Charge command, Charge reply) =>
+            proof.TryVerifyTypedReply(keys, id, 1, command, json, reply, json, out _, out string? error) ? null : error;
     }
 
     [Fact]
@@ -355,9 +359,9 @@ public sealed class OutcomeTests
         public long Tip { get; set; }
     }
 
-    private sealed class Cashier() : StateMachine<long, Charge, long>(0, ChargeJson.Default)
+    private sealed class Cashier() : StateMachine<long, Charge, Charge>(0, ChargeJson.Default)
     {
-        protected override long Apply(Charge command, CommandContext context) => command.Fee;
+        protected override Charge Apply(Charge command, CommandContext context) => command;
     }
 
     /// <summary>Replies with zeros: a unit of them for each count in the command's first byte.</summary>

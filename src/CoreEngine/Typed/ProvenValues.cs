@@ -1,0 +1,60 @@
+using System;
+using System.Buffers;
+using System.Text.Json;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Typed;
+
+/// <summary>Compares the bytes in a proof with typed values. A value that JSON would change matches nothing.</summary>
+internal static class ProvenValues
+{
+    /// <remarks>A proposer omits and reorders JSON members for other releases, so the bytes are also read as the state
+    /// machine reads them.</remarks>
+    internal static bool IsCommand<T>(ReadOnlySpan<byte> proven, T command, ISerializer<T> commands)
+    {
+        if (commands is not IJsonFormat<T> json)
+        {
+            return proven.SequenceEqual(Serialize(command, commands));
+        }
+
+        WholeValues<T> whole = WholeValues<T>.Of(json);
+        try
+        {
+            ReadOnlySpan<byte> sent = Serialize(command, whole);
+            return sent.SequenceEqual(proven) || sent.SequenceEqual(Serialize(whole.Deserialize(proven), whole));
+        }
+        catch (Exception error) when (error is ArgumentException or JsonException or NotSupportedException)
+        {
+            return false;
+        }
+    }
+
+    /// <remarks>Groups sort the keys of JSON replies, but older proofs hold them as the context wrote them.</remarks>
+    internal static bool IsReply<T>(ReadOnlySpan<byte> proven, T reply, ISerializer<T> replies)
+    {
+        if (replies is IJsonFormat<T> json)
+        {
+            ISerializer<T> sorting = json.ForReplies(static () => new() { IsStrict = true, SortsReplies = true });
+            try
+            {
+                if (proven.SequenceEqual(Serialize(reply, sorting)))
+                {
+                    return true;
+                }
+            }
+            catch (UnserializableException)
+            {
+                return false;
+            }
+        }
+
+        return proven.SequenceEqual(Serialize(reply, replies));
+    }
+
+    private static ReadOnlySpan<byte> Serialize<T>(T value, ISerializer<T> serializer)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        serializer.Serialize(value, bytes);
+        return bytes.WrittenSpan;
+    }
+}

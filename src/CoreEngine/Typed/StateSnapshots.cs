@@ -128,7 +128,7 @@ internal sealed class StateSnapshots<TState>
     {
         // TSM1 cannot record migrations, so they would run again.
         bool isOld = migrations == 0 && (!rules.IsStrict || _json is null);
-        var bytes = new ArrayBufferWriter<byte>((int)long.Min(_lastBytes * 9L / 8 + 256, Array.MaxLength));
+        var bytes = new StateBuffer((int)long.Min(_lastBytes * 9L / 8 + 256, Array.MaxLength));
         string? loss = null;
         List<string> links = [];
         void Write(object? value, IBufferWriter<byte> writer)
@@ -141,7 +141,7 @@ internal sealed class StateSnapshots<TState>
         }
 
         (_format?.With(Write, _ => null) ?? _serializer).Serialize(state, bytes);
-        _lastBytes = bytes.WrittenCount;
+        _lastBytes = bytes.Length;
         byte[] text = Encoding.UTF8.GetBytes(string.Join('\t', links).TrimEnd());
         if (isOld && rules.SignsSnapshots && text is not [])
         {
@@ -152,10 +152,7 @@ internal sealed class StateSnapshots<TState>
                 + "0.2.0. Upgrade and start all members, without EngineOptions.FeatureLevel");
         }
 
-        // The text stays in memory while a copy of the state is read back from it.
-        bool isWasteful = bytes.FreeCapacity > int.Max(JsonTree.LargeBytes, bytes.WrittenCount / 4);
-        ReadOnlyMemory<byte> written = isWasteful ? bytes.WrittenSpan.ToArray() : bytes.WrittenMemory;
-        return new View(this, written, text, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
+        return new View(this, bytes.Finish(), text, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
     }
 
     private sealed class DeferredView(Func<View> serialize) : IComparableState

@@ -42,17 +42,16 @@ internal static class JsonOutput
     internal static string? WriteAndInspect<T>(
         IBufferWriter<byte> output, T value, JsonTypeInfo type, JsonContract contract)
     {
-        ArrayBufferWriter<byte> buffer = output as ArrayBufferWriter<byte> ?? new();
-        int start = buffer.WrittenCount;
-        try
+        if (output is StateBuffer state)
         {
-            Write(buffer, value, type);
-        }
-        catch (Exception error) when (UnserializableException.IsCausedByValue(error))
-        {
-            throw new UnserializableException(value, contract, error);
+            int offset = state.Length;
+            WriteValue(state, value, type, contract);
+            return Inspector.FindLoss(value, contract, state.From(offset));
         }
 
+        ArrayBufferWriter<byte> buffer = output as ArrayBufferWriter<byte> ?? new();
+        int start = buffer.WrittenCount;
+        WriteValue(buffer, value, type, contract);
         if (buffer != output)
         {
             output.Write(buffer.WrittenSpan);
@@ -70,6 +69,18 @@ internal static class JsonOutput
         {
             T copy = contract.Read<T>(sent);
             return JsonTree.FindLoss(whole, copy, contract) ?? Inspector.FindLoss(copy, contract, []);
+        }
+        catch (Exception error) when (UnserializableException.IsCausedByValue(error))
+        {
+            throw new UnserializableException(value, contract, error);
+        }
+    }
+
+    private static void WriteValue<T>(IBufferWriter<byte> output, T value, JsonTypeInfo type, JsonContract contract)
+    {
+        try
+        {
+            Write(output, value, type);
         }
         catch (Exception error) when (UnserializableException.IsCausedByValue(error))
         {

@@ -1,0 +1,57 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Text.Json.Serialization;
+using CoreEngine.Model;
+using CoreEngine.Typed;
+using CoreEngine.Typed.Json;
+using Xunit;
+
+namespace CoreEngine.Tests.Application;
+
+public sealed partial class StateBufferTests
+{
+    [Fact]
+    public void Capturing_a_state_that_has_grown_allocates_about_twice_its_text()
+    {
+        const int Lines = 10_000;
+        string line = new('x', 1000);
+        var snapshots = new StateSnapshots<List<string>>(new JsonFormat<List<string>>(LinesJson.Default), []);
+        List<string> state = [.. Enumerable.Repeat(line, Lines)];
+        _ = snapshots.Capture(state[..(Lines * 4 / 5)], 0);
+
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        _ = snapshots.Capture(state, 0);
+        double allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+
+        Assert.InRange(allocated / (Lines * line.Length), 1, 2.5);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(10_000)]
+    [InlineData(10_000_000)]
+    public void The_buffer_returns_what_was_written(int capacity)
+    {
+        var random = new Prng(1);
+        var buffer = new StateBuffer(capacity);
+        List<byte> expected = [];
+        for (int step = 0; step < 250; step++)
+        {
+            int count = (int)random.Between(0, 3000);
+            buffer.GetSpan(count * (int)random.Between(1, 30)).Fill((byte)step);
+            buffer.Advance(count);
+            expected.AddRange(Enumerable.Repeat((byte)step, count));
+            if (random.Chance(1, 10))
+            {
+                int start = int.Max(0, expected.Count - (int)random.Between(0, 10_000));
+                Assert.Equal(expected[start..].ToArray(), buffer.From(start).ToArray());
+            }
+        }
+
+        Assert.Equal(expected.ToArray(), buffer.Finish().ToArray());
+    }
+
+    [JsonSerializable(typeof(List<string>))]
+    private sealed partial class LinesJson : JsonSerializerContext;
+}

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Simulation.Byzantine;
 using CoreEngine.Simulation.Scripting;
@@ -154,6 +155,12 @@ internal sealed class ReleaseSimulation : IDisposable
             if (_platform.Now >= end)
             {
                 _history.Verify();
+                if (AwaitsReplacement())
+                {
+                    _history.Count("rebuild without a majority");
+                    return;
+                }
+
                 throw new ScenarioException("progress: the replicas do not converge");
             }
 
@@ -168,6 +175,25 @@ internal sealed class ReleaseSimulation : IDisposable
             Intact[0].Bank.Inspect().Stray == 0 || 2 * _nodes.Count(static node => node.HasStrayed) > _nodes.Length,
             $"wrong state: the minority that had diverged has won");
         _history.Count(_plan.IsHotStuff ? "converged with HotStuff" : "converged with Raft");
+    }
+
+    /// <summary>Corruption has left no majority to confirm the source of a rebuild, and the serving replicas say so.
+    /// The remedy is a change of members, which this operator never makes.</summary>
+    private bool AwaitsReplacement()
+    {
+        Node[] serving = Array.FindAll(_nodes, static node => node.IsServing);
+        if (serving is [] || 2 * serving.Length > _nodes.Length)
+        {
+            return false;
+        }
+
+        Node[] others = [.. _nodes.Except(serving)];
+        return others.Any(static node => node.IsHarmed && !IsRebuilding(node))
+            && others.All(static node => node.IsHarmed || IsRebuilding(node))
+            && serving.All(static node => node.Runtime.Context.Problems.ContainsKey(LogEvent.RepairPending));
+
+        static bool IsRebuilding(Node node) =>
+            node is { IsUp: true, Runtime.Context: { IsRebuilding: true, Pause: not null } };
     }
 
     /// <summary>All serve one state, report no problem, and accept the newest feature.</summary>

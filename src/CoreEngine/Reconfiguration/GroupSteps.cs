@@ -148,6 +148,12 @@ internal sealed class GroupSteps(
 
     private async Task<ChangeReply> CheckAsync(uint caller, Group[] groups)
     {
+        // A change that this directory began before it left would block its return, and wait for it in turn.
+        if (IsTakenBackBy(caller) && changes.Pending is { HasBegun: true })
+        {
+            _ = await changes.StopAsync(abandons: true).ConfigureAwait(false);
+        }
+
         await documents.ReturnAsync(_plan.Adds(_self) ? [] : request.Healed ?? []).ConfigureAwait(false);
         UnopenedGroup[][] shards = await Task.WhenAll(host.Shards.ToArray()
             .Select(shard => shard.ListUnopenedAsync(cancellationToken))).ConfigureAwait(false);
@@ -166,6 +172,11 @@ internal sealed class GroupSteps(
             ClosedCopies = ClosedState.FindUnhealed(host, documents, request, closed),
         };
     }
+
+    /// <summary>A replaced directory is called only once its addition has begun, and may never learn that it was
+    /// outside. A retired one is called before that.</summary>
+    private bool IsTakenBackBy(uint caller) =>
+        caller != _self && _plan.Adds(_self) && (request.HasBegun || !request.Members.Contains(_self));
 
     private TypedGroup[] SurveyTyped() =>
     [

@@ -217,6 +217,34 @@ public sealed class ReplicaChangeTests
     }
 
     [Theory]
+    [Trait("Category", "Slow")]
+    [InlineData(4u, true)]
+    [InlineData(1u, false)]
+    public async Task A_coordinator_that_is_outside_abandons_its_change_to_be_taken_back(uint leaving, bool isReplaced)
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        await LoseCoordinatorAsync(cluster, [], [leaving]);
+        if (isReplaced)
+        {
+            await ReplaceDirectoryForAWhileAsync(cluster);
+        }
+        else
+        {
+            _ = await cluster.ChangeAsync(2, [], [1]);
+        }
+
+        await cluster.StartAsync([1], [1, 2, 3, 4]);
+        Assert.NotNull(cluster.Engine(1).PendingReplicaChange);
+        _ = await cluster.ChangeAsync(2, [1], isReplaced ? [1] : []);
+
+        Assert.Null(cluster.Engine(1).PendingReplicaChange);
+        Assert.False(File.Exists(Path.Combine(cluster.DirectoryOf(1), "replica-change.json")));
+        Assert.Equal([1, 2, 3, 4], Fleet.VotersOf(cluster.Tally(2, "a").Group));
+        Assert.Equal(1, await cluster.CountAsync(1, "a"));
+    }
+
+    [Theory]
     [Trait("Category", "Long")]
     [InlineData("runs")]
     [InlineData("restarts")]
@@ -293,6 +321,17 @@ public sealed class ReplicaChangeTests
         await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange?.Status == "stuck");
         await cluster.StopAsync(1);
         Assert.Equal(Outcome.Unknown, (await change).Outcome);
+    }
+
+    /// <summary>An empty directory replaces that of the stopped replica 1, which is then put back.</summary>
+    private static async Task ReplaceDirectoryForAWhileAsync(HostCluster cluster)
+    {
+        string directory = cluster.DirectoryOf(1);
+        Directory.Move(directory, $"{directory}.volume");
+        await cluster.StartAsync([1], [1, 2, 3, 4], joins: true);
+        _ = await cluster.ChangeAsync(2, [1], [1]);
+        await cluster.StopAsync([1], losesDisks: true);
+        Directory.Move($"{directory}.volume", directory);
     }
 
     private static async Task ResumeInVainAsync(HostCluster cluster)

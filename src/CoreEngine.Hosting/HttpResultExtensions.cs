@@ -1,16 +1,18 @@
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using System.Threading.Tasks;
 using CoreEngine.Model;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.HttpResults;
 using Microsoft.AspNetCore.Mvc;
+using Microsoft.Extensions.DependencyInjection;
 using static Microsoft.AspNetCore.Http.StatusCodes;
 
 namespace CoreEngine.Hosting;
 
 /// <summary>Turns the engine's results into HTTP responses. Status 503 always means that a retry is safe.</summary>
-/// <remarks>Replies and values are written with the application's HTTP JSON options.</remarks>
+/// <remarks>Replies and values are written with the application's HTTP JSON options. Problems go through its
+/// <see cref="IProblemDetailsService"/>, if it has one.</remarks>
 public static partial class HttpResultExtensions
 {
     /// <summary>ASP.NET Core's default options. A trimmed application may lack the contracts of errors.</summary>
@@ -46,11 +48,8 @@ public static partial class HttpResultExtensions
         return result.Value is null ? TypedResults.NotFound() : TypedResults.Ok(result.Value);
     }
 
-    private static JsonHttpResult<ProblemDetails> Problem(string? detail, int status)
-    {
-        ProblemDetails problem = TypedResults.Problem(detail, statusCode: status).ProblemDetails;
-        return TypedResults.Json(problem, Errors.ProblemDetails, "application/problem+json", status);
-    }
+    private static ProblemResult Problem(string? detail, int status) =>
+        new(TypedResults.Problem(detail, statusCode: status).ProblemDetails);
 
     private static int StatusOf(Refusal refusal) => refusal.Code switch
     {
@@ -60,6 +59,28 @@ public static partial class HttpResultExtensions
             or RefusalCode.NotSupportedByProtocol => Status422UnprocessableEntity,
         _ => Status503ServiceUnavailable,
     };
+
+    /// <summary>Unlike the framework's result, this also works in a trimmed application without that service.</summary>
+    private sealed class ProblemResult(ProblemDetails problem) : IResult, IStatusCodeHttpResult, IValueHttpResult
+    {
+        public int? StatusCode => problem.Status;
+
+        public object Value => problem;
+
+        public async Task ExecuteAsync(HttpContext httpContext)
+        {
+            httpContext.Response.StatusCode = problem.Status!.Value;
+            var context = new ProblemDetailsContext { HttpContext = httpContext, ProblemDetails = problem };
+            if (httpContext.RequestServices.GetService<IProblemDetailsService>() is { } service
+                && await service.TryWriteAsync(context).ConfigureAwait(false))
+            {
+                return;
+            }
+
+            await TypedResults.Json(problem, Errors.ProblemDetails, "application/problem+json", problem.Status)
+                .ExecuteAsync(httpContext).ConfigureAwait(false);
+        }
+    }
 
     [JsonSerializable(typeof(ProblemDetails))]
     private sealed partial class ErrorJson : JsonSerializerContext;

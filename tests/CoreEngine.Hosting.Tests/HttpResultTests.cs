@@ -94,13 +94,29 @@ public sealed class HttpResultTests
         Assert.Equal((CommandStatus.Unknown, status), (result.Status, StatusOf(result.ToHttpResult())));
     }
 
-    private static async Task<JsonElement> WriteWithoutReflectionAsync(IResult result)
+    [Fact]
+    public async Task A_problem_goes_through_the_applications_service()
     {
-        await using ServiceProvider services = new ServiceCollection().AddLogging()
-            .ConfigureHttpJsonOptions(it => it.SerializerOptions.TypeInfoResolverChain.Clear())
-            .BuildServiceProvider();
+        var refused = new QueryResult<int>(new() { Refusal = new(RefusalCode.QueueFull) }, 0);
+
+        JsonElement problem = await WriteWithoutReflectionAsync(refused.ToHttpResult(), services => services
+            .AddProblemDetails(it => it.CustomizeProblemDetails = context => context.ProblemDetails.Instance = "here"));
+
+        Assert.Equal("here", problem.GetProperty("instance").GetString());
+        Assert.Equal(refused.Point.Refusal.ToString(), problem.GetProperty("detail").GetString());
+    }
+
+    private static async Task<JsonElement> WriteWithoutReflectionAsync(
+        IResult result, Action<IServiceCollection>? configure = null)
+    {
+        IServiceCollection application = new ServiceCollection()
+            .ConfigureHttpJsonOptions(it => it.SerializerOptions.TypeInfoResolverChain.Clear());
+        configure?.Invoke(application);
+        await using ServiceProvider services = application.AddLogging().BuildServiceProvider();
         using var body = new MemoryStream();
-        await result.ExecuteAsync(new DefaultHttpContext { RequestServices = services, Response = { Body = body } });
+        var context = new DefaultHttpContext { RequestServices = services, Response = { Body = body } };
+        await result.ExecuteAsync(context);
+        Assert.Equal(StatusOf(result), context.Response.StatusCode);
         return JsonElement.Parse(body.ToArray());
     }
 

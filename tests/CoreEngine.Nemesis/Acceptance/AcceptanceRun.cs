@@ -104,8 +104,9 @@ internal sealed class AcceptanceRun(ServiceCluster cluster, OrdersLoad load, Act
         {
             _ = await GetAsync(replica, "/health/ready");
             KeyValuePair<string, long>[] expected = load.Acknowledged.ToArray();
-            await Task.WhenAll(Random.Shared.GetItems(expected, RepeatsPerCheck).Select(
-                order => UntilAsync($"a reply from replica {replica}", () => load.TryPlaceAsync(replica, order.Key))));
+            string[] recent = [.. expected.Select(static order => order.Key).Where(OrdersLoad.IsRepeatable)];
+            await Task.WhenAll(Random.Shared.GetItems(recent, RepeatsPerCheck).Select(
+                order => UntilAsync($"a reply from replica {replica}", () => load.TryPlaceAsync(replica, order))));
             Dictionary<string, long> rows = [];
             foreach (JsonNode? row in JsonNode.Parse(await GetAsync(replica, "/orders"))!.AsArray())
             {

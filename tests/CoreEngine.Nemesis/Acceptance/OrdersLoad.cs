@@ -17,6 +17,9 @@ internal sealed class OrdersLoad : IAsyncDisposable
 {
     private const int Clients = 16;
 
+    /// <summary>The services keep a key for ten minutes, and a check may take some of that.</summary>
+    private static readonly TimeSpan RepeatWindow = TimeSpan.FromMinutes(8);
+
     private readonly CancellationTokenSource _stop = new();
     private readonly ServiceCluster _cluster;
     private readonly List<Task> _clients;
@@ -46,6 +49,10 @@ internal sealed class OrdersLoad : IAsyncDisposable
         await StopAsync();
         _stop.Dispose();
     }
+
+    /// <summary>Whether the service must still recognize a repeat of this order.</summary>
+    internal static bool IsRepeatable(string id) =>
+        DateTimeOffset.UtcNow - DateTimeOffset.FromUnixTimeMilliseconds(Convert.ToInt64(id[..12], 16)) < RepeatWindow;
 
     /// <summary>Stops the clients and throws the first violation that one of them saw.</summary>
     internal async Task StopAsync()
@@ -94,6 +101,9 @@ internal sealed class OrdersLoad : IAsyncDisposable
         }
     }
 
+    /// <summary>Its first twelve digits are the time, in milliseconds.</summary>
+    private static string NewId() => Guid.CreateVersion7().ToString("N");
+
     private bool Fail(uint replica, string cause)
     {
         Balancer.Failures.Enqueue($"{DateTime.UtcNow:HH:mm:ss.f} replica {replica}: {cause}");
@@ -102,7 +112,7 @@ internal sealed class OrdersLoad : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        string id = Guid.NewGuid().ToString("N");
+        string id = NewId();
         while (!_stop.IsCancellationRequested)
         {
             await Task.Delay(Pause);
@@ -114,7 +124,7 @@ internal sealed class OrdersLoad : IAsyncDisposable
             else if (Random.Shared.Next(4) != 0)
             {
                 // Otherwise the client acts as if the reply was lost.
-                id = Guid.NewGuid().ToString("N");
+                id = NewId();
             }
         }
     }

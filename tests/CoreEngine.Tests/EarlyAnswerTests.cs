@@ -1,6 +1,7 @@
 // Goal: a host that is answered before its entry is committed proposes again at once, mostly from the same place in
 // memory, while the shard still learns what became of the last one: the commit of the old proposal must never answer
-// the new one. Method: a few callers in turn, at both levels, as fast as they can.
+// the new one. Method: a few callers in turn, at both levels, as fast as they can. A new leader may overwrite an
+// entry that is only acknowledged, so the index alone does not identify one.
 using System;
 using System.Collections.Generic;
 using System.Linq;
@@ -23,17 +24,17 @@ public sealed class EarlyAnswerTests
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Group leader = cluster.Group(await cluster.LeaderAsync());
-        ulong[][] places = await Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => Task.Run(async () =>
+        LineCoordinate[][] places = await Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => Task.Run(async () =>
         {
             byte[] command = new byte[8];
-            ulong[] taken = new ulong[proposals];
+            var taken = new LineCoordinate[proposals];
             for (int i = 0; i < proposals; i++)
             {
                 Receipt receipt = await leader.ProposeAsync(command, level);
 
                 // The followers may be faster than the leader's own medium.
                 Assert.True(receipt.Outcome is Outcome.Acknowledged or Outcome.Committed, receipt.ToString());
-                taken[i] = receipt.Coordinate.Index;
+                taken[i] = receipt.Coordinate;
             }
 
             return taken;
@@ -50,7 +51,7 @@ public sealed class EarlyAnswerTests
         GroupOptions options = GroupOptions.Raft() with { Durability = level };
         await using Cluster cluster = await Cluster.OpenAsync(3, group: options);
         Group leader = cluster.Group(await LeaderAsync(cluster));
-        var places = new HashSet<ulong>();
+        var places = new HashSet<LineCoordinate>();
         var tickets = new ProposalTicket[8];
         for (int round = 0; round < rounds; round++)
         {
@@ -68,7 +69,7 @@ public sealed class EarlyAnswerTests
                 }
 
                 Assert.True(receipt.Outcome is Outcome.Acknowledged or Outcome.Committed, receipt.ToString());
-                Assert.True(places.Add(receipt.Coordinate.Index), $"{receipt.Coordinate} was named twice");
+                Assert.True(places.Add(receipt.Coordinate), $"{receipt.Coordinate} was named twice");
             }
         }
     }

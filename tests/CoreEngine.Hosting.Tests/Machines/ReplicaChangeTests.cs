@@ -43,13 +43,15 @@ public sealed class ReplicaChangeTests
         await VerifyAsync(cluster, 1);
         await cluster.StartAsync([2, 3], [1, 2, 3], joins: true);
 
-        // A caller that stops waiting stops nothing, but the restart does.
+        // A caller that stops waiting stops nothing, but the restart does. The change cannot end before that.
+        using IDisposable stuck = cluster.Engine(1).Register(new StuckOwner());
         using var stop = new CancellationTokenSource();
         _ = await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cluster.TryChangeAsync(
             1, [2, 3], [], StopOnceBegun, stop.Token));
         await cluster.StopAsync(1);
         Assert.True(File.Exists(Path.Combine(cluster.DirectoryOf(1), "replica-change.json")));
         await cluster.StartAsync([1], [1]);
+        using IDisposable freed = cluster.Engine(1).Register(new StuckOwner { Obstacle = null });
 
         await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange is null);
         Assert.DoesNotContain(cluster.Log, static line => line.Contains("has ended", StringComparison.Ordinal));
@@ -58,7 +60,8 @@ public sealed class ReplicaChangeTests
 
         void StopOnceBegun(string line)
         {
-            if (line.Contains("adding", StringComparison.Ordinal))
+            // Which steps the lines name depends on the order in which the replicas answer.
+            if (cluster.Engine(1).PendingReplicaChange is { HasBegun: true })
             {
                 stop.Cancel();
             }

@@ -65,6 +65,23 @@ public sealed partial class JsonSettingsTests
     }
 
     [Fact]
+    public async Task A_constructor_argument_survives_a_context_that_ignores_read_only_members()
+    {
+        var format = new JsonFormat<Price>(WritableJson.Default);
+        var price = new Price(7, 2);
+        ApplyRules rules = new(true, 0, false);
+        List<Price> copies = [await CopyAsync(new(format, new(0, 0)), price, rules)];
+        foreach (ISerializer<Price> json in new[] { Serializers.Whole(format), format.ForReplies(() => rules) })
+        {
+            var bytes = new ArrayBufferWriter<byte>();
+            json.Serialize(price, bytes);
+            copies.Add(json.Deserialize(bytes.WrittenSpan));
+        }
+
+        Assert.All(copies, copy => Assert.Equal((7, 2), (copy.Net, copy.Tax)));
+    }
+
+    [Fact]
     public async Task A_wrapped_state_is_checked_and_its_outer_part_is_hashed()
     {
         ISerializer<(byte, HashSet<int>)> format =
@@ -126,6 +143,13 @@ public sealed partial class JsonSettingsTests
         public string Text { get; } = text ?? throw new ArgumentNullException(nameof(text));
     }
 
+    internal sealed class Price(int net, int tax)
+    {
+        public readonly int Tax = tax;
+
+        public int Net { get; } = net;
+    }
+
     internal sealed class Rich
     {
         public required string Name { get; set; }
@@ -178,6 +202,10 @@ public sealed partial class JsonSettingsTests
     [JsonSourceGenerationOptions(ReferenceHandler = JsonKnownReferenceHandler.Preserve)]
     [JsonSerializable(typeof(List<List<int>>))]
     internal sealed partial class SharingJson : JsonSerializerContext;
+
+    [JsonSourceGenerationOptions(IncludeFields = true, IgnoreReadOnlyProperties = true, IgnoreReadOnlyFields = true)]
+    [JsonSerializable(typeof(Price))]
+    internal sealed partial class WritableJson : JsonSerializerContext;
 
     private sealed class Tagged(ISerializer<HashSet<int>> inner) : ISerializer<(byte, HashSet<int>)>
     {

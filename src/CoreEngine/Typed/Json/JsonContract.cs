@@ -190,9 +190,13 @@ internal sealed class JsonContract
         ];
         JsonMember[] cleared = [.. members.Where(IsCleared)];
         Array.ForEach(members, member => Modify(member, type.Type));
-        bool canBuild = type.ConstructorAttributeProvider is ConstructorInfo constructor
-            ? !type.Type.IsAbstract && !(isOpen && constructor.GetParameters() is not [])
-            : type.Type.IsValueType;
+        foreach (JsonPropertyInfo extension in type.Properties.Where(static each => each.IsExtensionData))
+        {
+            ExtensionData.AddSetter(new(extension, type, _original, samples));
+        }
+
+        bool canBuild =
+            type.ConstructorAttributeProvider is ConstructorInfo ? !type.Type.IsAbstract : type.Type.IsValueType;
         if (canBuild && (cleared is not [] || members.Any(NeedsBuilder)))
         {
             ObjectBuilder.Install(type, members, cleared);
@@ -212,13 +216,7 @@ internal sealed class JsonContract
     {
         JsonPropertyInfo property = member.Property;
         member.Comparer = _comparers.GetValueOrDefault((owner, property.Name)) ?? member.Comparer;
-        if (member.Set is not null && property.AssociatedParameter is null
-            && (property.Set is null || member.Comparer is not null))
-        {
-            _writesMore |= _original.IgnoreReadOnlyProperties || _original.IgnoreReadOnlyFields;
-            property.Set = member.Assign;
-        }
-
+        AddSetter(member);
         bool needsValue = Use == JsonUse.State || (Use != JsonUse.OldState && member.HasInitializer);
         if (needsValue && member is { IsOmittable: true, IsComputed: false, Get: not null })
         {
@@ -227,6 +225,24 @@ internal sealed class JsonContract
         }
 
         property.IsRequired &= Use == JsonUse.Command || !member.HasInitializer;
+    }
+
+    private void AddSetter(JsonMember member)
+    {
+        JsonPropertyInfo property = member.Property;
+        bool omitsReadOnly = _original.IgnoreReadOnlyProperties || _original.IgnoreReadOnlyFields;
+        if (member.Set is not null && property.AssociatedParameter is null
+            && (property.Set is null || member.Comparer is not null))
+        {
+            _writesMore |= omitsReadOnly;
+            property.Set = member.Assign;
+        }
+        else if (omitsReadOnly && member is { Parameter: not null, Get: not null, Property.Set: null })
+        {
+            // The constructor takes the value, but the context writes only members that have a setter.
+            _writesMore = true;
+            property.Set = static (_, _) => { };
+        }
     }
 
     private Shape Describe(Type declared)

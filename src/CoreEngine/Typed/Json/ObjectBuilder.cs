@@ -61,6 +61,9 @@ internal static class ObjectBuilder
             }
         }
 
+        Action<object>? extend = ExtensionData.Defer(
+            type.Properties.FirstOrDefault(static each => each.IsExtensionData),
+            static instance => _pending?.ContainsKey(instance) == true);
         (Action<object>? before, Action<object>? after) = (type.OnDeserializing, type.OnDeserialized);
         type.CreateObject = () => RuntimeHelpers.GetUninitializedObject(type.Type);
         type.OnDeserializing = static instance => (_pending ??= new(ReferenceEqualityComparer.Instance))[instance] = [];
@@ -83,6 +86,7 @@ internal static class ObjectBuilder
                 member.Assign(instance, value);
             }
 
+            extend?.Invoke(instance);
             after?.Invoke(instance);
         };
     }

@@ -1,7 +1,5 @@
 using System;
 using System.Buffers;
-using System.Text.Json;
-using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed;
 
@@ -23,8 +21,9 @@ internal static class ProvenValues
             ReadOnlySpan<byte> sent = Serialize(command, whole);
             return sent.SequenceEqual(proven) || sent.SequenceEqual(Serialize(whole.Deserialize(proven), whole));
         }
-        catch (Exception error) when (error is ArgumentException or JsonException or NotSupportedException)
+        catch (Exception error) when (error is not OutOfMemoryException)
         {
+            // JSON would change the claim, or the application's code refuses the proven value.
             return false;
         }
     }
@@ -32,23 +31,29 @@ internal static class ProvenValues
     /// <remarks>Groups sort the keys of JSON replies, but older proofs hold them as the context wrote them.</remarks>
     internal static bool IsReply<T>(ReadOnlySpan<byte> proven, T reply, ISerializer<T> replies)
     {
-        if (replies is IJsonFormat<T> json)
+        if (replies is not IJsonFormat<T> json)
         {
-            ISerializer<T> sorting = json.ForReplies(static () => new() { IsStrict = true, SortsReplies = true });
-            try
-            {
-                if (proven.SequenceEqual(Serialize(reply, sorting)))
-                {
-                    return true;
-                }
-            }
-            catch (UnserializableException)
-            {
-                return false;
-            }
+            return proven.SequenceEqual(Serialize(reply, replies));
         }
 
-        return proven.SequenceEqual(Serialize(reply, replies));
+        ISerializer<T> sorting = json.ForReplies(static () => new() { IsStrict = true, SortsReplies = true });
+        try
+        {
+            ReadOnlySpan<byte> claimed = Serialize(reply, sorting);
+            if (proven.SequenceEqual(claimed))
+            {
+                return true;
+            }
+
+            // The context may omit members, so its bytes must also read back as the claim.
+            return proven.SequenceEqual(Serialize(reply, replies))
+                && claimed.SequenceEqual(Serialize(sorting.Deserialize(proven), sorting));
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // JSON would change the claim, or the application's code refuses the proven value.
+            return false;
+        }
     }
 
     private static ReadOnlySpan<byte> Serialize<T>(T value, ISerializer<T> serializer)

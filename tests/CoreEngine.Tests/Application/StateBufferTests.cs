@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.Linq;
 using System.Text.Json.Serialization;
@@ -11,6 +12,8 @@ namespace CoreEngine.Tests.Application;
 
 public sealed partial class StateBufferTests
 {
+    private static readonly byte[] Kilobyte = new byte[1000];
+
     [Fact]
     public void Capturing_a_state_that_has_grown_allocates_about_twice_its_text()
     {
@@ -25,6 +28,24 @@ public sealed partial class StateBufferTests
         double allocated = GC.GetAllocatedBytesForCurrentThread() - before;
 
         Assert.InRange(allocated / (Lines * line.Length), 1, 2.5);
+    }
+
+    [Fact]
+    public void Inspecting_each_of_many_values_does_not_copy_the_earlier_ones()
+    {
+        var buffer = new StateBuffer(0);
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        for (int value = 0; value < 10_000; value++)
+        {
+            int start = buffer.Length;
+            buffer.Write(Kilobyte);
+            Assert.True(buffer.From(start).SequenceEqual(Kilobyte));
+        }
+
+        int length = buffer.Finish().Length;
+        double allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+
+        Assert.InRange(allocated / length, 1, 2.5);
     }
 
     [Theory]

@@ -48,6 +48,12 @@ internal sealed class StateBuffer(int capacity) : IBufferWriter<byte>
     {
         if (start < Length - _used)
         {
+            // An outer format may write many values, and a join for each would copy the earlier ones each time.
+            if (start > Length / 2)
+            {
+                return CopyFrom(start);
+            }
+
             Join();
         }
 
@@ -63,6 +69,21 @@ internal sealed class StateBuffer(int capacity) : IBufferWriter<byte>
         }
 
         return WithoutWaste(JsonTree.LargeBytes);
+    }
+
+    private byte[] CopyFrom(int start)
+    {
+        byte[] copy = new byte[Length - start];
+        int missing = copy.Length - _used;
+        _last.AsSpan(0, _used).CopyTo(copy.AsSpan(missing));
+        for (int index = _filled.Count - 1; missing > 0; index--)
+        {
+            int count = int.Min(missing, _filled[index].Length);
+            missing -= count;
+            _filled[index].Span[^count..].CopyTo(copy.AsSpan(missing));
+        }
+
+        return copy;
     }
 
     private ReadOnlyMemory<byte> WithoutWaste(int tolerated)

@@ -39,6 +39,9 @@ internal sealed class ChangeRun(
 
     internal bool HasBegun { get; private set; } = plan.IsResumed;
 
+    /// <inheritdoc cref="ReplicaChange.IsResuming"/>
+    internal bool IsResuming { get; private set; } = plan.IsResumed;
+
     /// <summary>Why repeating a forced recovery would not help, or null.</summary>
     internal string? Conflict { get; private set; }
 
@@ -62,6 +65,16 @@ internal sealed class ChangeRun(
     internal async Task<string?> PassAsync(Action<ChangePlan?> store)
     {
         string? left = await CheckAsync(HasBegun).ConfigureAwait(false);
+        if (left is null)
+        {
+            IsResuming = false;
+        }
+        else if (left != Superseded && HasBegun && host.Standing.IsExcluded && !plan.Retires(_self))
+        {
+            // Its view of the members is outdated, so the obstacle's remedy could harm a healthy cluster.
+            return host.Standing.Current.Reason ?? left;
+        }
+
         int joins = plan.Add.Sum(static it => it.Groups.Count);
         if (left is null && (!HasBegun || joins > _storedJoins))
         {

@@ -149,7 +149,7 @@ internal sealed class GroupSteps(
     private async Task<ChangeReply> CheckAsync(uint caller, Group[] groups)
     {
         // A change that this directory began before it left would block its return, and wait for it in turn.
-        if (IsTakenBackBy(caller) && changes.Pending is { HasBegun: true })
+        if (changes.Pending is { HasBegun: true } own && IsTakenBackBy(caller, own))
         {
             _ = await changes.StopAsync(abandons: true).ConfigureAwait(false);
         }
@@ -175,8 +175,23 @@ internal sealed class GroupSteps(
 
     /// <summary>A replaced directory is called only once its addition has begun, and may never learn that it was
     /// outside. A retired one is called before that.</summary>
-    private bool IsTakenBackBy(uint caller) =>
-        caller != _self && _plan.Adds(_self) && (request.HasBegun || !request.Members.Contains(_self));
+    private bool IsTakenBackBy(uint caller, ReplicaChange own)
+    {
+        if (caller == _self || !_plan.Adds(_self))
+        {
+            return false;
+        }
+
+        // Another member may have finished a resumed addition long ago, and this replica's change is then the later.
+        return _plan.IsResumed
+            ? own.IsResuming && _plan.Remove.Contains(_self)
+            : request.HasBegun || !request.Members.Contains(_self);
+    }
+
+    /// <summary>A change that is still checking waits for one that has begun, and must not hold that up in turn.
+    /// </summary>
+    private bool Overtakes(ReplicaChange other) =>
+        request.HasBegun && (!other.HasBegun || (other.IsResuming && !_plan.IsResumed));
 
     private TypedGroup[] SurveyTyped() =>
     [
@@ -207,19 +222,23 @@ internal sealed class GroupSteps(
 
     private string? CheckReplica(uint caller, Group[] groups)
     {
-        // A change that is still checking will be refused beside one that has begun, and must not hold that up.
-        if (changes.Pending is { } other && (other.HasBegun || !request.HasBegun)
-            && $"{other}" != $"{_plan.ToChange()}")
+        if (changes.Pending is { } other && !Overtakes(other) && $"{other}" != $"{_plan.ToChange()}")
         {
             return $"replica {_self} {Busy} ({other}). Wait for it, or abandon it there";
         }
 
         if (!request.Members.Contains(_self))
         {
-            return groups.FirstOrDefault(static it => Roster.Spans(it.Runtime.Options)) is { } own
-                ? $"replica {_self} is a member of a group '{own.Name}' that is not this cluster's, or was given up in "
-                    + "a forced recovery. Start it with an empty directory and Join"
-                : null;
+            if (groups.FirstOrDefault(static it => Roster.Spans(it.Runtime.Options)) is not { } own)
+            {
+                return null;
+            }
+
+            // This directory passed the check before a resumed change was stored.
+            return _plan.IsResumed
+                ? $"replica {caller} has yet to learn that replica {_self} was added"
+                : $"replica {_self} is a member of a group '{own.Name}' that is not this cluster's, or was given up in "
+                    + "a forced recovery. Start it with an empty directory and Join";
         }
 
         return _plan.Adds(_self) || _plan.Retires(caller) || host.Roster.Rows is [] || host.Roster.Contains(caller)

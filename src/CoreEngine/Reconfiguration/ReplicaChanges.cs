@@ -33,9 +33,12 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     private volatile Running? _running;
     private volatile bool _isStopped;
 
-    public ReplicaChange? Pending => _running is { } running
-        ? running.Change with { Status = running.Latest.Text, HasBegun = running.Run?.HasBegun == true }
-        : null;
+    public ReplicaChange? Pending => _running is not { } running ? null : running.Change with
+    {
+        Status = running.Latest.Text,
+        HasBegun = running.Run?.HasBegun == true,
+        IsResuming = running.Run?.IsResuming == true,
+    };
 
     private string FilePath => Path.Combine(host.Options.Directory, FileName);
 

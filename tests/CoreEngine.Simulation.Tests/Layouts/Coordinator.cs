@@ -23,8 +23,9 @@ internal sealed class Coordinator(Site site, Node self, MembershipMonitor monito
     private Task<string?>? _pass;
     private string? _left;
 
-    public ReplicaChange? Pending =>
-        _plan is null ? null : _plan.ToChange() with { Status = _left ?? "", HasBegun = _run!.HasBegun };
+    public ReplicaChange? Pending => _plan is null
+        ? null
+        : _plan.ToChange() with { Status = _left ?? "", HasBegun = _run!.HasBegun, IsResuming = _run.IsResuming };
 
     public override string ToString() => _plan is null ? "no change" : $"{Pending}: {_left}";
 

@@ -1,0 +1,154 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using Xunit;
+using StuckOwner = CoreEngine.Hosting.Tests.Machines.ReplicaChangeTests.StuckOwner;
+
+namespace CoreEngine.Hosting.Tests.Machines;
+
+/// <summary>A coordinator returns with a stored change after the cluster has moved on.</summary>
+public sealed class ResumedChangeTests
+{
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_resumed_removal_spares_a_new_machine_with_the_same_ID()
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        await LoseCoordinatorAsync(cluster, [], [4]);
+        _ = await cluster.ChangeAsync(2, [], [4]);
+        await cluster.StopAsync([4], losesDisks: true);
+        await cluster.StartAsync([4], [1, 2, 3, 4], joins: true);
+        _ = await cluster.ChangeAsync(2, [4], []);
+
+        await ResumeInVainAsync(cluster);
+
+        Assert.Equal([1, 2, 3, 4], Fleet.VotersOf(cluster.Tally(2, "a").Group));
+    }
+
+    [Theory]
+    [Trait("Category", "Slow")]
+    [InlineData(4u, true)]
+    [InlineData(1u, false)]
+    public async Task A_coordinator_that_is_outside_abandons_its_change_to_be_taken_back(uint leaving, bool isReplaced)
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        await LoseCoordinatorAsync(cluster, [], [leaving]);
+        if (isReplaced)
+        {
+            await ReplaceDirectoryForAWhileAsync(cluster);
+        }
+        else
+        {
+            _ = await cluster.ChangeAsync(2, [], [1]);
+        }
+
+        await cluster.StartAsync([1], [1, 2, 3, 4]);
+        Assert.NotNull(cluster.Engine(1).PendingReplicaChange);
+        _ = await cluster.ChangeAsync(2, [1], isReplaced ? [1] : []);
+
+        Assert.Null(cluster.Engine(1).PendingReplicaChange);
+        Assert.False(File.Exists(Path.Combine(cluster.DirectoryOf(1), "replica-change.json")));
+        Assert.Equal([1, 2, 3, 4], Fleet.VotersOf(cluster.Tally(2, "a").Group));
+        Assert.Equal(1, await cluster.CountAsync(1, "a"));
+    }
+
+    [Theory]
+    [Trait("Category", "Long")]
+    [InlineData("runs")]
+    [InlineData("restarts")]
+    [InlineData("is new")]
+    public async Task A_resumed_addition_ends_if_its_machine_was_retired(string machine)
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAsync([1, 2, 3], [1, 2, 3]);
+        _ = await cluster.CountAsync(1, "a");
+        await cluster.StartAsync([4], [1, 2, 3, 4], joins: true);
+        await LoseCoordinatorAsync(cluster, [4], []);
+        _ = await cluster.ChangeAsync(2, [], [4]);
+        if (machine != "runs")
+        {
+            await cluster.StopAsync([4], losesDisks: machine == "is new");
+            await cluster.StartAsync([4], [1, 2, 3, 4], joins: true);
+        }
+
+        await ResumeInVainAsync(cluster);
+
+        Assert.Equal([1, 2, 3], cluster.Engine(2).Members.Select(static it => it.Replica));
+    }
+
+    [Theory]
+    [Trait("Category", "Slow")]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_resumed_addition_neither_ends_nor_blocks_a_later_change_of_its_newcomer(bool isRetired)
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAsync([1, 2, 3], [1, 2, 3]);
+        _ = await cluster.CountAsync(1, "a");
+        await cluster.StartAsync([4], [1, 2, 3, 4], joins: true);
+        await LoseCoordinatorAsync(cluster, [4], []);
+        _ = await cluster.ChangeAsync(2, [4], isRetired ? [1] : []);
+        var holder = new StuckOwner();
+        using IDisposable held = cluster.Engine(4).Register(holder);
+        Task<ReplicaChangeResult> later = cluster.TryChangeAsync(4, [], [3]);
+        await Polling.UntilAsync(() => cluster.Engine(4).PendingReplicaChange?.Status == "stuck");
+
+        await cluster.StartAsync([1], [1, 2, 3, 4]);
+        await Polling.UntilAsync(() => later.IsCompleted
+            || WaitsBecause(cluster, isRetired ? "was retired" : "replica 4 coordinates another change"));
+        holder.Obstacle = null;
+
+        Assert.Equal($"Done. The members are [{(isRetired ? "" : "1, ")}2, 4].", (await later).Message);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_replaced_coordinator_reports_that_instead_of_a_lost_quorum()
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        await LoseCoordinatorAsync(cluster, [], [4]);
+        await ReplaceDirectoryForAWhileAsync(cluster);
+
+        await cluster.StartAsync([1], [1, 2, 3, 4]);
+
+        await Polling.UntilAsync(() => WaitsBecause(cluster, "another one has replaced it"));
+        Assert.Equal([1, 2, 3, 4], Fleet.VotersOf(cluster.Tally(2, "a").Group));
+    }
+
+    private static bool WaitsBecause(HostCluster cluster, string cause) =>
+        cluster.Engine(1).PendingReplicaChange?.Status.Contains(cause, StringComparison.Ordinal) == true;
+
+    /// <summary>Stops replica 1 while it coordinates a change that has added its newcomers.</summary>
+    private static async Task LoseCoordinatorAsync(HostCluster cluster, int[] add, uint[] remove)
+    {
+        using IDisposable stuck = cluster.Engine(1).Register(new StuckOwner());
+        Task<ReplicaChangeResult> change = cluster.TryChangeAsync(1, add, remove);
+        await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange?.Status == "stuck");
+        await cluster.StopAsync(1);
+        Assert.Equal(Outcome.Unknown, (await change).Outcome);
+    }
+
+    /// <summary>An empty directory replaces that of the stopped replica 1, which is then put back.</summary>
+    private static async Task ReplaceDirectoryForAWhileAsync(HostCluster cluster)
+    {
+        string directory = cluster.DirectoryOf(1);
+        Directory.Move(directory, $"{directory}.volume");
+        await cluster.StartAsync([1], [1, 2, 3, 4], joins: true);
+        _ = await cluster.ChangeAsync(2, [1], [1]);
+        await cluster.StopAsync([1], losesDisks: true);
+        Directory.Move($"{directory}.volume", directory);
+    }
+
+    private static async Task ResumeInVainAsync(HostCluster cluster)
+    {
+        await cluster.StartAsync([1], [1, 2, 3, 4]);
+        using IDisposable owner = cluster.Engine(1).Register(new StuckOwner { Obstacle = null });
+        await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange is null);
+        Assert.False(File.Exists(Path.Combine(cluster.DirectoryOf(1), "replica-change.json")));
+    }
+}

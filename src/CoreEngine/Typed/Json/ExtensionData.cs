@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -22,12 +23,13 @@ internal static class ExtensionData
 
     /// <summary>Holds the members back until <see cref="ObjectBuilder"/> has run their owner's constructor.</summary>
     /// <param name="isPending">Whether an owner's constructor has yet to run.</param>
-    /// <returns>The action that hands them to a constructed owner, or null if the property takes none.</returns>
-    internal static Action<object>? Defer(JsonPropertyInfo? property, Func<object, bool> isPending)
+    /// <returns>The action that hands them to a constructed owner.</returns>
+    internal static Action<object> Defer(JsonTypeInfo type, Func<object, bool> isPending)
     {
+        JsonPropertyInfo? property = type.Properties.FirstOrDefault(static each => each.IsExtensionData);
         if (property is not { Get: { } get, Set: { } set })
         {
-            return null;
+            return static _ => { };
         }
 
         ConditionalWeakTable<object, object?> held = [];

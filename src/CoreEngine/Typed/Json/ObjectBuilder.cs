@@ -61,9 +61,7 @@ internal static class ObjectBuilder
             }
         }
 
-        Action<object>? extend = ExtensionData.Defer(
-            type.Properties.FirstOrDefault(static each => each.IsExtensionData),
-            static instance => _pending?.ContainsKey(instance) == true);
+        Action<object> extend = ExtensionData.Defer(type, IsPending);
         (Action<object>? before, Action<object>? after) = (type.OnDeserializing, type.OnDeserialized);
         type.CreateObject = () => RuntimeHelpers.GetUninitializedObject(type.Type);
         type.OnDeserializing = static instance => (_pending ??= new(ReferenceEqualityComparer.Instance))[instance] = [];
@@ -86,7 +84,7 @@ internal static class ObjectBuilder
                 member.Assign(instance, value);
             }
 
-            extend?.Invoke(instance);
+            extend(instance);
             after?.Invoke(instance);
         };
     }
@@ -96,4 +94,6 @@ internal static class ObjectBuilder
         type == typeof(string) || type == typeof(decimal) || (type.IsPrimitive && type != typeof(nint))
             ? Convert.ChangeType(1, type, CultureInfo.InvariantCulture)
             : null;
+
+    private static bool IsPending(object instance) => _pending?.ContainsKey(instance) == true;
 }

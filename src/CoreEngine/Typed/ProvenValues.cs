@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed;
 
@@ -15,10 +16,11 @@ internal static class ProvenValues
             return proven.SequenceEqual(Serialize(command, commands));
         }
 
-        WholeValues<T> whole = WholeValues<T>.Of(json);
+        ISerializer<T> whole = json.Strict(CommandReaders.Any);
         try
         {
             ReadOnlySpan<byte> sent = Serialize(command, whole);
+            RequireNoOmittedArgument(command, json, JsonUse.Command);
             return sent.SequenceEqual(proven) || sent.SequenceEqual(Serialize(whole.Deserialize(proven), whole));
         }
         catch (Exception error) when (error is not OutOfMemoryException)
@@ -40,6 +42,7 @@ internal static class ProvenValues
         try
         {
             ReadOnlySpan<byte> claimed = Serialize(reply, sorting);
+            RequireNoOmittedArgument(reply, json, JsonUse.Reply);
             if (proven.SequenceEqual(claimed))
             {
                 return true;
@@ -53,6 +56,22 @@ internal static class ProvenValues
         {
             // JSON would change the claim, or the application's code refuses the proven value.
             return false;
+        }
+    }
+
+    /// <summary>A group accepts a command or reply without such an argument, but then signs nothing about it.</summary>
+    private static void RequireNoOmittedArgument<T>(T claim, IJsonFormat<T> json, JsonUse use)
+    {
+        var contract = JsonContract.For(json.Type, use);
+        _ = Serialize(claim, json.With(Write, contract.Read<object?>));
+
+        void Write(object? value, IBufferWriter<byte> output)
+        {
+            JsonOutput.Write(output, value, contract.Writing);
+            if (new Inspector(contract, checksText: false) { ChecksOmittedArguments = true }.Inspect(value) is { } loss)
+            {
+                throw new UnserializableException(loss);
+            }
         }
     }
 

@@ -30,6 +30,7 @@ public static class Serializers
     /// serializer is returned unchanged.</summary>
     /// <remarks>Writing throws <see cref="ArgumentException"/> if JSON would change the value. Reading throws
     /// <see cref="System.Text.Json.JsonException"/> for a member that the type cannot hold.</remarks>
+    /// <exception cref="ArgumentException">The type has extension data without a public setter.</exception>
     public static ISerializer<T> Whole<T>(ISerializer<T> serializer)
     {
         ArgumentNullException.ThrowIfNull(serializer);

@@ -1,6 +1,8 @@
 using System;
 using System.Buffers;
+using System.Linq;
 using System.Runtime.CompilerServices;
+using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed;
 
@@ -9,8 +11,7 @@ internal sealed class WholeValues<T>(ISerializer<T> strict) : ISerializer<T>
 {
     private static readonly ConditionalWeakTable<IJsonFormat<T>, WholeValues<T>> Cache = [];
 
-    internal static WholeValues<T> Of(IJsonFormat<T> format) =>
-        Cache.GetValue(format, static json => new(json.Strict(new(json.Shape, []))));
+    internal static WholeValues<T> Of(IJsonFormat<T> format) => Cache.GetValue(format, Create);
 
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
@@ -25,4 +26,17 @@ internal sealed class WholeValues<T>(ISerializer<T> strict) : ISerializer<T>
     }
 
     public T Deserialize(ReadOnlySpan<byte> bytes) => strict.Deserialize(bytes);
+
+    private static WholeValues<T> Create(IJsonFormat<T> format)
+    {
+        var contract = JsonContract.For(format.Type, JsonUse.Value);
+        if (contract.Root.Reachable().Keys.FirstOrDefault(static it => it.DropsUnknown) is { } lossy)
+        {
+            throw new ArgumentException(
+                $"JSON would discard the extension data of {lossy.Type!.Name}. Give that property a public setter.");
+        }
+
+        var json = new StrictCommands<object?>(contract, CommandReaders.Any);
+        return new(format.With(json.Serialize, json.Deserialize));
+    }
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
+using System.IO;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -11,11 +12,11 @@ using Xunit;
 
 namespace CoreEngine.Tests.Application;
 
-/// <summary>Reads another release's JSON as a stored value, a command, a reply and a state.</summary>
+/// <summary>Reads another release's JSON into types that have extension data.</summary>
 public sealed partial class JsonExtensionDataTests
 {
     [Fact]
-    public void A_positional_record_keeps_its_initializers()
+    public void A_stored_record_keeps_its_initializers_and_unknown_members()
     {
         AssertCarried<Settable>();
         AssertCarried<Struct>();
@@ -26,42 +27,61 @@ public sealed partial class JsonExtensionDataTests
     }
 
     [Fact]
-    public void Extension_data_needs_no_public_setter()
+    public void Extension_data_keeps_its_comparer() =>
+        Assert.True(Whole<Struct>().Deserialize("""{"Name":"a","Later":7}"""u8).Rest.ContainsKey("LATER"));
+
+    [Fact]
+    public void A_log_and_a_snapshot_are_read_as_in_earlier_releases()
     {
-        AssertCarried<GetOnly>();
-        AssertCarried<PrivateSet>();
-        AssertCarried<GetOnlyRecord>();
+        Assert.Equal(0, Commands<Settable>().Deserialize("""{"Name":"a"}"""u8).Quota);
+        Assert.Equal(0, Restore<Settable, GetOnly>("""{"Name":"a"}"""u8).Quota);
+        Assert.Empty(Commands<GetOnly>().Deserialize("""{"Later":7}"""u8).Rest);
     }
 
     [Fact]
-    public void Extension_data_keeps_its_comparer() => Assert.Contains(
-        "LATER", Whole<GetOnlyRecord>().Deserialize("""{"Name":"a","Later":7}"""u8).Rest);
+    public void Extension_data_without_a_public_setter_is_refused_instead_of_lost()
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        var command = new GetOnly();
+        Commands<GetOnly>().Serialize(command, bytes);
+        command.Rest["Later"] = JsonElement.Parse("7");
+
+        _ = Assert.Throws<CommandRefusedException>(() => Commands<GetOnly>().Serialize(command, bytes));
+        _ = Assert.Throws<ArgumentException>(Whole<GetOnly>);
+        _ = Assert.Throws<ArgumentException>(Whole<PrivateSet>);
+        _ = Assert.Throws<InvalidDataException>(() => Restore<GetOnly, Settable>("""{"Name":"a","Quota":3}"""u8));
+        Assert.Equal("a", Restore<GetOnly, Settable>("""{"Name":"a","Quota":10}"""u8).Name);
+    }
 
     [Fact]
-    public void A_missing_member_does_not_get_a_new_ID() =>
-        Assert.Equal(Guid.Empty, Whole<Identified>().Deserialize("""{"Name":"a"}"""u8).Id);
+    public void A_missing_member_does_not_get_a_new_ID()
+    {
+        byte[] named = Encoding.UTF8.GetBytes($$"""{"Id":"{{Guid.AllBitsSet}}","Name":"a"}""");
+
+        Assert.All([Whole<Identified>(), Commands<Identified>()], json =>
+        {
+            Assert.Equal(Guid.Empty, json.Deserialize("""{"Name":"a"}"""u8).Id);
+            Assert.Equal(Guid.AllBitsSet, json.Deserialize(named).Id);
+        });
+    }
 
     private static ISerializer<T> Whole<T>() => Serializers.Whole(Serializers.Json<T>(OpenJson.Default));
 
+    private static ISerializer<T> Commands<T>() => new JsonFormat<T>(OpenJson.Default).Strict(CommandReaders.Any);
+
+    private static StateJson State<T>() => new(new JsonFormat<T>(OpenJson.Default).Type, null);
+
+    private static T Restore<T, TWriter>(ReadOnlySpan<byte> json) =>
+        (T)State<T>().Restore(json, State<TWriter>().ShapeBytes, [])!;
+
     private static void AssertCarried<T>()
     {
-        var format = new JsonFormat<T>(OpenJson.Default);
         foreach (string unknown in new[] { "", ""","Later":7,"Last":[null]""" })
         {
-            byte[] json = Encoding.UTF8.GetBytes($$"""{"Name":"a"{{unknown}}}""");
-            T[] copies =
-            [
-                Whole<T>().Deserialize(json),
-                format.Strict(CommandReaders.Any).Deserialize(json),
-                format.ForReplies(() => new(true, 0, false)).Deserialize(json),
-                (T)new StateJson(format.Type, null).Restore(json, Shape.Any.ToBytes(), [])!,
-            ];
-            Assert.All(copies, copy =>
-            {
-                var written = new ArrayBufferWriter<byte>();
-                Whole<T>().Serialize(copy, written);
-                Assert.Equal($$"""{"Name":"a","Quota":10{{unknown}}}""", Encoding.UTF8.GetString(written.WrittenSpan));
-            });
+            T copy = Whole<T>().Deserialize(Encoding.UTF8.GetBytes($$"""{"Name":"a"{{unknown}}}"""));
+            var written = new ArrayBufferWriter<byte>();
+            Whole<T>().Serialize(copy, written);
+            Assert.Equal($$"""{"Name":"a","Quota":10{{unknown}}}""", Encoding.UTF8.GetString(written.WrittenSpan));
         }
     }
 
@@ -79,7 +99,8 @@ public sealed partial class JsonExtensionDataTests
         public int Quota { get; init; } = 10;
 
         [JsonExtensionData]
-        public IDictionary<string, object> Rest { get; set; } = new Dictionary<string, object>();
+        public IDictionary<string, object> Rest { get; set; } =
+            new Dictionary<string, object>(StringComparer.OrdinalIgnoreCase);
     }
 
     internal sealed record Nodes(string Name)
@@ -90,19 +111,9 @@ public sealed partial class JsonExtensionDataTests
         public JsonObject Rest { get; set; } = [];
     }
 
-    internal sealed record GetOnlyRecord(string Name)
-    {
-        public int Quota { get; init; } = 10;
-
-        [JsonExtensionData]
-        public Dictionary<string, JsonElement> Rest { get; } = new(StringComparer.OrdinalIgnoreCase);
-    }
-
     internal sealed class GetOnly
     {
         public string? Name { get; set; }
-
-        public int Quota { get; set; } = 10;
 
         [JsonExtensionData]
         public Dictionary<string, JsonElement> Rest { get; } = [];
@@ -125,7 +136,6 @@ public sealed partial class JsonExtensionDataTests
     [JsonSerializable(typeof(Settable))]
     [JsonSerializable(typeof(Struct))]
     [JsonSerializable(typeof(Nodes))]
-    [JsonSerializable(typeof(GetOnlyRecord))]
     [JsonSerializable(typeof(GetOnly))]
     [JsonSerializable(typeof(PrivateSet))]
     [JsonSerializable(typeof(Identified))]

@@ -65,20 +65,23 @@ public sealed partial class JsonSettingsTests
     }
 
     [Fact]
-    public async Task A_constructor_argument_survives_a_context_that_ignores_read_only_members()
+    public async Task A_read_only_argument_that_the_context_omits_is_not_lost_from_stored_data()
     {
         var format = new JsonFormat<Price>(WritableJson.Default);
-        var price = new Price(7, 2);
-        ApplyRules rules = new(true, 0, false);
-        List<Price> copies = [await CopyAsync(new(format, new(0, 0)), price, rules)];
-        foreach (ISerializer<Price> json in new[] { Serializers.Whole(format), format.ForReplies(() => rules) })
+        var snapshots = new StateSnapshots<Price>(format, new(0, 0, null));
+        var bytes = new ArrayBufferWriter<byte>();
+        foreach (Price price in new Price[] { new(7, 0, null), new(0, 2, null) })
         {
-            var bytes = new ArrayBufferWriter<byte>();
-            json.Serialize(price, bytes);
-            copies.Add(json.Deserialize(bytes.WrittenSpan));
+            Exception error =
+                await Assert.ThrowsAnyAsync<Exception>(() => CopyAsync(snapshots, price, new(true, 0, false)));
+            Assert.Contains("ignores read-only members", error.Message, StringComparison.Ordinal);
+            _ = Assert.Throws<ArgumentException>(() => Serializers.Whole(format).Serialize(price, bytes));
         }
 
-        Assert.All(copies, copy => Assert.Equal((7, 2), (copy.Net, copy.Tax)));
+        Assert.Equal("EUR", (await CopyAsync(snapshots, new(0, 0, "EUR"), new(true, 0, false))).Currency);
+        bytes.Clear();
+        format.Strict(CommandReaders.Any).Serialize(new(7, 2, null), bytes);
+        Assert.Equal("{}"u8, bytes.WrittenSpan);
     }
 
     [Fact]
@@ -143,11 +146,13 @@ public sealed partial class JsonSettingsTests
         public string Text { get; } = text ?? throw new ArgumentNullException(nameof(text));
     }
 
-    internal sealed class Price(int net, int tax)
+    internal sealed class Price(int net, int tax, string? currency)
     {
         public readonly int Tax = tax;
 
         public int Net { get; } = net;
+
+        public string Currency { get; } = currency ?? "EUR";
     }
 
     internal sealed class Rich

@@ -13,7 +13,17 @@ public sealed partial class ProvenValuesTests
     public void A_reply_cannot_claim_a_member_that_its_context_omits()
     {
         Assert.False(ProvenValues.IsReply("{}"u8, new() { Fee = 0 }, Serializers.Json<Charge>(ChargeJson.Default)));
-        Assert.False(ProvenValues.IsReply("{}"u8, new(999), Serializers.Json<Payment>(LaterJson.Default)));
+    }
+
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(999, false)]
+    public void An_omitted_argument_can_be_claimed_only_as_it_is_read(int paid, bool matches)
+    {
+        ISerializer<Payment> json = Serializers.Json<Payment>(LaterJson.Default);
+
+        Assert.Equal(matches, ProvenValues.IsReply("{}"u8, new(paid), json));
+        Assert.Equal(matches, ProvenValues.IsCommand("{}"u8, new(paid), json));
     }
 
     [Fact]

@@ -11,16 +11,6 @@ namespace CoreEngine.Typed.Json;
 /// <summary>Makes a <c>[JsonExtensionData]</c> property receive the unknown members of its owner.</summary>
 internal static class ExtensionData
 {
-    /// <summary>Without a setter, the serializer discards the members even if the dictionary exists.</summary>
-    internal static void AddSetter(JsonMember member)
-    {
-        if (!member.IsComputed)
-        {
-            member.Property.Set ??= member.Set ?? ((_, _) => throw new JsonException(
-                $"The extension data {member.Property.Name} cannot be assigned. Give it a public setter."));
-        }
-    }
-
     /// <summary>Holds the members back until <see cref="ObjectBuilder"/> has run their owner's constructor.</summary>
     /// <param name="isPending">Whether an owner's constructor has yet to run.</param>
     /// <returns>The action that hands them to a constructed owner.</returns>

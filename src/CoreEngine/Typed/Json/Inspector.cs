@@ -18,6 +18,9 @@ internal struct Inspector(
     private (object? Value, bool IsMutable) _first;
     private int _depth;
 
+    /// <summary>A command or reply may omit them, as its context says: nothing has relied on their values.</summary>
+    internal bool ChecksOmittedArguments { get; init; } = contract.Use is JsonUse.State or JsonUse.Value;
+
     /// <summary>A reply only has to keep its data, since no command will change it or look up its keys.</summary>
     private readonly bool IsReply => contract.Use == JsonUse.Reply;
 
@@ -67,10 +70,25 @@ internal struct Inspector(
     {
         string? loss = ++_depth > contract.MaxDepth && !contract.KeepsReferences ? UnserializableException.TooDeep
             : shape.IsCollection ? CollectionFields.FindLoss(value, shape, contract) ?? VisitItems(value, shape)
-            : VisitMembers(value, shape)
-                ?? (shape.HasHiddenFields && comparers is null ? HiddenFields.FindLoss(value, shape, contract) : null);
+            : VisitMembers(value, shape) ?? FindUnwritten(value, shape);
         _depth--;
         return loss;
+    }
+
+    private readonly string? FindUnwritten(object owner, Shape shape)
+    {
+        if (comparers is not null)
+        {
+            return null;
+        }
+
+        if (shape.HasHiddenFields && HiddenFields.FindLoss(owner, shape, contract) is { } loss)
+        {
+            return loss;
+        }
+
+        bool mayOmit = shape.HasOmittedArguments && ChecksOmittedArguments;
+        return mayOmit ? OmittedArguments.FindLoss(owner, shape, contract) : null;
     }
 
     private readonly string? VisitScalar(object value, Shape shape) =>

@@ -18,6 +18,9 @@ internal enum JsonUse
     Reply,
     State,
     OldState,
+
+    /// <summary>Like a command, but outside a state machine, so no log must replay as in earlier releases.</summary>
+    Value,
 }
 
 /// <summary>The application's JSON contract for a type, changed so that it reads back all that it writes.</summary>
@@ -43,7 +46,7 @@ internal sealed class JsonContract
         };
         if (use != JsonUse.Reply)
         {
-            options.Converters.Add(new LocalTimeConverter(use != JsonUse.Command));
+            options.Converters.Add(new LocalTimeConverter(!IsInput));
         }
 
         options.MakeReadOnly();
@@ -52,7 +55,7 @@ internal sealed class JsonContract
         Writing = _writesMore ? Reading : original;
         Comparer = comparers.GetValueOrDefault((original.Type, ""));
         Shape = KeepsReferences ? Shape.Any : Root;
-        if (use is JsonUse.Command or JsonUse.Reply && !KeepsReferences)
+        if ((IsInput || use == JsonUse.Reply) && !KeepsReferences)
         {
             _records = Root.Kind == Shape.Object ? RecordReader.For(Reading, Root) : [];
             _scalar = ScalarReader.For(Reading, Root);
@@ -94,8 +97,10 @@ internal sealed class JsonContract
     /// <summary>An initializer may depend on a constructor's argument.</summary>
     internal bool HasUncertainInitializers { get; private set; }
 
+    private bool IsInput => Use is JsonUse.Command or JsonUse.Value;
+
     internal static JsonContract For(JsonTypeInfo original, JsonUse use) =>
-        Cache.GetValue(original, static _ => new JsonContract?[4])[(int)use] ??= new(original, use, []);
+        Cache.GetValue(original, static _ => new JsonContract?[5])[(int)use] ??= new(original, use, []);
 
     /// <summary>Runs the application's code on made-up values, which it may refuse.</summary>
     internal static T? Attempt<T>(Func<T?> function)
@@ -190,16 +195,31 @@ internal sealed class JsonContract
         ];
         JsonMember[] cleared = [.. members.Where(IsCleared)];
         Array.ForEach(members, member => Modify(member, type.Type));
-        foreach (JsonPropertyInfo extension in type.Properties.Where(static each => each.IsExtensionData))
+        if (cleared is not [] || members.Any(NeedsBuilder))
         {
-            ExtensionData.AddSetter(new(extension, type, _original, samples));
+            ModifyConstruction(type, members, cleared, isOpen);
         }
+    }
 
-        bool canBuild =
-            type.ConstructorAttributeProvider is ConstructorInfo ? !type.Type.IsAbstract : type.Type.IsValueType;
-        if (canBuild && (cleared is not [] || members.Any(NeedsBuilder)))
+    private void ModifyConstruction(JsonTypeInfo type, JsonMember[] members, JsonMember[] cleared, bool isOpen)
+    {
+        var constructor = type.ConstructorAttributeProvider as ConstructorInfo;
+        if (isOpen && Use != JsonUse.Value && constructor?.GetParameters() is [_, ..])
+        {
+            // Earlier releases left this type to the generated code, and their logs must replay the same.
+            type.OnDeserializing = ClearRandom + type.OnDeserializing;
+        }
+        else if (constructor is null ? type.Type.IsValueType : !type.Type.IsAbstract)
         {
             ObjectBuilder.Install(type, members, cleared);
+        }
+
+        void ClearRandom(object instance)
+        {
+            foreach (JsonMember member in cleared.Where(static each => each.Property.AssociatedParameter is null))
+            {
+                member.Set!(instance, JsonMember.DefaultOf(member.Property.PropertyType));
+            }
         }
     }
 
@@ -216,7 +236,13 @@ internal sealed class JsonContract
     {
         JsonPropertyInfo property = member.Property;
         member.Comparer = _comparers.GetValueOrDefault((owner, property.Name)) ?? member.Comparer;
-        AddSetter(member);
+        if (member.Set is not null && property.AssociatedParameter is null
+            && (property.Set is null || member.Comparer is not null))
+        {
+            _writesMore |= _original.IgnoreReadOnlyProperties || _original.IgnoreReadOnlyFields;
+            property.Set = member.Assign;
+        }
+
         bool needsValue = Use == JsonUse.State || (Use != JsonUse.OldState && member.HasInitializer);
         if (needsValue && member is { IsOmittable: true, IsComputed: false, Get: not null })
         {
@@ -224,25 +250,7 @@ internal sealed class JsonContract
             _writesMore = true;
         }
 
-        property.IsRequired &= Use == JsonUse.Command || !member.HasInitializer;
-    }
-
-    private void AddSetter(JsonMember member)
-    {
-        JsonPropertyInfo property = member.Property;
-        bool omitsReadOnly = _original.IgnoreReadOnlyProperties || _original.IgnoreReadOnlyFields;
-        if (member.Set is not null && property.AssociatedParameter is null
-            && (property.Set is null || member.Comparer is not null))
-        {
-            _writesMore |= omitsReadOnly;
-            property.Set = member.Assign;
-        }
-        else if (omitsReadOnly && member is { Parameter: not null, Get: not null, Property.Set: null })
-        {
-            // The constructor takes the value, but the context writes only members that have a setter.
-            _writesMore = true;
-            property.Set = static (_, _) => { };
-        }
+        property.IsRequired &= IsInput || !member.HasInitializer;
     }
 
     private Shape Describe(Type declared)
@@ -301,7 +309,7 @@ internal sealed class JsonContract
                 : Shape.Any;
             shape.Members[property.Name] = new(value, member.IsComputed, property.IsRequired, member)
             {
-                Initial = member.IsComputed || (property.IsRequired && Use == JsonUse.Command) ? null : member.Initial,
+                Initial = member.IsComputed || (property.IsRequired && IsInput) ? null : member.Initial,
             };
         }
 
@@ -313,11 +321,13 @@ internal sealed class JsonContract
             }
         }
 
-        RecordRisks(contract, members);
+        RecordRisks(shape, contract, members);
     }
 
-    private void RecordRisks(JsonTypeInfo contract, JsonMember[] members)
+    private void RecordRisks(Shape shape, JsonTypeInfo contract, JsonMember[] members)
     {
+        shape.DropsUnknown = contract.Properties.Any(static each => each is { IsExtensionData: true, Set: null });
+        NeedsReadBack |= shape.DropsUnknown && IsInput;
         bool hasParameters = members.Any(static member => member.Parameter is not null);
         NeedsReadBack |= contract.Type.IsAssignableTo(typeof(IJsonOnDeserialized))
             || members.Any(static member => !member.IsPlain || member.Comparer is not null)

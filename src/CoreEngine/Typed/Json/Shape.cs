@@ -37,6 +37,9 @@ internal sealed class Shape(string kind, Type? declared = null)
     /// <summary>It keeps unknown members as extension data.</summary>
     internal bool IsOpen { get; set; }
 
+    /// <summary>Its extension data has no setter, so the serializer discards unknown members.</summary>
+    internal bool DropsUnknown { get; set; }
+
     internal string Discriminator { get; set; } = "";
 
     internal OrderedDictionary<string, ShapeMember> Members { get; init; } = [];
@@ -51,6 +54,8 @@ internal sealed class Shape(string kind, Type? declared = null)
     internal bool IsCollection => kind is Map or List or Set;
 
     internal bool HasHiddenFields { get; private set; }
+
+    internal bool HasOmittedArguments { get; private set; }
 
     internal bool IsMutable { get; private set; }
 
@@ -162,6 +167,8 @@ internal sealed class Shape(string kind, Type? declared = null)
         IsSafe = kind == Object
             ? type.IsSealed && !IsMutable && Members.Values.All(static member => member.Shape.IsSafe)
             : !IsCollection && type != typeof(object);
+        HasOmittedArguments = Members.Values.Any(static member => member.Source!.IsOmittedArgument);
+        IsSafe &= !HasOmittedArguments;
         if (use == JsonUse.State)
         {
             SealAsState();

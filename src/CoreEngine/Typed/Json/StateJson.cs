@@ -185,7 +185,7 @@ internal sealed class StateJson
                 JsonElement first = default;
                 _ = missing?.Remove(name, out first);
                 _path.Push(own.Kind == Shape.Map ? "[]" : "." + name);
-                if (own.Kind == Shape.Map || name == tag || (member is null ? own.IsOpen : !member.IsComputed))
+                if (own.Kind == Shape.Map || name == tag || Reads(own, member, old))
                 {
                     writer.WritePropertyName(name);
                     Write(ref value, own.ValueOf(member), stored.ValueOf(old), first);
@@ -203,6 +203,17 @@ internal sealed class StateJson
             }
 
             WriteMissing(missing ?? [], own);
+        }
+
+        /// <summary>Extension data without a setter would discard a member that the writer declared.</summary>
+        private static bool Reads(Shape own, ShapeMember? member, ShapeMember? old)
+        {
+            if (member is not null)
+            {
+                return !member.IsComputed;
+            }
+
+            return own.DropsUnknown ? old is null : own.IsOpen;
         }
 
         private void WriteMissing(Dictionary<string, JsonElement> missing, Shape own)

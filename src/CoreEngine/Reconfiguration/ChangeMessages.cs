@@ -70,6 +70,9 @@ internal sealed record ChangeRequest(
     /// <inheritdoc cref="ReplicaChange.HasBegun"/>
     public bool HasBegun { get; init; }
 
+    /// <inheritdoc cref="ReplicaChange.IsResuming"/>
+    public bool IsResuming { get; init; }
+
     /// <summary>The groups that the newcomer's release lacks. It becomes their learner, and nothing waits for more.
     /// </summary>
     public uint[]? Omitted { get; init; }

@@ -449,6 +449,7 @@ internal sealed class ChangeRun(
             Holders = stage != ChangeStage.Add ? null
                 : members.SelectMany(static it => it.Served ?? it.Documents ?? []).CountBy(id => id).ToDictionary(),
             HasBegun = HasBegun,
+            IsResuming = IsResuming,
             Healed = Healed,
             Omitted = [.. _omitted.Keys],
             HealsInPlace = members.All(static it => it.Incarnation != 0),

@@ -149,7 +149,8 @@ internal sealed class GroupSteps(
     private async Task<ChangeReply> CheckAsync(uint caller, Group[] groups)
     {
         // A change that this directory began before it left would block its return, and wait for it in turn.
-        if (changes.Pending is { HasBegun: true } own && IsTakenBackBy(caller, own))
+        var coordinator = new CoordinatorCheck(host, request, caller);
+        if (changes.Pending is { } own && coordinator.Supersedes(own))
         {
             _ = await changes.StopAsync(abandons: true).ConfigureAwait(false);
         }
@@ -163,7 +164,8 @@ internal sealed class GroupSteps(
         groups = [.. groups.UnionBy(OwnGroups(), static it => it.Number)];
         UnopenedGroup[] closed = Array.FindAll(unopened, it => !it.IsDropped && host.Owners.Of(it.Name) is null);
         return new(
-            CheckReplica(caller, groups) ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
+            coordinator.FindObstacle(changes.Pending, groups)
+                ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
             [.. groups.Where(IsDegraded).Select(static group => group.Number)],
             [.. from it in groups from heir in HeirsIn(it) select new GroupJoin(heir.Replica, it.Number, it.Name)],
             [.. unopened.Where(static it => it.IsDropped).Select(static it => it.Label)],
@@ -172,26 +174,6 @@ internal sealed class GroupSteps(
             ClosedCopies = ClosedState.FindUnhealed(host, documents, request, closed),
         };
     }
-
-    /// <summary>A replaced directory is called only once its addition has begun, and may never learn that it was
-    /// outside. A retired one is called before that.</summary>
-    private bool IsTakenBackBy(uint caller, ReplicaChange own)
-    {
-        if (caller == _self || !_plan.Adds(_self))
-        {
-            return false;
-        }
-
-        // Another member may have finished a resumed addition long ago, and this replica's change is then the later.
-        return _plan.IsResumed
-            ? own.IsResuming && _plan.Remove.Contains(_self)
-            : request.HasBegun || !request.Members.Contains(_self);
-    }
-
-    /// <summary>A change that is still checking waits for one that has begun, and must not hold that up in turn.
-    /// </summary>
-    private bool Overtakes(ReplicaChange other) =>
-        request.HasBegun && (!other.HasBegun || (other.IsResuming && !_plan.IsResumed));
 
     private TypedGroup[] SurveyTyped() =>
     [
@@ -219,32 +201,6 @@ internal sealed class GroupSteps(
 
     private bool HasSuccessor(Group group) => Roster.Spans(group.Runtime.Options) && group.Members.Members.Any(
         it => _plan.Retires(it.Replica) && it.Incarnation != 0 && !_plan.Incarnations.Contains(it.Incarnation));
-
-    private string? CheckReplica(uint caller, Group[] groups)
-    {
-        if (changes.Pending is { } other && !Overtakes(other) && $"{other}" != $"{_plan.ToChange()}")
-        {
-            return $"replica {_self} {Busy} ({other}). Wait for it, or abandon it there";
-        }
-
-        if (!request.Members.Contains(_self))
-        {
-            if (groups.FirstOrDefault(static it => Roster.Spans(it.Runtime.Options)) is not { } own)
-            {
-                return null;
-            }
-
-            // This directory passed the check before a resumed change was stored.
-            return _plan.IsResumed
-                ? $"replica {caller} has yet to learn that replica {_self} was added"
-                : $"replica {_self} is a member of a group '{own.Name}' that is not this cluster's, or was given up in "
-                    + "a forced recovery. Start it with an empty directory and Join";
-        }
-
-        return _plan.Adds(_self) || _plan.Retires(caller) || host.Roster.Rows is [] || host.Roster.Contains(caller)
-            ? null
-            : $"replica {caller} is no longer a member. Make the call on one that is";
-    }
 
     private string? CheckQuorums(Group group)
     {

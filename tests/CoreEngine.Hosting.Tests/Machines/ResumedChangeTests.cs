@@ -120,16 +120,53 @@ public sealed class ResumedChangeTests
         Assert.Equal([1, 2, 3, 4], Fleet.VotersOf(cluster.Tally(2, "a").Group));
     }
 
-    private static bool WaitsBecause(HostCluster cluster, string cause) =>
-        cluster.Engine(1).PendingReplicaChange?.Status.Contains(cause, StringComparison.Ordinal) == true;
-
-    /// <summary>Stops replica 1 while it coordinates a change that has added its newcomers.</summary>
-    private static async Task LoseCoordinatorAsync(HostCluster cluster, int[] add, uint[] remove)
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Two_resumed_changes_finish_one_after_the_other()
     {
-        using IDisposable stuck = cluster.Engine(1).Register(new StuckOwner());
-        Task<ReplicaChangeResult> change = cluster.TryChangeAsync(1, add, remove);
-        await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange?.Status == "stuck");
-        await cluster.StopAsync(1);
+        await using var cluster = new HostCluster(5, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        await LoseCoordinatorAsync(cluster, [], [4]);
+        await LoseCoordinatorAsync(cluster, [], [5], at: 2);
+
+        await cluster.StartAsync([1, 2], [1, 2, 3, 4, 5]);
+        await Polling.UntilAsync(() => WaitsBecause(cluster, "replica 1 coordinates another change", at: 2));
+        using IDisposable first = cluster.Engine(1).Register(new StuckOwner { Obstacle = null });
+        using IDisposable second = cluster.Engine(2).Register(new StuckOwner { Obstacle = null });
+
+        await Polling.UntilAsync(() => cluster.Engine(2).PendingReplicaChange is null);
+        Assert.Null(cluster.Engine(1).PendingReplicaChange);
+        Assert.Equal([1, 2, 3], Fleet.VotersOf(cluster.Tally(2, "a").Group));
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_resumed_change_takes_no_step_while_it_misses_a_voter()
+    {
+        await using var cluster = new HostCluster(5, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAsync([1, 2, 3, 4], [1, 2, 3, 4]);
+        _ = await cluster.CountAsync(1, "a");
+        await LoseCoordinatorAsync(cluster, [], [1, 4]);
+        _ = await cluster.ChangeAsync(2, [], [1]);
+        await cluster.StartAsync([5], [2, 3, 4, 5], joins: true);
+        _ = await cluster.ChangeAsync(2, [5], []);
+
+        await cluster.StartAsync([1], [1, 2, 3, 4]);
+
+        await Polling.UntilAsync(() => WaitsBecause(cluster, "has yet to learn that replica 5 was added"));
+        Assert.Equal([2, 3, 4, 5], Fleet.VotersOf(cluster.Tally(2, "a").Group));
+    }
+
+    private static bool WaitsBecause(HostCluster cluster, string cause, int at = 1) =>
+        cluster.Engine(at).PendingReplicaChange?.Status.Contains(cause, StringComparison.Ordinal) == true;
+
+    /// <summary>Stops a replica while it coordinates a change that has added its newcomers.</summary>
+    private static async Task LoseCoordinatorAsync(HostCluster cluster, int[] add, uint[] remove, int at = 1)
+    {
+        using IDisposable stuck = cluster.Engine(at).Register(new StuckOwner());
+        Task<ReplicaChangeResult> change = cluster.TryChangeAsync(at, add, remove);
+        await Polling.UntilAsync(() => cluster.Engine(at).PendingReplicaChange?.Status == "stuck");
+        await cluster.StopAsync(at);
         Assert.Equal(Outcome.Unknown, (await change).Outcome);
     }
 

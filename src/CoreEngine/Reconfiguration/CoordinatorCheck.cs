@@ -1,0 +1,88 @@
+using System.Linq;
+using CoreEngine.Context;
+using CoreEngine.Lifecycle;
+
+namespace CoreEngine.Reconfiguration;
+
+/// <summary>Decides whether this replica lets a caller coordinate, and which of two changes goes first.</summary>
+internal sealed class CoordinatorCheck(IEngineHost host, ChangeRequest request, uint caller)
+{
+    private readonly ChangePlan _plan = request.Plan;
+    private readonly uint _self = host.Options.Replica;
+
+    /// <summary>Whether the caller takes this directory back, which ends the change that it began before it left.
+    /// </summary>
+    /// <remarks>A replaced directory is called only once its addition has begun, and may never learn that it was
+    /// outside. A retired one is called before that.</remarks>
+    internal bool Supersedes(ReplicaChange own)
+    {
+        if (!own.HasBegun || caller == _self || !_plan.Adds(_self))
+        {
+            return false;
+        }
+
+        // Another member may have finished a resumed addition long ago, and this replica's change is then the later.
+        return _plan.IsResumed
+            ? own.IsResuming && _plan.Remove.Contains(_self)
+            : request.HasBegun || !request.Members.Contains(_self);
+    }
+
+    /// <param name="groups">Those of which this directory is a member.</param>
+    internal string? FindObstacle(ReplicaChange? own, Group[] groups)
+    {
+        if (own is not null && !Overtakes(own) && $"{own}" != $"{_plan.ToChange()}")
+        {
+            return $"replica {_self} {GroupSteps.Busy} ({own}). Wait for it, or abandon it there";
+        }
+
+        if (!request.Members.Contains(_self))
+        {
+            return FindOtherCluster(groups);
+        }
+
+        if (_plan.Adds(_self) || _plan.Retires(caller) || host.Roster.Rows is [] || host.Roster.Contains(caller))
+        {
+            return FindUnknownVoter(groups);
+        }
+
+        return $"replica {caller} is no longer a member. Make the call on one that is";
+    }
+
+    /// <summary>A change that is still checking waits for one that has begun, and must not hold that up in turn. Of two
+    /// that resume, the lower coordinator's goes first.</summary>
+    private bool Overtakes(ReplicaChange own)
+    {
+        if (!request.HasBegun)
+        {
+            return false;
+        }
+
+        return own.IsResuming ? !request.IsResuming || caller < _self : !own.HasBegun;
+    }
+
+    private string? FindOtherCluster(Group[] groups)
+    {
+        if (groups.FirstOrDefault(static it => Roster.Spans(it.Runtime.Options)) is not { } group)
+        {
+            return null;
+        }
+
+        // This directory passed the check before a resumed change was stored.
+        return _plan.IsResumed
+            ? DescribeUnknown(_self)
+            : $"replica {_self} is a member of a group '{group.Name}' that is not this cluster's, or was given up in "
+                + "a forced recovery. Start it with an empty directory and Join";
+    }
+
+    /// <summary>A returning coordinator would not ask a voter that was added meanwhile, and so miss its change.
+    /// </summary>
+    private string? FindUnknownVoter(Group[] groups) => groups
+        .Where(it => request.IsResuming && it.Status.Leader == _self && _plan.Groups.Contains(it.Number))
+        .SelectMany(static it => it.Runtime.Configuration.Members.ToArray())
+        .Where(row => row.IsVoter && !request.Members.Contains(row.Replica))
+        .Select(row => DescribeUnknown(row.Replica))
+        .FirstOrDefault();
+
+    private string DescribeUnknown(uint replica) =>
+        $"replica {caller} has yet to learn that replica {replica} was added";
+}

@@ -92,7 +92,7 @@ public sealed class FaultPlanTests
     public void TheBudgetEndsIt()
     {
         SimulatorOptions options = AForgettingMachine();
-        ShrinkResult shrunk = Shrinker.Run(options, new ShrinkBudget(3, System.TimeSpan.FromMinutes(1)))!;
+        ShrinkResult shrunk = Shrinker.Run(options, new ShrinkBudget(3, System.TimeSpan.MaxValue))!;
         Assert.True(shrunk.IsExhausted);
         Assert.Equal(3, shrunk.Runs);
         Assert.NotNull(shrunk.Result.Failure);
@@ -203,7 +203,8 @@ public sealed class FaultPlanTests
     /// <summary>The script fails as the whole run did, from its text alone.</summary>
     private static ShrinkResult AssertShrinks(SimulatorOptions options)
     {
-        ShrinkResult? shrunk = Shrinker.Run(options, ShrinkBudget.Usual);
+        // This project runs at the lowest priority, so only the number of runs is a meaningful limit.
+        ShrinkResult? shrunk = Shrinker.Run(options, ShrinkBudget.Usual with { WallMax = System.TimeSpan.MaxValue });
         Assert.NotNull(shrunk);
         Assert.False(shrunk.IsExhausted);
         FaultPlan plan = Read(PlanText.Write(shrunk.Plan));

@@ -295,10 +295,16 @@ public sealed class DiskUseTests : IDisposable
         await WriteAsync(await OpenAsync(engine, NoSnapshots with { Group = 2 }), 5, 100);
         Group group = await OpenAsync(engine, NoSnapshots);
         await WriteAsync(group, 1);
+        SegmentedLog log = engine.Host.Loop.Shard.Log;
         while (await TryWriteAsync(group, CommandBytes))
         {
             Assert.InRange(_acknowledged.Count, 1, 200);
+
+            // A writer that outruns the preparation of spares takes the last one before the disk is known to be full.
+            await UntilAsync(() => log.SpareSegmentCount == 2 || log.IsOutOfSpace);
         }
+
+        Assert.Equal(1, log.SpareSegmentCount);
     }
 
     private async Task ExpectOsLabelAsync(string type)

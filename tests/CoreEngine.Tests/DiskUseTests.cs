@@ -125,6 +125,30 @@ public sealed class DiskUseTests : IDisposable
     }
 
     [NeedsFact(Need.Mount)]
+    [Trait("Category", "Slow")]
+    public async Task A_full_replica_recovers_after_its_snapshots_have_backed_off()
+    {
+        using var volume = new MountedVolume(Data, "tmpfs", "size=16m");
+        await FillLogAsync();
+        volume.Fill();
+        await using Engine engine = await OpenAsync();
+        var machine = new RecordingMachine { FailsCapture = true };
+        Group group = await engine.OpenGroupAsync("g1", machine, new());
+        for (int attempt = 0; attempt < 10; attempt++)
+        {
+            // The reclaimer, which also asks for snapshots, backs off with time.
+            await Task.Delay(500);
+            Assert.Equal(RefusalCode.SnapshotFailed, (await group.SnapshotAsync()).Refusal.Code);
+        }
+
+        machine.FailsCapture = false;
+
+        await UntilAsync(() => group.Runtime.Snapshots.Taken > 0);
+        await WriteAsync(group, 32);
+        await VerifyAsync(group);
+    }
+
+    [NeedsFact(Need.Mount)]
     public async Task A_log_without_any_space_continues_in_a_short_segment()
     {
         using var volume = new MountedVolume(Data, "tmpfs", "size=16m");

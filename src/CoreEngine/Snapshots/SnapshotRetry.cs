@@ -1,3 +1,4 @@
+using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 
 namespace CoreEngine.Snapshots;
@@ -9,6 +10,11 @@ internal struct SnapshotRetry
     private const long DelayNsMin = 1_000_000_000;
     private const long DelayNsMax = 600 * DelayNsMin;
 
+    /// <summary>A lack of space makes the log delete a spare segment, which it allocates again after 1.5 seconds. Only
+    /// the first delay of the backoff is shorter than that.</summary>
+    private const long SpareDelayNs = DelayNsMin / 4;
+
+    private bool _isTryingSpare;
     private long _delayNs;
     private long _atNs;
 
@@ -18,6 +24,14 @@ internal struct SnapshotRetry
     /// <summary>Records how an attempt ended.</summary>
     internal void Record(in Refusal refusal, long nowNs)
     {
+        bool lacksSpace = refusal.Code == RefusalCode.SnapshotFailed && Errno.IsOutOfSpace((int)refusal.First);
+        _isTryingSpare = lacksSpace && _delayNs > 0 && !_isTryingSpare;
+        if (_isTryingSpare)
+        {
+            _atNs = nowNs + SpareDelayNs;
+            return;
+        }
+
         bool hasFailed = refusal.Code
             is RefusalCode.SnapshotFailed or RefusalCode.NoCheckpointQuorum or RefusalCode.SnapshotsDiffer;
         _delayNs = hasFailed ? long.Clamp(2 * _delayNs, DelayNsMin, DelayNsMax) : 0;

@@ -23,6 +23,8 @@ internal sealed class RecordingMachine : IStateMachine
     /// <summary>Runs before every command is taken in, on the machine's thread.</summary>
     internal Action<ulong>? Before { get; init; }
 
+    internal bool FailsCapture { get; set; }
+
     /// <summary>The first eight bytes of every command as a number, by index.</summary>
     internal Dictionary<ulong, ulong> Heads { get; } = [];
 
@@ -36,7 +38,9 @@ internal sealed class RecordingMachine : IStateMachine
         return command;
     }
 
-    public ISnapshot Capture() => new View([.. Heads.OrderBy(static head => head.Key)], StateDigest);
+    public ISnapshot Capture() => FailsCapture
+        ? throw new InvalidOperationException("the machine cannot be captured")
+        : new View([.. Heads.OrderBy(static head => head.Key)], StateDigest);
 
     public async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
     {

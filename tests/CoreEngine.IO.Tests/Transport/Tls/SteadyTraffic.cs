@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using CoreEngine.IO.Transport;
 using Xunit;
 
@@ -31,25 +30,21 @@ internal sealed class SteadyTraffic
     }
 
     /// <summary>Goes on until the condition holds and everything has come.</summary>
-    /// <returns>The longest time for which a stream stood still.</returns>
-    internal TimeSpan Until(Func<bool> condition, string what)
-    {
-        long longest = 0;
-        long start = Stopwatch.GetTimestamp();
-        foreach (Stream stream in _streams.Values)
-        {
-            stream.At = start;
-        }
-
+    internal void Until(Func<bool> condition, string what) =>
         _rigs[0].Until(
             () =>
             {
                 bool isEnding = condition();
-                longest = long.Max(longest, Turn(sends: !isEnding));
+                Turn(sends: !isEnding);
                 return isEnding && IsThrough();
             },
             what);
-        return Stopwatch.GetElapsedTime(0, longest);
+
+    /// <summary>Delivers a new frame on every stream.</summary>
+    internal void Advance(string what)
+    {
+        Turn(sends: true);
+        Until(static () => true, what);
     }
 
     private bool IsThrough()
@@ -65,9 +60,8 @@ internal sealed class SteadyTraffic
         return true;
     }
 
-    private long Turn(bool sends)
+    private void Turn(bool sends)
     {
-        long longest = 0;
         foreach (TransportRig rig in _rigs)
         {
             rig.TakeEvents();
@@ -85,13 +79,8 @@ internal sealed class SteadyTraffic
             {
                 Stream stream = _streams[(header.From, header.To, (Lane)body[0])];
                 Assert.Equal(++stream.Received, header.Sequence);
-                long now = Stopwatch.GetTimestamp();
-                longest = long.Max(longest, now - stream.At);
-                stream.At = now;
             }
         }
-
-        return longest;
     }
 
     private sealed class Stream
@@ -99,8 +88,5 @@ internal sealed class SteadyTraffic
         internal ulong Sent { get; set; }
 
         internal ulong Received { get; set; }
-
-        /// <summary>When the last frame came.</summary>
-        internal long At { get; set; }
     }
 }

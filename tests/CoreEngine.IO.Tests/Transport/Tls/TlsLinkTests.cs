@@ -1,22 +1,17 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.Linq;
 using CoreEngine.IO.Transport;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace CoreEngine.IO.Tests.Transport.Tls;
 
 /// <summary>A link under TLS carries what a plain one does, and gets other keys without a stop.</summary>
 /// <remarks>Goal: the same promises as in plaintext. Method: pairs and a trio of transports on loopback.</remarks>
-public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
+public sealed class TlsLinkTests : IDisposable
 {
-    private static readonly TimeSpan Heartbeat = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan QuietTime = TimeSpan.FromMilliseconds(300);
-
     private readonly TrialCluster _trial = new();
     private readonly List<IDisposable> _open = [];
 
@@ -92,8 +87,8 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
 
     /// <summary>
     /// All three get certificates of another authority, while the old one goes: first everybody trusts both, then
-    /// everybody shows the new, then nobody trusts the old. Frames flow all the time: none is refused or lost, no link
-    /// ends, and no lane stands still for longer than a heartbeat.
+    /// everybody shows the new, then nobody trusts the old. Frames flow all the time: none is refused or lost, and no
+    /// link ends.
     /// </summary>
     [Fact]
     [Trait("Category", "Slow")]
@@ -113,9 +108,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
         PemPair[] renewed = [.. Enumerable.Range(1, 3).Select(
             i => next.Issue(TrialCluster.Cluster, (uint)i, TrialCluster.Begin, TrialCluster.End))];
         SteadyTraffic traffic = new(rigs);
-        long begin = Stopwatch.GetTimestamp();
-        TimeSpan still = traffic.Until(() => Stopwatch.GetElapsedTime(begin) > QuietTime, "traffic");
-        List<TimeSpan> gaps = [];
+        traffic.Advance("traffic");
         foreach ((PemPair[] pairs, string trust) in new[] { (old, both), (renewed, both), (renewed, next.RootPem) })
         {
             for (int i = 0; i < 3; i++)
@@ -124,16 +117,12 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
                 long before = rigs.Sum(static rig => rig.Counters.LinksRenewed);
                 _trial.Write((uint)i + 1, pairs[i], trust);
                 Assert.True(stores[i].Reload());
-                gaps.Add(traffic.Until(
+                traffic.Until(
                     () => rigs.Sum(static rig => rig.Counters.LinksRenewed) >= before + 2 + i,
-                    "both links moved"));
+                    "both links moved");
             }
         }
 
-        gaps.Sort();
-        output.WriteLine($"longest standstill without a change {still.TotalMilliseconds:0.0} ms, at a change "
-            + string.Join(", ", gaps.Select(static gap => $"{gap.TotalMilliseconds:0.0}")));
-        Assert.True(gaps[gaps.Count / 2] <= Heartbeat + still);
         Assert.All(rigs, static rig => Assert.Equal(0, rig.Counters.DialsFailed));
         Assert.All(rigs, rig => Assert.Equal(0, CertificateRefusals(rig)));
         Assert.All(rigs, static rig => Assert.Equal(2, rig.Events.Count));
@@ -157,6 +146,42 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
         Io_Tls_AuthorityIsReplacedUnderTraffic();
     }
 
+    [Theory]
+    [InlineData("")]
+    [InlineData("12")]
+    public void Every_lane_carries_frames_while_a_renewal_waits_for_its_handshake(string onRing)
+    {
+        _onRing = onRing;
+        CredentialStore first = _trial.OpenGood(1);
+        TransportRig two = Rig(2, 202, _trial.OpenGood(2), Patient);
+        using GatedRelay relay = new(two.Endpoint);
+        TransportRig one = Rig(1, 101, first, Patient, new TransportPeer(2, relay.Endpoint));
+        TransportRig[] rigs = [one, two];
+        for (Lane lane = Lane.Control; lane <= Lane.Bulk; lane++)
+        {
+            one.Until(relay.HasWaiting, "dialed", two);
+            relay.Admit();
+        }
+
+        one.Until(() => AllTake(rigs), "link up");
+        SteadyTraffic traffic = new(rigs);
+
+        _trial.Write(1, _trial.Good(1));
+        Assert.True(first.Reload());
+
+        for (Lane lane = Lane.Control; lane <= Lane.Bulk; lane++)
+        {
+            traffic.Until(relay.HasWaiting, $"{lane} dialed again");
+            traffic.Advance($"frames during the handshake of {lane}");
+            Assert.Equal(0, one.Counters.LinksRenewed);
+            relay.Admit();
+        }
+
+        traffic.Until(() => one.Counters.LinksRenewed > 0, "moved");
+        traffic.Advance("frames after the move");
+        Assert.All(rigs, static rig => Assert.True(Assert.Single(rig.Events).Connected));
+    }
+
     /// <summary>The queues stay full during the move, so it falls inside a frame and behind records that are
     /// still to be sent.</summary>
     [Theory]
@@ -169,9 +194,8 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
         _onRing = onRing;
         CredentialStore first = _trial.OpenGood(1);
 
-        // A move that outlasts this timeout closes the link, and the backlog drains only as fast as this test reads.
-        (TransportRig one, TransportRig two) = Pair(
-            first, _trial.OpenGood(2), static options => options with { HandshakeTimeout = TimeSpan.FromMinutes(1) });
+        // A move that outlasts its timeout closes the link, and the backlog drains only as fast as this test reads.
+        (TransportRig one, TransportRig two) = Pair(first, _trial.OpenGood(2), Patient);
         TransportRig[] rigs = [one, two];
         byte[] body = FrameCodecTests.Pattern(50_001);
         ulong[] sent = [0, 0];
@@ -220,6 +244,9 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
             return received[side] == sent[1 - side];
         }
     }
+
+    private static TransportOptions Patient(TransportOptions options) =>
+        options with { HandshakeTimeout = TimeSpan.FromMinutes(1) };
 
     private static long CertificateRefusals(TransportRig rig)
     {

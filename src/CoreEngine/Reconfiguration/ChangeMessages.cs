@@ -61,6 +61,9 @@ internal sealed record ChangeRequest(
     /// <summary>By replica, its <see cref="ChangeReply.NowNs"/> before the handover that a removal relies on.</summary>
     public Dictionary<uint, long>? SurveyedNs { get; init; }
 
+    /// <summary>The replicas that the coordinator hears from, but that missed its survey. They are not lost.</summary>
+    public uint[]? Slow { get; init; }
+
     /// <summary>The surveyed replicas' directories. A replica that lost its disk runs, but is no copy.</summary>
     public Dictionary<uint, ulong>? Incarnations { get; init; }
 

@@ -21,12 +21,17 @@ internal sealed class ChangeRun(
 
     private const string AskerGone = "the data directory that asked to be added is not connected";
 
+    /// <summary>A change is refused only after a connected replica has missed this many surveys in a row.</summary>
+    private const int SlowSurveysMax = 5;
+
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
 
     private readonly uint _self = host.Options.Replica;
     private readonly long _startedNs = host.Loop.Shard.FreshNow();
     private uint[] _members = [];
     private uint[] _running = [];
+    private uint[] _slow = [];
+    private int _slowSurveys;
     private string _dropped = "";
     private GroupJoin[] _unhealed = [];
     private int _storedJoins;
@@ -103,7 +108,9 @@ internal sealed class ChangeRun(
         // Replicas that have just started need a moment to connect, and longer if they are first turned away.
         long timeoutNs = ShardContext.Nanoseconds((plan.Add.Length > 0 ? 12 : 2) * host.Options.ElectionMax);
         bool isStopped = cancellationToken.IsCancellationRequested;
-        if (!HasBegun && (isStopped || left == AskerGone || host.Loop.Shard.FreshNow() - _startedNs > timeoutNs))
+        bool awaitsSlow = _slowSurveys is > 0 and < SlowSurveysMax;
+        bool isOverdue = !awaitsSlow && host.Loop.Shard.FreshNow() - _startedNs > timeoutNs;
+        if (!HasBegun && (isStopped || left == AskerGone || isOverdue))
         {
             return Outcome.Refused;
         }
@@ -280,6 +287,8 @@ internal sealed class ChangeRun(
         CallResult[] results = await CallAsync(replicas, ChangeStage.Survey, SurveyTimeout).ConfigureAwait(false);
         _surveys = replicas.Zip(results).Where(static call => call.Second.Status == CallStatus.Replied)
             .ToDictionary(static call => call.First, static call => Decode(call.Second));
+        _slow = [.. replicas.Zip(results).Where(call => IsSlow(call.First, call.Second)).Select(static it => it.First)];
+        _slowSurveys = _slow is [] ? 0 : _slowSurveys + 1;
 
         // A replica is often retired because a group has stopped on it.
         _running = [.. replicas.Where(id => _surveys.TryGetValue(id, out ChangeReply? survey)
@@ -291,6 +300,10 @@ internal sealed class ChangeRun(
                 + "release, upgrade or stop it")
             .FirstOrDefault();
     }
+
+    private bool IsSlow(uint replica, CallResult survey) =>
+        survey.Status is CallStatus.Unknown or CallStatus.Overloaded
+        && (replica == _self || host.Loop.PeerMonitor!.StatusOf(replica).IsReachable);
 
     /// <summary>The plan keeps the zones, because a replaced incarnation's zone is removed with it.</summary>
     private void RecordZones()
@@ -448,6 +461,7 @@ internal sealed class ChangeRun(
                 .ToDictionary(static it => it.Key, static it => it.Value.Incarnation),
             Holders = stage != ChangeStage.Add ? null
                 : members.SelectMany(static it => it.Served ?? it.Documents ?? []).CountBy(id => id).ToDictionary(),
+            Slow = _slow,
             HasBegun = HasBegun,
             IsResuming = IsResuming,
             Healed = Healed,

@@ -34,6 +34,11 @@ internal sealed class GroupSteps(
 
     private RecoverySteps Recovery => new(_self, OwnGroups(), request, cancellationToken);
 
+    private string? SlowRemedy => request.Slow is [_, ..] slow
+        ? $"Replicas [{string.Join(", ", slow)}] are connected, but answer too slowly to count. Check their CPU and "
+            + "thread pool, and try again"
+        : null;
+
     /// <summary>The running replicated groups, with the control group.</summary>
     internal static IEnumerable<Group> GroupsOf(IEngineHost host) => host.ReplicatedGroups()
         .Where(static it => it.Fault is null).OrderBy(static it => it.Id).Select(static it => new Group(it));
@@ -217,8 +222,9 @@ internal sealed class GroupSteps(
         bool canElect = QuorumSystem.HasQuorum(now, IsIntact);
         if (!canElect && !(group.Status.Leader != 0 && QuorumSystem.CanCommit(now, IsIntact)))
         {
-            return $"group '{group.Name}' has no quorum: {Describe(now, IsIntact)}. Start the others or, if they are "
-                + "lost for good, force recovery with 'coreengine admin force-recover', which can lose writes";
+            string remedy = SlowRemedy ?? "Start the others or, if they are lost for good, force recovery with "
+                + "'coreengine admin force-recover', which can lose writes";
+            return $"group '{group.Name}' has no quorum: {Describe(now, IsIntact)}. {remedy}";
         }
 
         return IsFixed(group) ? null : CheckTarget(group, now, TargetOf(now, kept, added), canElect);
@@ -239,8 +245,8 @@ internal sealed class GroupSteps(
         }
 
         bool keepsQuorum = canElect ? QuorumSystem.HasQuorum(next, WillRun) : QuorumSystem.CanCommit(next, WillRun);
-        return keepsQuorum ? null : $"group '{group.Name}' would lose its quorum: {Describe(next, WillRun)}. Start the "
-            + "others, or retire them first";
+        string remedy = SlowRemedy ?? "Start the others, or retire them first";
+        return keepsQuorum ? null : $"group '{group.Name}' would lose its quorum: {Describe(next, WillRun)}. {remedy}";
 
         bool WillRun(ConfigurationMember row) => _plan.Adds(row.Replica) || request.Runs(now, row.Replica);
     }

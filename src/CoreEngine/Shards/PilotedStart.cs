@@ -18,6 +18,10 @@ internal sealed class PilotedStart(EngineOptions options)
 
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>How long a busy proxy at this replica's own address may take to hang up. A replica waits five seconds
+    /// for a handshake.</summary>
+    private static readonly TimeSpan HangUpTimeout = TimeSpan.FromSeconds(3);
+
     /// <summary>How long an empty replica listens for a cluster before it takes part in forming one.</summary>
     internal TimeSpan Wait { get; init; } = LoneStart.DefaultWait(DurationLimits.Apply(options));
 
@@ -95,7 +99,7 @@ internal sealed class PilotedStart(EngineOptions options)
             .. Enumerable.Range(layout.Replicas + 1, LaterAddresses).Select(static id => (uint)id)
                 .Where(layout.HasAddress).Select(layout.PeerOf),
         ];
-        bool[] answers = await Task.WhenAll(later.Select(AnswersAsync)).ConfigureAwait(false);
+        bool[] answers = await Task.WhenAll(later.Select(static it => AnswersAsync(it, ProbeTimeout))).ConfigureAwait(false);
         return [.. later.Where((_, index) => answers[index])];
     }
 
@@ -152,7 +156,7 @@ internal sealed class PilotedStart(EngineOptions options)
                 $"Replica {self} is empty, and Replicas is only {layout.Replicas}. Raise Replicas, or stop this one.");
         }
 
-        if (await AnswersAsync(layout.PeerOf(self)).ConfigureAwait(false))
+        if (await AnswersAsync(layout.PeerOf(self), HangUpTimeout).ConfigureAwait(false))
         {
             throw new EngineOpenException(
                 $"Another process already answers at {layout.PeerOf(self).EndPoint}, the address of replica {self}. "
@@ -170,7 +174,7 @@ internal sealed class PilotedStart(EngineOptions options)
     }
 
     /// <summary>A replica waits for the caller's handshake, whereas a proxy without a target hangs up.</summary>
-    private static async Task<bool> AnswersAsync(Peer peer)
+    private static async Task<bool> AnswersAsync(Peer peer, TimeSpan hangUpTimeout)
     {
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         using var timeout = new CancellationTokenSource(ProbeTimeout);
@@ -179,7 +183,7 @@ internal sealed class PilotedStart(EngineOptions options)
         {
             await socket.ConnectAsync(peer.EndPoint, timeout.Token).ConfigureAwait(false);
             isConnected = true;
-            timeout.CancelAfter(ProbeTimeout);
+            timeout.CancelAfter(hangUpTimeout);
             return await socket.ReceiveAsync(new byte[1], timeout.Token).ConfigureAwait(false) > 0;
         }
         catch (Exception error) when (error is SocketException or OperationCanceledException)

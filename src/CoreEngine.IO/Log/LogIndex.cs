@@ -171,6 +171,9 @@ internal sealed partial class LogIndex
     /// <summary>The group's last log index; 0 if it has none.</summary>
     internal ulong LastOf(uint group) => _groups.TryGetValue(group, out GroupIndex? groupIndex) ? groupIndex.Last : 0;
 
+    /// <summary>The index up to which the group is trimmed; 0 if it has no entries.</summary>
+    internal ulong TrimmedOf(uint group) => _groups.GetValueOrDefault(group)?.Trimmed ?? 0;
+
     /// <summary>Finds the batch from which to scan for an original entry; false if it is not indexed.</summary>
     internal bool TryFind(uint group, ulong index, out ulong batchLsn)
     {

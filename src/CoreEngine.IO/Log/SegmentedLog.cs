@@ -248,6 +248,11 @@ internal sealed partial class SegmentedLog : IDisposable
         PumpTrim();
         PumpRewrites();
         _superblockWriter.Pump();
+        if (IsErasureRollDue)
+        {
+            return TryRoll();
+        }
+
         int inFlight = InFlight;
         if (Staging.StagedBytes == 0 || _isRolling || inFlight >= WritesAllowed
             || (inFlight > 0 && Staging.StagedBytes < _options.SubmitBytesMin && !_isRefused))

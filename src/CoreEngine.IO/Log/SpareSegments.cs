@@ -107,6 +107,12 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <summary>The disk counts as full, because its remaining space is kept for a snapshot.</summary>
     internal bool IsGrowthLimited { get; set; }
 
+    /// <summary>No spare may keep a page from before this LSN. Zero until the log is first erased.</summary>
+    internal ulong ErasedBefore { get; set; }
+
+    /// <summary>An erasure may take the first spare: it is clean, and the disk is expected to fit another.</summary>
+    internal bool HasCleanSpare => MayGrow && _count >= wanted && !HasErasedPages();
+
     /// <summary>Whether another file can be recycled. On a full disk, only up to the wanted number.</summary>
     internal bool HasSpace => _count + (_step == Step.Idle ? 0 : 1) + (_waiting is null ? 0 : 1)
         < (IsOutOfSpace ? wanted : ReadyMax);
@@ -125,6 +131,8 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
 
     /// <summary>The file to name if the current step fails.</summary>
     internal string FileName => _step is Step.Rename or Step.SyncDirectory ? _name : _source;
+
+    private bool MayGrow => !IsOutOfSpace && !IsGrowthLimited;
 
     private bool MayAllocate => _used is null && _zeroed >= HeaderBytes && IsLogBusy && _writeBytes >= LargeWriteBytes;
 
@@ -257,21 +265,55 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         _isReleaseDue = false;
         if (isDue)
         {
-            _file = _ready[--_count].File;
-            _source = LogFormat.SegmentName(--_next);
-            _step = Step.DiscardClose;
+            DiscardLast();
             _hasShortFailed = false;
             IsOutOfSpace = _count < wanted;
+            return true;
         }
 
-        return isDue;
+        // Sequence numbers have no gaps, so a spare goes only with those after it.
+        if (MayGrow && HasErasedPages())
+        {
+            DiscardLast();
+            return true;
+        }
+
+        return false;
     }
+
+    private void DiscardLast()
+    {
+        _file = _ready[--_count].File;
+        _source = LogFormat.SegmentName(--_next);
+        _step = Step.DiscardClose;
+    }
+
+    private bool HasErasedPages()
+    {
+        for (int i = 0; i < _count; i++)
+        {
+            if (IsErased(_ready[i].Before))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private bool IsErased(in PreviousGeneration pages) => pages.Salt != 0 && pages.Base < ErasedBefore;
 
     /// <summary>Prefers recycled files, which need little zeroing.</summary>
     private bool TryBegin()
     {
         _used = _waiting;
         _waiting = null;
+        if (_used is { } old && IsErased(old.Use))
+        {
+            // Without batches to keep, the whole file is zeroed.
+            _used = new Used(old.Sequence, HeaderBytes, default);
+        }
+
         bool isShort = _used is null && IsUrgent && _count == 0 && !_hasShortFailed;
         _fileBytes = isShort ? LogFormat.SegmentBytesMin : segmentBytes;
         if (_used is { } used)

@@ -35,6 +35,8 @@ internal sealed class DocumentDirectory
 
     internal NamePacking Packing { get; } = new();
 
+    internal DeletedContents DeletedContents { get; } = new();
+
     /// <summary>Called with the root of a generation that has ended.</summary>
     internal Action<byte[]>? Deleted { get; set; }
 
@@ -71,6 +73,14 @@ internal sealed class DocumentDirectory
         state.Changing += Observe;
         state.Replaced += () => _isReplaced = true;
         Scan();
+
+        // The last run may have stopped before it erased the log.
+        if (Packing.HasRuns)
+        {
+            DeletedContents.Add();
+        }
+
+        DeletedContents.Update(state);
     }
 
     /// <summary>Call after each command.</summary>
@@ -94,6 +104,7 @@ internal sealed class DocumentDirectory
 
         _changedNames.Clear();
         _lateRoots.Clear();
+        DeletedContents.Update(_state);
     }
 
     private static byte[] PathOf(ObjectKind kind, ReadOnlySpan<byte> name)
@@ -233,6 +244,7 @@ internal sealed class DocumentDirectory
 
     private void Drop(byte[] root)
     {
+        DeletedContents.Add();
         DotStore store = _state.Store;
         int row = store.Objects.Find(root);
         if (row < 0)

@@ -18,7 +18,7 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
 
     private readonly ReclaimPolicy _policy = new(loop);
     private readonly FullDisk _fullDisk = new(loop.Shard);
-    private readonly Queue<(LogIndex.GroupIndex Line, ulong BeforeLsn)> _due = new();
+    private readonly Queue<DueGroup> _due = new();
     private readonly List<ReclaimJob> _jobs = [];
 
     /// <summary>The groups that were reported as stuck since the last round that made progress.</summary>
@@ -29,18 +29,25 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
     private long _retryAtNs = long.MaxValue;
     private long _startAtNs;
 
+    internal LogErasure Erasure { get; } = new(loop.Shard);
+
     /// <summary>Runs before the turn's writes are staged.</summary>
     public void BeforeWrite()
     {
         _fullDisk.Turn();
+        if (Erasure.TryBegin())
+        {
+            Replan();
+        }
+
         if (_jobs.Count == 0 && _due.Count == 0 && !TryBeginRound())
         {
             return;
         }
 
-        while (_jobs.Count < JobsMax && _due.TryDequeue(out (LogIndex.GroupIndex Line, ulong BeforeLsn) next))
+        while (_jobs.Count < JobsMax && _due.TryDequeue(out DueGroup next))
         {
-            _jobs.Add(new ReclaimJob(loop, recovery, _policy, next.Line, next.BeforeLsn));
+            _jobs.Add(new ReclaimJob(loop, recovery, _policy, next.Line, next.BeforeLsn, next.KeepsEntries));
         }
 
         for (int i = 0; i < _jobs.Count; i++)
@@ -60,7 +67,7 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
         }
     }
 
-    /// <summary>Starts a round soon, because a group has left the shard.</summary>
+    /// <summary>Starts a round soon, because a group has left the shard or an erasure has begun.</summary>
     internal void Replan() => (_retryAtNs, _retryNs) = (loop.Shard.Now, RetryNsMin);
 
     private bool TryBeginRound()

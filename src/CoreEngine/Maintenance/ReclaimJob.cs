@@ -11,10 +11,15 @@ namespace CoreEngine.Maintenance;
 /// <summary>Makes one group release the log before an LSN: by a snapshot and a trim if possible, otherwise by copying
 /// its entries forward.</summary>
 internal sealed class ReclaimJob(
-    EngineLoop loop, GroupRecovery recovery, ReclaimPolicy policy, LogIndex.GroupIndex line, ulong beforeLsn)
+    EngineLoop loop,
+    GroupRecovery recovery,
+    ReclaimPolicy policy,
+    LogIndex.GroupIndex line,
+    ulong beforeLsn,
+    bool keepsEntries)
 {
     private readonly (long Ns, ulong Lsn) _deadline = policy.NewDeadline();
-    private readonly bool _skipsSnapshot = policy.SkipsSnapshot(line);
+    private readonly bool _skipsSnapshot = keepsEntries || policy.SkipsSnapshot(line);
     private bool _isSnapshotRequested;
     private bool _isRelocating;
 

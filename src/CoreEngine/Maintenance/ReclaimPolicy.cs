@@ -4,6 +4,10 @@ using CoreEngine.Loop;
 
 namespace CoreEngine.Maintenance;
 
+/// <summary>A group that must keep nothing before an LSN.</summary>
+/// <param name="KeepsEntries">They are copied instead of trimmed, because space is not the reason.</param>
+internal readonly record struct DueGroup(LogIndex.GroupIndex Line, ulong BeforeLsn, bool KeepsEntries);
+
 /// <summary>Decides which groups must release the old end of the shared log.</summary>
 /// <remarks>
 /// Releasing a group costs a snapshot, or a copy of its entries. A group is due once the log after its oldest entry
@@ -29,9 +33,8 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     internal static bool MaySnapshot(GroupRuntime? group) =>
         group is { Fault: null, Snapshots.IsSupported: true, Options.Snapshots.LogBytes: > 0 };
 
-    /// <summary>Queues the groups that are due, oldest first, each with the LSN before which it must keep nothing.
-    /// </summary>
-    internal void Plan(Queue<(LogIndex.GroupIndex Line, ulong BeforeLsn)> due)
+    /// <summary>Queues the groups that are due, oldest first.</summary>
+    internal void Plan(Queue<DueGroup> due)
     {
         _pins.Clear();
         _totalCost = 0;
@@ -48,17 +51,26 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
 
         _pins.Sort(static (a, b) => (a.Lsn, a.Line.Group).CompareTo((b.Lsn, b.Line.Group)));
         AnticipateSnapshots();
+        ulong erasingBefore = Log.ErasingBefore;
         foreach ((ulong lsn, LogIndex.GroupIndex line) in _pins)
         {
             long window = WindowOf(CostOf(line));
             long span = (long)(Log.StagedEnd - lsn);
-            if (lsn >= Log.Segments.Newest.Base || (!Log.IsFull && (span <= window || IsWithinOwnLimits(line, span))))
+            bool needsSpace = Log.IsFull || (span > window && !IsWithinOwnLimits(line, span));
+            if (needsSpace && lsn < Log.Segments.Newest.Base)
+            {
+                ulong beforeLsn = Log.IsFull ? Log.Segments.Newest.Base : Log.StagedEnd - (ulong)(window / 2);
+                due.Enqueue(new(line, beforeLsn, KeepsEntries: false));
+            }
+            else if (lsn < erasingBefore)
+            {
+                due.Enqueue(new(line, erasingBefore, KeepsEntries: true));
+            }
+            else
             {
                 // Segments are deleted in order, so releasing newer entries would free nothing.
                 return;
             }
-
-            due.Enqueue((line, Log.IsFull ? Log.Segments.Newest.Base : Log.StagedEnd - (ulong)(window / 2)));
         }
     }
 
@@ -75,7 +87,7 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
         beforeLsn = live <= Log.SegmentBytes / 4 ? newest : ulong.Min(newest, oldest.End);
         if (!Log.IsFull)
         {
-            return (long)(Log.StagedEnd - oldest.Base) > WindowOf(live);
+            return line.Needed < Log.ErasingBefore || (long)(Log.StagedEnd - oldest.Base) > WindowOf(live);
         }
 
         long copied = live - line.BytesAfter(ulong.Max(line.Trimmed, line.LastBefore(beforeLsn)));

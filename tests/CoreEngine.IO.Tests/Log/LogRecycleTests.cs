@@ -44,22 +44,61 @@ public class LogRecycleTests
         var run = new Run(seed: 2);
         SegmentedLog log = run.Open();
         run.Fill(log, segments: 6);
-        int cuts = 0;
-        run.Ring.Fault = op =>
-        {
-            run.Ring.Fault = null;
-            run.Check(run.Ring.Crash((_, _) => false), $"cut before {op.Kind} {op.Path}");
-            run.Check(run.Ring.Crash((_, sector) => sector % 3 == 1), $"{op.Kind} {op.Path} torn");
-            run.Check(run.Ring.Crash((_, _) => true, keepCache: true), $"killed before {op.Kind} {op.Path}");
-            cuts++;
-            run.Ring.Fault = run.Cut;
-            return null;
-        };
-        run.Cut = run.Ring.Fault;
+        run.CutAtEveryOperation();
         ulong before = log.SegmentsRecycled;
         run.Fill(log, segments: 5);
         Assert.True(log.SegmentsRecycled >= before + 4, $"{log.SegmentsRecycled} after {before}");
-        Assert.True(cuts > 100, $"{cuts} operations");
+        Assert.True(run.Cuts > 100, $"{run.Cuts} operations");
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public void Io_Erasure_LeavesNoOldPageInAnyFile_AndSurvivesAPowerCutAtEveryOperation()
+    {
+        var run = new Run(seed: 5);
+        SegmentedLog log = run.Open();
+        run.Fill(log, segments: 8);
+        run.AppendOne(log, 100);
+        LogHarness.Settle(log, run.Ring);
+        Assert.NotEqual(0UL, log.Segments.Newest.Generation.Distance);
+        run.CutAtEveryOperation();
+
+        log.Erase();
+        LogHarness.Settle(log, run.Ring);
+        Assert.Equal(log.DurableEnd, log.ErasingBefore);
+
+        // The index locates entries only to about 64 KiB.
+        run.AppendOne(log, 100_000);
+        run.AppendOne(log, 100);
+        run.TrimAllButLast(log);
+        LogHarness.Settle(log, run.Ring);
+
+        Assert.Equal(0UL, log.ErasingBefore);
+        Assert.True(run.Cuts > 20, $"{run.Cuts} operations");
+        long written = run.Ring.ListFiles().Where(static name => LogFormat.TryParseSegment(name, out _))
+            .Sum(name => run.Ring.Medium(name).Chunk(LogFormat.PageBytes).Count(static page => !Page.IsZero(page)));
+        long newest = LogFormat.FileOffset(log.Segments.Newest.Base, log.DurableEnd) / LogFormat.PageBytes;
+        Assert.Equal(newest, written);
+    }
+
+    [Fact]
+    public void Io_ErasureOnAFullDisk_KeepsTheSparesAndWaits()
+    {
+        var run = new Run(seed: 6);
+        SegmentedLog log = run.Open();
+        run.Fill(log, segments: 8);
+        run.AppendOne(log, 100);
+        LogHarness.Settle(log, run.Ring);
+        (ulong Segment, long Left) before = (log.Segments.Newest.Sequence, log.BytesLeft);
+
+        log.LimitGrowth(true);
+        log.Erase();
+        LogHarness.Settle(log, run.Ring);
+        Assert.Equal(before, (log.Segments.Newest.Sequence, log.BytesLeft));
+
+        log.LimitGrowth(false);
+        LogHarness.Settle(log, run.Ring);
+        Assert.Equal(before.Segment + 1, log.Segments.Newest.Sequence);
     }
 
     [Theory]
@@ -70,9 +109,12 @@ public class LogRecycleTests
     [InlineData(4)]
     [InlineData(5)]
     [InlineData(6)]
-    public void Io_ManyCrashesOfATrimmedLog_AgreeWithTheList(int seed)
+    [InlineData(7, true)]
+    [InlineData(8, true)]
+    [InlineData(9, true)]
+    public void Io_ManyCrashesOfATrimmedLog_AgreeWithTheList(int seed, bool erases = false)
     {
-        var run = new Run(seed);
+        var run = new Run(seed) { Erases = erases };
         var random = new Random(seed);
         ulong recycled = 0;
         for (int round = 0; round < 12; round++)
@@ -186,7 +228,22 @@ public class LogRecycleTests
 
         internal MemoryIoRing Ring { get; set; } = new();
 
-        internal Func<IoOp, (FaultKind Kind, int Errno)?>? Cut { get; set; }
+        internal bool Erases { get; init; }
+
+        internal int Cuts { get; private set; }
+
+        internal void CutAtEveryOperation() => Ring.Fault = op =>
+        {
+            Ring.Fault = null;
+            Check(Ring.Crash((_, _) => false), $"cut before {op.Kind} {op.Path}");
+            Check(Ring.Crash((_, sector) => sector % 3 == 1), $"{op.Kind} {op.Path} torn");
+            Check(Ring.Crash((_, _) => true, keepCache: true), $"killed before {op.Kind} {op.Path}");
+            Cuts++;
+            CutAtEveryOperation();
+            return null;
+        };
+
+        internal void TrimAllButLast(SegmentedLog log) => Trim(log, _durable - 1);
 
         internal SegmentedLog Open() =>
             LogHarness.MustOpen(Ring, new RecordCollector(), LogHarness.Options with { SubmitBytesMin = 1 });
@@ -234,6 +291,11 @@ public class LogRecycleTests
                 if (_durable > _trimmed + 20 && random.Next(10) == 0)
                 {
                     Trim(log, _durable - 10);
+                }
+
+                if (Erases && random.Next(40) == 0)
+                {
+                    log.Erase();
                 }
 
                 _ = log.TrySubmit();

@@ -80,7 +80,7 @@ internal sealed class EventLog(long bytesMax)
                 continue;
             }
 
-            var reader = new ByteReader(chunk.Bytes.AsSpan(0, chunk.Length));
+            var reader = new ByteReader(chunk.Events.Span);
             Skip(ref reader, first + (ulong)count - chunk.First);
             timestamp = ulong.Max(timestamp, chunk.Timestamp);
             while (!reader.IsAtEnd)
@@ -115,8 +115,7 @@ internal sealed class EventLog(long bytesMax)
             {
                 foreach (Chunk chunk in chunks)
                 {
-                    target.Add(new KeptEvents(
-                        actor, chunk.First, chunk.Count, chunk.Timestamp, chunk.Bytes.AsMemory(0, chunk.Length)));
+                    target.Add(new KeptEvents(actor, chunk.First, chunk.Count, chunk.Timestamp, chunk.Events));
                 }
             }
         }
@@ -134,6 +133,34 @@ internal sealed class EventLog(long bytesMax)
             {
                 Drop(chunks);
             }
+        }
+    }
+
+    /// <summary>Drops every event that a stable vector covers, also from chunks that hold later ones.</summary>
+    internal void DropExactly(VersionVector known)
+    {
+        DropThrough(known);
+        for (int actor = 0; actor < _actors.Length; actor++)
+        {
+            if (_actors[actor] is not { Count: > 0 } chunks || chunks.Peek().First > known[actor])
+            {
+                continue;
+            }
+
+            Chunk oldest = chunks.Peek();
+            ulong covered = known[actor] - oldest.First + 1;
+            if (covered >= (ulong)oldest.Count)
+            {
+                Drop(chunks);
+                continue;
+            }
+
+            // The bytes stay where they are, because a capture may be reading them.
+            var reader = new ByteReader(oldest.Events.Span);
+            Skip(ref reader, covered);
+            oldest.Begin += reader.Position;
+            oldest.First += covered;
+            oldest.Count -= (int)covered;
         }
     }
 
@@ -219,6 +246,7 @@ internal sealed class EventLog(long bytesMax)
     {
         Chunk dropped = chunks.Dequeue();
         Bytes -= dropped.Length;
+        dropped.Begin = 0;
         dropped.Length = 0;
         dropped.Count = 0;
         dropped.Timestamp = 0;
@@ -243,7 +271,12 @@ internal sealed class EventLog(long bytesMax)
 
         internal int Count { get; set; }
 
+        /// <summary>The offset of event <see cref="First"/>.</summary>
+        internal int Begin { get; set; }
+
         internal int Length { get; set; }
+
+        internal ReadOnlyMemory<byte> Events => Bytes.AsMemory(Begin..Length);
 
         /// <summary>The highest timestamp in the chunk.</summary>
         internal ulong Timestamp { get; set; }

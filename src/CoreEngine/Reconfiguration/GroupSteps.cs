@@ -34,11 +34,6 @@ internal sealed class GroupSteps(
 
     private RecoverySteps Recovery => new(_self, OwnGroups(), request, cancellationToken);
 
-    private string? SlowRemedy => request.Slow is [_, ..] slow
-        ? $"Replicas [{string.Join(", ", slow)}] are connected, but answer too slowly to count. Check their CPU and "
-            + "thread pool, and try again"
-        : null;
-
     /// <summary>The running replicated groups, with the control group.</summary>
     internal static IEnumerable<Group> GroupsOf(IEngineHost host) => host.ReplicatedGroups()
         .Where(static it => it.Fault is null).OrderBy(static it => it.Id).Select(static it => new Group(it));
@@ -222,8 +217,8 @@ internal sealed class GroupSteps(
         bool canElect = QuorumSystem.HasQuorum(now, IsIntact);
         if (!canElect && !(group.Status.Leader != 0 && QuorumSystem.CanCommit(now, IsIntact)))
         {
-            string remedy = SlowRemedy ?? "Start the others or, if they are lost for good, force recovery with "
-                + "'coreengine admin force-recover', which can lose writes";
+            string remedy = RemedyIfSlow(now, IsIntact) ?? "Start the others or, if they are lost for good, force "
+                + "recovery with 'coreengine admin force-recover', which can lose writes";
             return $"group '{group.Name}' has no quorum: {Describe(now, IsIntact)}. {remedy}";
         }
 
@@ -245,10 +240,28 @@ internal sealed class GroupSteps(
         }
 
         bool keepsQuorum = canElect ? QuorumSystem.HasQuorum(next, WillRun) : QuorumSystem.CanCommit(next, WillRun);
-        string remedy = SlowRemedy ?? "Start the others, or retire them first";
-        return keepsQuorum ? null : $"group '{group.Name}' would lose its quorum: {Describe(next, WillRun)}. {remedy}";
+        if (keepsQuorum)
+        {
+            return null;
+        }
+
+        string remedy = RemedyIfSlow(next, WillRun) ?? "Start the others, or retire them first";
+        return $"group '{group.Name}' would lose its quorum: {Describe(next, WillRun)}. {remedy}";
 
         bool WillRun(ConfigurationMember row) => _plan.Adds(row.Replica) || request.Runs(now, row.Replica);
+    }
+
+    /// <returns>Null unless the slow replicas would complete a quorum.</returns>
+    private string? RemedyIfSlow(Configuration members, Func<ConfigurationMember, bool> isRunning)
+    {
+        uint[] slow = request.Slow ?? [];
+        if (slow is [] || !QuorumSystem.HasQuorum(members, row => isRunning(row) || slow.Contains(row.Replica)))
+        {
+            return null;
+        }
+
+        return $"Replicas [{string.Join(", ", slow)}] are connected, but answer too slowly to count. Check their CPU "
+            + "and thread pool, and try again";
     }
 
     /// <summary>A replica that lost its disk reports its zone only once it is a learner. If the zone is not known

@@ -99,7 +99,8 @@ internal sealed class PilotedStart(EngineOptions options)
             .. Enumerable.Range(layout.Replicas + 1, LaterAddresses).Select(static id => (uint)id)
                 .Where(layout.HasAddress).Select(layout.PeerOf),
         ];
-        bool[] answers = await Task.WhenAll(later.Select(static it => AnswersAsync(it, ProbeTimeout))).ConfigureAwait(false);
+        bool[] answers = await Task.WhenAll(later.Select(static it => AnswersAsync(it, ProbeTimeout)))
+            .ConfigureAwait(false);
         return [.. later.Where((_, index) => answers[index])];
     }
 

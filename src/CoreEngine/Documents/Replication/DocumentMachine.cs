@@ -8,8 +8,6 @@ using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
-using CoreEngine.Context;
-using CoreEngine.Maintenance;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
@@ -169,15 +167,9 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         Moved?.Invoke();
     }
 
-    /// <summary>In the document's turn: starts the work that no caller asks for.</summary>
-    internal void StartUpkeep(DocumentReplication document)
+    /// <summary>In the document's turn: proposes the commands that no caller asks for.</summary>
+    internal void ProposeUpkeep(DocumentReplication document)
     {
-        if (Directory?.DeletedContents.TakeLeft() == true)
-        {
-            GroupContext log = document.Log.Context;
-            document.Loop.Service<LogReclaimer>().Erasure.Request(log, log.Suffix.LastIndex);
-        }
-
         Directory?.Packing.Turn(document);
         ReplayGuard.Record(document);
 

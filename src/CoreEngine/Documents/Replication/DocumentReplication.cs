@@ -194,7 +194,7 @@ internal sealed class DocumentReplication : ISyncPort
 
         Rights.Turn();
         _compactions?.Turn(this);
-        _machine.StartUpkeep(this);
+        _machine.ProposeUpkeep(this);
         DeadlineNs = long.Min(
             long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.ReplayGuard.DeadlineNs),
             long.Min(Rights.DeadlineNs, ControlClient?.DeadlineNs ?? long.MaxValue));

@@ -54,7 +54,8 @@ internal sealed class DeletedContents
         // Actor 0 announces the cuts, so its last event is never stable.
         for (int actor = 1; actor < _written.Length; actor++)
         {
-            if (state.Stable[actor] < _written[actor])
+            // A retired actor's last events may have been withdrawn. Reapplying them repeats the deletion.
+            if (state.Stable[actor] < ulong.Min(_written[actor], state.Vector[actor]))
             {
                 return false;
             }

@@ -1,69 +1,111 @@
 using System;
+using System.Collections.Generic;
 using CoreEngine.Context;
 using CoreEngine.IO.Log;
+using CoreEngine.Loop;
 
 namespace CoreEngine.Maintenance;
 
 /// <summary>Erases a shard's log once entries that must leave the disk have been trimmed.</summary>
 /// <remarks>Shard's thread only. An erasure rewrites up to the whole log, so the next one waits a period for each
 /// segment of it.</remarks>
-internal sealed class LogErasure(ShardContext shard)
+internal sealed class LogErasure(EngineLoop loop)
 {
     private const int PeriodsMax = 24;
 
-    private static readonly TimeSpan DefaultPeriod = new SnapshotOptions().Age;
+    private static readonly TimeSpan PeriodMax = new SnapshotOptions().Age;
 
-    /// <summary>The group that has a request; null if none has.</summary>
-    private GroupContext? _group;
-
-    /// <summary>An erasure is due once this index is trimmed. At most <see cref="_last"/>.</summary>
-    private ulong _first;
-
-    /// <summary>The index of the latest request.</summary>
-    private ulong _last;
+    /// <summary>At most one for each group.</summary>
+    private readonly List<Pending> _requests = [];
     private long _nextAtNs;
 
-    /// <summary>Requests that a group's entries up to an index leave the disk once they are trimmed.</summary>
-    /// <param name="group">The shard's partition of the named documents.</param>
-    internal void Request(GroupContext group, ulong index)
+    private long PeriodNs
     {
-        if (_group != group)
+        get
         {
-            _group = group;
-            _first = index;
+            TimeSpan age = loop.Shard.Options.NamedDocuments.Snapshots.Age;
+            return ShardContext.Nanoseconds(age > TimeSpan.Zero && age < PeriodMax ? age : PeriodMax);
+        }
+    }
+
+    /// <summary>Requests that a group's entries up to an index leave the disk once they are trimmed.</summary>
+    /// <param name="forcesTrim">The group would keep them for lagging members, so it is snapshotted and trimmed.
+    /// </param>
+    internal void Request(GroupRuntime group, ulong index, bool forcesTrim)
+    {
+        foreach (Pending request in _requests)
+        {
+            if (request.Group == group)
+            {
+                request.Last = index;
+                return;
+            }
         }
 
-        _last = index;
+        _requests.Add(new Pending(group, forcesTrim) { First = index, Last = index });
     }
 
     /// <returns>True if an erasure has begun.</returns>
     internal bool TryBegin()
     {
-        if (_group is null || shard.Now < _nextAtNs)
+        if (_requests.Count == 0 || loop.Shard.Now < _nextAtNs)
         {
             return false;
         }
 
-        // The trim must have reached the log, or the entries would be copied forward.
-        SegmentedLog log = shard.Log;
-        ulong trimmed = log.Index.TrimmedOf(_group.Id);
-        if (trimmed < _first)
+        bool isDue = false;
+        foreach (Pending request in _requests)
         {
-            return false;
+            isDue |= TakeIfTrimmed(request);
         }
 
-        log.Erase();
-        long periods = long.Min(1 + ((long)log.HeldBytes / log.SegmentBytes), PeriodsMax);
-        _nextAtNs = shard.Now + (periods * ShardContext.Nanoseconds(PeriodOf(_group.Options.Snapshots)));
-        _first = trimmed + 1;
-        if (trimmed >= _last)
+        _ = _requests.RemoveAll(static it => it.First > it.Last || it.Group.Fault is not null);
+        if (isDue)
         {
-            _group = null;
+            SegmentedLog log = loop.Shard.Log;
+            log.Erase();
+            long periods = long.Min(1 + ((long)log.HeldBytes / log.SegmentBytes), PeriodsMax);
+            _nextAtNs = loop.Shard.Now + (periods * PeriodNs);
         }
 
-        return true;
+        return isDue;
     }
 
-    private static TimeSpan PeriodOf(SnapshotOptions options) =>
-        options.Age > TimeSpan.Zero && options.Age < DefaultPeriod ? options.Age : DefaultPeriod;
+    private bool TakeIfTrimmed(Pending request)
+    {
+        // The trim must have reached the log, or the entries would be copied forward.
+        ulong trimmed = loop.Shard.Log.Index.TrimmedOf(request.Group.Id);
+        if (trimmed >= request.First)
+        {
+            request.First = trimmed + 1;
+            return true;
+        }
+
+        if (request.ForcesTrim && request.Group.Fault is null && loop.Shard.Now >= request.TrimAtNs)
+        {
+            request.TrimAtNs = loop.Shard.Now + PeriodNs;
+            loop.Activate(request.Group);
+            request.Group.Snapshots.Reclaim(request.Last, maySnapshot: true);
+            loop.Shard.TurnAgain = true;
+        }
+
+        return false;
+    }
+
+    private sealed class Pending(GroupRuntime group, bool forcesTrim)
+    {
+        internal GroupRuntime Group => group;
+
+        internal bool ForcesTrim => forcesTrim;
+
+        /// <summary>An erasure is due once this index is trimmed. Waiting for <see cref="Last"/> might never end.
+        /// </summary>
+        internal ulong First { get; set; }
+
+        /// <summary>The index of the latest request.</summary>
+        internal ulong Last { get; set; }
+
+        /// <summary>When a trim may next be forced. Monotonic nanoseconds.</summary>
+        internal long TrimAtNs { get; set; }
+    }
 }

@@ -29,7 +29,7 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
     private long _retryAtNs = long.MaxValue;
     private long _startAtNs;
 
-    internal LogErasure Erasure { get; } = new(loop.Shard);
+    internal LogErasure Erasure { get; } = new(loop);
 
     /// <summary>Runs before the turn's writes are staged.</summary>
     public void BeforeWrite()

@@ -39,6 +39,51 @@ public sealed class DocumentErasureTests
         Assert.True(await cluster.Engine(2).Documents.IsDeletedAsync("private"));
     }
 
+    [Theory]
+    [Trait("Category", "Slow")]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Ordered_changes_leave_the_control_groups_log(int shards)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(
+            3, it => SnapshotsAfter(TimeSpan.FromMilliseconds(300))(it) with { Shards = shards });
+        string[] names = ["a", "b", "c", "d"];
+        foreach (string name in names)
+        {
+            await WriteAsync(cluster, name, "public");
+            Document document = await cluster.Engine(1).Documents.OpenAsync(name);
+            DocumentChange change = new DocumentChange().Add(document.Set("names"), Secret);
+            await UntilAsync(async () => (await document.CommitInOrderAsync(change)).Outcome == Outcome.Committed);
+        }
+
+        await Task.WhenAll(names.Select(name => DeleteAsync(cluster, name)));
+
+        await UntilAsync(() => cluster.Replicas.All(id => !Holds(cluster, id, Secret)));
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_replica_that_was_retired_with_an_unshared_deletion_still_erases()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, SnapshotsAfter(TimeSpan.FromMilliseconds(300)));
+        await WriteAsync(cluster, "kept", Other);
+        Document alone = await cluster.Engine(3).Documents.OpenAsync("alone");
+        Assert.Equal(3, (await alone.Counter("n").AddAsync(1, copies: 3)).Copies);
+        await cluster.StopAsync(1, 2);
+        Assert.Equal(Outcome.Acknowledged, (await alone.Register("note").SetAsync(Secret)).Outcome);
+        Assert.Equal(Outcome.Acknowledged, (await cluster.Engine(3).Documents.DeleteAsync("alone")).Outcome);
+        await cluster.StopAsync(3);
+
+        await Task.WhenAll(cluster.StartAsync(1), cluster.StartAsync(2));
+        await Task.WhenAll(new uint[] { 1, 2 }.Select(id => cluster.Engine(id).Documents.OpenAsync("kept").AsTask()));
+        await ChangeReplicasAsync(cluster, [], [3]);
+        await cluster.StartAsync(3);
+        await ChangeReplicasAsync(cluster, [new Peer(3, cluster.Address(3))], []);
+
+        await UntilAsync(async () => await cluster.Engine(1).Documents.IsDeletedAsync("alone"));
+        await UntilAsync(() => cluster.Replicas.All(id => !Holds(cluster, id, Secret)));
+    }
+
     [Fact]
     public async Task Deleted_contents_leave_recycled_files_too()
     {
@@ -95,6 +140,9 @@ public sealed class DocumentErasureTests
 
     private static async Task DeleteAsync(Cluster cluster, string name) =>
         Assert.Equal(Outcome.Acknowledged, (await cluster.Engine(1).Documents.DeleteAsync(name)).Outcome);
+
+    private static Task ChangeReplicasAsync(Cluster cluster, Peer[] add, uint[] remove) => UntilAsync(
+        async () => (await cluster.Engine(1).ChangeReplicasAsync(add, remove)).Outcome == Outcome.Committed);
 
     private static async Task<bool> SnapshotAsync(Cluster cluster)
     {

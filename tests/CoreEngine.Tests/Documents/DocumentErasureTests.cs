@@ -75,7 +75,7 @@ public sealed class DocumentErasureTests
         await cluster.StopAsync(3);
 
         await Task.WhenAll(cluster.StartAsync(1), cluster.StartAsync(2));
-        await Task.WhenAll(new uint[] { 1, 2 }.Select(id => cluster.Engine(id).Documents.OpenAsync("kept").AsTask()));
+        _ = await Task.WhenAll(cluster.Running.Select(id => cluster.Engine(id).Documents.OpenAsync("kept").AsTask()));
         await ChangeReplicasAsync(cluster, [], [3]);
         await cluster.StartAsync(3);
         await ChangeReplicasAsync(cluster, [new Peer(3, cluster.Address(3))], []);

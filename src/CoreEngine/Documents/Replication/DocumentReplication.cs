@@ -196,10 +196,7 @@ internal sealed class DocumentReplication : ISyncPort
             ControlClient?.Turn();
         }
 
-        Rights.Turn();
-        _compactions?.Turn(this);
-        _machine.ProposeUpkeep(this);
-        _erasures?.Turn();
+        RunUpkeep();
         DeadlineNs = long.Min(
             long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.ReplayGuard.DeadlineNs),
             long.Min(Rights.DeadlineNs, ControlClient?.DeadlineNs ?? long.MaxValue));
@@ -209,6 +206,14 @@ internal sealed class DocumentReplication : ISyncPort
         }
 
         return true;
+    }
+
+    private void RunUpkeep()
+    {
+        Rights.Turn();
+        _compactions?.Turn(this);
+        _machine.ProposeUpkeep(this);
+        _erasures?.Turn();
     }
 
     /// <summary>False if the turn must wait. A worker wakes the document when it returns.</summary>

@@ -37,6 +37,8 @@ internal sealed class DocumentDirectory
 
     internal DeletedContents DeletedContents { get; } = new();
 
+    internal ErasureRequests Erasures { get; } = new();
+
     /// <summary>Called with the root of a generation that has ended.</summary>
     internal Action<byte[]>? Deleted { get; set; }
 

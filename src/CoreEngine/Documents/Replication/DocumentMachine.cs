@@ -167,10 +167,11 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         Moved?.Invoke();
     }
 
-    /// <summary>In the document's turn: proposes the commands that no caller asks for.</summary>
+    /// <summary>In the document's turn: proposes the commands and erasures that no caller asks for.</summary>
     internal void ProposeUpkeep(DocumentReplication document)
     {
         Directory?.Packing.Turn(document);
+        Directory?.Erasures.Turn(document);
         ReplayGuard.Record(document);
 
         // Only a command frees what a snapshot has kept, and none comes while changes are refused.

@@ -35,9 +35,6 @@ internal sealed class DocumentReplication : ISyncPort
 
     private readonly DocumentWaits _waits;
 
-    /// <summary>Null unless the document is a partition.</summary>
-    private readonly ErasureRequests? _erasures;
-
     /// <summary>Work deferred while <see cref="IsBusy"/>. Created on first use.</summary>
     private DocumentBacklog? _backlog;
 
@@ -78,7 +75,6 @@ internal sealed class DocumentReplication : ISyncPort
         Watches = new DocumentWatches(_machine.State);
         Identity = new DocumentIdentity(loop.Shard.Log.Identity.Cluster, log.Id, log.Name);
         _machine.Directory?.Deleted = Watches.EndStale;
-        _erasures = _machine.Directory is { } directory ? new(this, directory.DeletedContents) : null;
         _isShared = _machine.Directory is null || _machine.State.Seen > 0;
     }
 
@@ -196,7 +192,9 @@ internal sealed class DocumentReplication : ISyncPort
             ControlClient?.Turn();
         }
 
-        RunUpkeep();
+        Rights.Turn();
+        _compactions?.Turn(this);
+        _machine.ProposeUpkeep(this);
         DeadlineNs = long.Min(
             long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.ReplayGuard.DeadlineNs),
             long.Min(Rights.DeadlineNs, ControlClient?.DeadlineNs ?? long.MaxValue));
@@ -206,14 +204,6 @@ internal sealed class DocumentReplication : ISyncPort
         }
 
         return true;
-    }
-
-    private void RunUpkeep()
-    {
-        Rights.Turn();
-        _compactions?.Turn(this);
-        _machine.ProposeUpkeep(this);
-        _erasures?.Turn();
     }
 
     /// <summary>False if the turn must wait. A worker wakes the document when it returns.</summary>

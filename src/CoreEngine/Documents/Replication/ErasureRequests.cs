@@ -7,16 +7,16 @@ namespace CoreEngine.Documents;
 /// <summary>Requests the erasure of the logs that hold a partition's deleted documents: its own, and the control
 /// group's if there were ordered changes.</summary>
 /// <remarks>Shard's thread only, while no worker has the state.</remarks>
-internal sealed class ErasureRequests(DocumentReplication partition, DeletedContents contents)
+internal sealed class ErasureRequests
 {
     private bool _awaitsControl;
 
     /// <summary>An earlier request covers the ordered changes up to this sequence of actor 0.</summary>
     private ulong _requestedOrder;
 
-    internal void Turn()
+    internal void Turn(DocumentReplication partition)
     {
-        if (contents.TakeLeft())
+        if (partition.Machine.Directory!.DeletedContents.TakeLeft())
         {
             GroupRuntime log = partition.Log;
             ErasureOf(log).Request(log, log.Suffix.LastIndex, forcesTrim: false);
@@ -28,7 +28,7 @@ internal sealed class ErasureRequests(DocumentReplication partition, DeletedCont
             var machine = (ControlMachine)partition.Control.Machine;
             lock (machine.Gate)
             {
-                _awaitsControl = !TryRequestControl(machine.State);
+                _awaitsControl = !TryRequestControl(partition, machine.State);
             }
         }
     }
@@ -37,7 +37,7 @@ internal sealed class ErasureRequests(DocumentReplication partition, DeletedCont
 
     /// <returns>False while the control state lacks the partition's last cut, with which it drops the changes.
     /// </returns>
-    private bool TryRequestControl(ControlState state)
+    private bool TryRequestControl(DocumentReplication partition, ControlState state)
     {
         if (state.Find(partition.Id) is not { } document
             || !Vectors.Covers(document.Cut.Vector, partition.Machine.State.Stable.Sequences))

@@ -17,22 +17,16 @@ internal sealed class LogErasure(EngineLoop loop)
 
     /// <summary>At most one for each group.</summary>
     private readonly List<Pending> _requests = [];
+    private long _periodNs;
     private long _nextAtNs;
 
-    private long PeriodNs
-    {
-        get
-        {
-            TimeSpan age = loop.Shard.Options.NamedDocuments.Snapshots.Age;
-            return ShardContext.Nanoseconds(age > TimeSpan.Zero && age < PeriodMax ? age : PeriodMax);
-        }
-    }
-
     /// <summary>Requests that a group's entries up to an index leave the disk once they are trimmed.</summary>
+    /// <param name="age">The documents' <see cref="SnapshotOptions.Age"/>, which may shorten the period.</param>
     /// <param name="forcesTrim">The group would keep them for lagging members, so it is snapshotted and trimmed.
     /// </param>
-    internal void Request(GroupRuntime group, ulong index, bool forcesTrim)
+    internal void Request(GroupRuntime group, ulong index, TimeSpan age, bool forcesTrim)
     {
+        _periodNs = ShardContext.Nanoseconds(age > TimeSpan.Zero && age < PeriodMax ? age : PeriodMax);
         foreach (Pending request in _requests)
         {
             if (request.Group == group)
@@ -65,7 +59,7 @@ internal sealed class LogErasure(EngineLoop loop)
             SegmentedLog log = loop.Shard.Log;
             log.Erase();
             long periods = long.Min(1 + ((long)log.HeldBytes / log.SegmentBytes), PeriodsMax);
-            _nextAtNs = loop.Shard.Now + (periods * PeriodNs);
+            _nextAtNs = loop.Shard.Now + (periods * _periodNs);
         }
 
         return isDue;
@@ -83,7 +77,7 @@ internal sealed class LogErasure(EngineLoop loop)
 
         if (request.ForcesTrim && request.Group.Fault is null && loop.Shard.Now >= request.TrimAtNs)
         {
-            request.TrimAtNs = loop.Shard.Now + PeriodNs;
+            request.TrimAtNs = loop.Shard.Now + _periodNs;
             loop.Activate(request.Group);
             request.Group.Snapshots.Reclaim(request.Last, maySnapshot: true);
             loop.Shard.TurnAgain = true;

@@ -1,3 +1,4 @@
+using System;
 using CoreEngine.Loop;
 using CoreEngine.Maintenance;
 using CoreEngine.Protocol.Crdt.Control;
@@ -19,7 +20,7 @@ internal sealed class ErasureRequests
         if (partition.Machine.Directory!.DeletedContents.TakeLeft())
         {
             GroupRuntime log = partition.Log;
-            ErasureOf(log).Request(log, log.Suffix.LastIndex, forcesTrim: false);
+            ErasureOf(log).Request(log, log.Suffix.LastIndex, log.Options.Snapshots.Age, forcesTrim: false);
             _awaitsControl = true;
         }
 
@@ -50,7 +51,8 @@ internal sealed class ErasureRequests
             _requestedOrder = Vectors.At(document.Cut.Vector, 0);
             GroupRuntime control = partition.Control;
             ulong index = state.Index;
-            control.Loop.Post(() => ErasureOf(control).Request(control, index, forcesTrim: true));
+            TimeSpan age = partition.Log.Options.Snapshots.Age;
+            control.Loop.Post(() => ErasureOf(control).Request(control, index, age, forcesTrim: true));
         }
 
         return true;

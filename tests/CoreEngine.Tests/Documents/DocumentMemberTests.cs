@@ -139,6 +139,11 @@ public sealed class DocumentMemberTests
         await cluster.StartAsync(2);
         await cluster.StartAsync(3);
         Document second = await cluster.Engine(2).OpenDocumentAsync("carts", Carts, patience.Token);
+
+        // A replica that cannot reach the control group writes without this check, as the previous test allows.
+        await UntilAsync(() => cluster.Engine(3).Peers.All(static peer => peer.IsReachable)
+            && carts[0].Control.Status.Leader != 0
+            && carts[0].Control.Status.Leader == second.Control.Status.Leader);
         Document restored = await cluster.Engine(3).OpenDocumentAsync("carts", Carts, patience.Token);
         DocumentReceipt last = await restored.Counter("visits").AddAsync(100, 3, patience.Token);
         Assert.Equal(3, last.Copies);

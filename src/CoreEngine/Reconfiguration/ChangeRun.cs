@@ -21,7 +21,7 @@ internal sealed class ChangeRun(
 
     private const string AskerGone = "the data directory that asked to be added is not connected";
 
-    /// <summary>A change is refused only after a connected replica has missed this many surveys in a row.</summary>
+    /// <summary>A refusal waits this many more survey timeouts while a connected replica is slow.</summary>
     private const int SlowSurveysMax = 5;
 
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
@@ -31,7 +31,6 @@ internal sealed class ChangeRun(
     private uint[] _members = [];
     private uint[] _running = [];
     private uint[] _slow = [];
-    private int _slowSurveys;
     private string _dropped = "";
     private GroupJoin[] _unhealed = [];
     private int _storedJoins;
@@ -108,8 +107,8 @@ internal sealed class ChangeRun(
         // Replicas that have just started need a moment to connect, and longer if they are first turned away.
         long timeoutNs = ShardContext.Nanoseconds((plan.Add.Length > 0 ? 12 : 2) * host.Options.ElectionMax);
         bool isStopped = cancellationToken.IsCancellationRequested;
-        bool awaitsSlow = _slowSurveys is > 0 and < SlowSurveysMax;
-        bool isOverdue = !awaitsSlow && host.Loop.Shard.FreshNow() - _startedNs > timeoutNs;
+        long graceNs = _slow is [] ? 0 : SlowSurveysMax * ShardContext.Nanoseconds(SurveyTimeout);
+        bool isOverdue = host.Loop.Shard.FreshNow() - _startedNs > timeoutNs + graceNs;
         if (!HasBegun && (isStopped || left == AskerGone || isOverdue))
         {
             return Outcome.Refused;
@@ -288,7 +287,6 @@ internal sealed class ChangeRun(
         _surveys = replicas.Zip(results).Where(static call => call.Second.Status == CallStatus.Replied)
             .ToDictionary(static call => call.First, static call => Decode(call.Second));
         _slow = [.. replicas.Zip(results).Where(call => IsSlow(call.First, call.Second)).Select(static it => it.First)];
-        _slowSurveys = _slow is [] ? 0 : _slowSurveys + 1;
 
         // A replica is often retired because a group has stopped on it.
         _running = [.. replicas.Where(id => _surveys.TryGetValue(id, out ChangeReply? survey)

@@ -85,6 +85,19 @@ public sealed partial class JsonSettingsTests
     }
 
     [Fact]
+    public async Task A_value_whose_constructor_needs_an_unwritten_argument_is_refused()
+    {
+        await AssertRefusedAsync(new Checked("x"), WritableJson.Default);
+        await AssertRefusedAsync(new Password("secret"), PlainJson.Default);
+        await AssertRefusedAsync(new Login(isGuest: false, "secret"), PlainJson.Default);
+
+        ISerializer<Login> values = Serializers.Whole(new JsonFormat<Login>(PlainJson.Default));
+        var bytes = new ArrayBufferWriter<byte>();
+        values.Serialize(new Login(isGuest: true, "unused"), bytes);
+        Assert.True(values.Deserialize(bytes.WrittenSpan).IsGuest);
+    }
+
+    [Fact]
     public async Task A_wrapped_state_is_checked_and_its_outer_part_is_hashed()
     {
         ISerializer<(byte, HashSet<int>)> format =
@@ -97,6 +110,16 @@ public sealed partial class JsonSettingsTests
         Assert.Equal((7, "1,2"), (tag, string.Join(',', set)));
         Assert.Equal(Hash(7, [1, 2]), Hash(7, [2, 1]));
         Assert.NotEqual(Hash(7, [1, 2]).Hash, Hash(8, [1, 2]).Hash);
+    }
+
+    private static async Task AssertRefusedAsync<T>(T value, JsonSerializerContext context)
+    {
+        var format = new JsonFormat<T>(context);
+        var bytes = new ArrayBufferWriter<byte>();
+        _ = Assert.Throws<ArgumentException>(() => Serializers.Whole(format).Serialize(value, bytes));
+        _ = Assert.Throws<CommandRefusedException>(() => format.Strict(CommandReaders.Any).Serialize(value, bytes));
+        _ = await Assert.ThrowsAnyAsync<Exception>(async () => await new StateSnapshots<T>(format, value)
+            .Capture(value, 0, new(true, 0, false)).WriteAsync(PipeWriter.Create(Stream.Null), default));
     }
 
     private static async Task<T> CopyAsync<T>(StateSnapshots<T> snapshots, T state, ApplyRules rules)
@@ -144,6 +167,20 @@ public sealed partial class JsonSettingsTests
     internal sealed class Checked(string text)
     {
         public string Text { get; } = text ?? throw new ArgumentNullException(nameof(text));
+    }
+
+    internal sealed class Password(string text)
+    {
+        [JsonIgnore]
+        public string Text { get; } = text.Trim();
+    }
+
+    internal sealed class Login(bool isGuest, string password)
+    {
+        public bool IsGuest { get; } = isGuest;
+
+        [JsonIgnore]
+        public string Password { get; } = isGuest ? "" : password.Trim();
     }
 
     internal sealed class Price(int net, int tax, string? currency)
@@ -196,6 +233,8 @@ public sealed partial class JsonSettingsTests
 
     [JsonSerializable(typeof(Rich))]
     [JsonSerializable(typeof(HashSet<int>))]
+    [JsonSerializable(typeof(Password))]
+    [JsonSerializable(typeof(Login))]
     internal sealed partial class PlainJson : JsonSerializerContext;
 
     [JsonSourceGenerationOptions(
@@ -210,6 +249,7 @@ public sealed partial class JsonSettingsTests
 
     [JsonSourceGenerationOptions(IncludeFields = true, IgnoreReadOnlyProperties = true, IgnoreReadOnlyFields = true)]
     [JsonSerializable(typeof(Price))]
+    [JsonSerializable(typeof(Checked))]
     internal sealed partial class WritableJson : JsonSerializerContext;
 
     private sealed class Tagged(ISerializer<HashSet<int>> inner) : ISerializer<(byte, HashSet<int>)>

@@ -17,6 +17,10 @@ internal sealed class OverwriteLoad(NemesisCluster cluster)
     private const int Keys = 64;
     private const int Batch = 8;
 
+    /// <summary>More than the log that a leader keeps for a lagging member.</summary>
+    private const long LagBytes = 80 << 20;
+    private const long StepBytes = 4 << 20;
+
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
 
@@ -27,6 +31,7 @@ internal sealed class OverwriteLoad(NemesisCluster cluster)
     /// <summary>Versions with an unknown outcome. They may take effect even after a later write.</summary>
     private readonly HashSet<long> _unknown = [];
     private long _next;
+    private long _bytesRequested;
     private long _incrementsSent;
     private long _incrementsAcknowledged;
 
@@ -46,6 +51,20 @@ internal sealed class OverwriteLoad(NemesisCluster cluster)
         {
             await stop.CancelAsync();
             await writing;
+        }
+    }
+
+    /// <summary>While the work runs, writes what <see cref="OutgrowKeptLogAsync"/> requests.</summary>
+    internal Task DuringAsync(Func<Task> work) => DuringAsync(() => Volatile.Read(ref _bytesRequested), work);
+
+    /// <summary>Writes until a stopped member needs a snapshot. Each step has its own timeout, so that a stall fails
+    /// and a slow machine does not.</summary>
+    internal async Task OutgrowKeptLogAsync()
+    {
+        for (long written = 0; written < LagBytes; written += StepBytes)
+        {
+            long goal = Interlocked.Add(ref _bytesRequested, StepBytes);
+            await cluster.WaitAsync(_ => Bytes >= goal, "the large values were not written");
         }
     }
 

@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
@@ -16,11 +15,8 @@ namespace CoreEngine.Nemesis.Upgrade;
 /// downloads a snapshot from the other.</remarks>
 internal sealed class HotStuffUpgradeRun
 {
-    private const long StepBytes = 4 << 20;
-
     private readonly Stage _stage;
     private readonly OverwriteLoad _overwrites;
-    private long _bytesDue;
 
     private HotStuffUpgradeRun(Stage stage)
     {
@@ -38,7 +34,7 @@ internal sealed class HotStuffUpgradeRun
         await stage.StartAsync(shape with { Tool = releasedTool, Replicas = 4, IsHotStuff = true }, pipeline: 1);
         say("four released HotStuff replicas are serving");
         var run = new HotStuffUpgradeRun(stage);
-        await run._overwrites.DuringAsync(() => Volatile.Read(ref run._bytesDue), () => run.UpgradeAsync(say));
+        await run._overwrites.DuringAsync(() => run.UpgradeAsync(say));
         string verdict = await stage.JudgeAsync();
         await run._overwrites.VerifyAsync();
         return $"{verdict}; {await SignatureAudit.RunAsync(stage.Cluster, stage.Scratch)}";
@@ -135,12 +131,7 @@ internal sealed class HotStuffUpgradeRun
         await follower.KillAsync();
         ServerProcess[] others = Cluster.Others(follower);
         ulong followerEnd = (await Task.WhenAll(others.Select(Cluster.ViewAsync))).Max(static view => view.Appended);
-        for (long written = 0; written < UpgradeRun.LagBytes; written += StepBytes)
-        {
-            long goal = Interlocked.Add(ref _bytesDue, StepBytes);
-            await Cluster.WaitAsync(_ => _overwrites.Bytes >= goal, "the large values were not written");
-        }
-
+        await _overwrites.OutgrowKeptLogAsync();
         await Cluster.CallAsync(others[0], ["CE.ADMIN", "SNAPSHOT"]);
         foreach (ServerProcess other in others)
         {

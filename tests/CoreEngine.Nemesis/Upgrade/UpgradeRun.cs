@@ -1,6 +1,5 @@
 using System;
 using System.Text.Json.Nodes;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
@@ -13,8 +12,6 @@ namespace CoreEngine.Nemesis.Upgrade;
 /// towards each other. One client session lasts through the whole run.</remarks>
 internal sealed class UpgradeRun
 {
-    /// <summary>More than the log that a leader keeps for a lagging member.</summary>
-    internal const long LagBytes = 80 << 20;
     private const int TransactionAttemptsMax = 10;
 
     private static readonly Version FirstWithHotStuff = new(0, 2);
@@ -25,7 +22,6 @@ internal sealed class UpgradeRun
     private readonly Stage _stage;
     private readonly Version _release;
     private readonly OverwriteLoad _overwrites;
-    private long _bytesDue;
     private long _session;
     private long _sequence = 1;
 
@@ -63,7 +59,7 @@ internal sealed class UpgradeRun
         RespReply info = await stage.Cluster.CallAsync(stage.Cluster.Replica(1), ["INFO"]);
         string[] version = info.String!.Split("coreengine_version:")[1].Split('.');
         var run = new UpgradeRun(stage, Version.Parse($"{version[0]}.{version[1]}"));
-        await run._overwrites.DuringAsync(() => Volatile.Read(ref run._bytesDue), () => run.UpgradeAsync(say));
+        await run._overwrites.DuringAsync(() => run.UpgradeAsync(say));
         string verdict = await stage.JudgeAsync();
         await run._overwrites.VerifyAsync();
         await run.ContinueSessionAsync(stage.Cluster.Replica(1));
@@ -101,8 +97,7 @@ internal sealed class UpgradeRun
     {
         await follower.KillAsync();
         ulong followerEnd = (await Cluster.ViewAsync(leader)).Appended;
-        long goal = Interlocked.Add(ref _bytesDue, LagBytes);
-        await Cluster.WaitAsync(_ => _overwrites.Bytes >= goal, "the large values were not written");
+        await _overwrites.OutgrowKeptLogAsync();
         await Cluster.CallAsync(leader, ["CE.ADMIN", "SNAPSHOT"]);
         await Cluster.CallAsync(leader, ["CE.ADMIN", "STATUS"], reply => Trimmed(reply) > followerEnd);
         await follower.StartAsync();

@@ -139,11 +139,14 @@ case $platform in
         echo "$platform: the packaged native library passed its tests"
         ;;
     windows)
-        export WINEPREFIX=$out/wine WINEDEBUG=-all
+        # Not under out/: the prefix links to /, and "dotnet format" follows links even in excluded folders.
+        WINEPREFIX=$(mktemp -d)
+        trap 'crash "${!pids[@]}"; rm -rf "$WINEPREFIX"' EXIT
+        export WINEPREFIX WINEDEBUG=-all
         # With W^X, the .NET runtime crashes under Wine 8 when it frees generated code.
         export DOTNET_EnableWriteXorExecute=0
         # The overrides keep Wine from offering to download Mono and Gecko.
-        [ -d "$WINEPREFIX" ] || WINEDLLOVERRIDES='mscoree,mshtml=' wine winecfg -v win10 2>"$out/wine.log"
+        WINEDLLOVERRIDES='mscoree,mshtml=' wine winecfg -v win10 2>"$out/wine.log"
         replica=(wine "$out/windows/Replica.exe")
         cluster plaintext FlushFileBuffers
         failed_flush

@@ -123,6 +123,7 @@ run_tests() {
     for lane in 1 2; do
         (renice -n 19 -p "$BASHPID" >/dev/null 2>&1 || true
             # These get hardly any processor time until the other lane ends, which is no hang.
+            export VSTEST_CONNECTION_TIMEOUT=2400
             hang_timeout=40m run_lane "$place" "$simulated" "$@") >"$place/lane-$lane" 2>&1 &
         lanes+=($!)
     done

@@ -22,6 +22,7 @@ public sealed class TransferTests
         uint leader = await cluster.LeaderAsync();
         for (int i = 0; i < 3; i++)
         {
+            await UntilAllFollowAsync(cluster, leader);
             uint target = (leader % 3) + 1;
             TransferResult result = await cluster.Group(6 - leader - target).TransferLeadershipAsync(target, Deadline);
             Assert.True(result.IsDone, result.ToString());
@@ -67,6 +68,7 @@ public sealed class TransferTests
             Heartbeat = TimeSpan.FromMilliseconds(50),
         };
         uint leader = await cluster.LeaderAsync();
+        await UntilAllFollowAsync(cluster, leader);
         for (uint i = 1; i <= 3; i++)
         {
             // The followers first: those that are left have the long timeouts when the leader goes.
@@ -90,6 +92,17 @@ public sealed class TransferTests
             await cluster.StartAsync(stopped);
             await cluster.Group(stopped).WaitAsync(Frontier.Applied, cluster.Group(witness).Frontiers.Committed)
                 .WaitAsync(Cluster.Patience);
+        }
+    }
+
+    /// <summary>Two replicas suffice for a commit, so the third may not have heard of the leader yet.</summary>
+    private static async Task UntilAllFollowAsync(Cluster cluster, uint leader)
+    {
+        ulong committed = cluster.Group(leader).Frontiers.Committed;
+        foreach (uint replica in cluster.Replicas)
+        {
+            Group group = cluster.Group(replica);
+            await UntilAsync(() => group.Status.Leader == leader && group.Frontiers.Applied >= committed);
         }
     }
 }

@@ -124,15 +124,30 @@ public sealed class NamedDocumentWorldTests
     {
         SimulatedReplica replica = script[(uint)chance.Between(1, 4)];
         long fault = chance.Between(0, 12);
-        Action act = !replica.IsRunning ? () => replica.Start() : fault switch
+        if (!replica.IsRunning)
         {
-            0 => () => replica.Kill(),
-            1 => () => replica.PowerCut(),
-            < 6 => () => script.Cut(replica.Id, (replica.Id % 3) + 1),
-            < 8 => () => script.Free(),
-            _ => () => script.World.RunFor(chance.Between(0, Script.Second)),
-        };
-        act();
+            replica.Start();
+            return;
+        }
+
+        switch (fault)
+        {
+            case 0:
+                replica.Kill();
+                break;
+            case 1:
+                replica.PowerCut();
+                break;
+            case < 6:
+                script.Cut(replica.Id, (replica.Id % 3) + 1);
+                break;
+            case < 8:
+                script.Free();
+                break;
+            default:
+                script.World.RunFor(chance.Between(0, Script.Second));
+                break;
+        }
     }
 
     private async Task CallAsync(SimulatedReplica replica, string name, bool deletes)

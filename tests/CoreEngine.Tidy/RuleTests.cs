@@ -116,6 +116,19 @@ public class RuleTests
             "src/README.md", "CoreEngine, then CoreEngine.IO.", ["CoreEngine", "CoreEngine.IO"]));
     }
 
+    [Theory]
+    [InlineData("Action a = x ? G : H; a();", 1)]
+    [InlineData("Action a = x switch { 0 => G, _ => H }; if (y) { a(); }", 1)]
+    [InlineData("Func<int> a = x ?? G; return a();", 1)]
+    [InlineData("Action a; if (x) { a = G; } else { a = H; } a();", 1)]
+    [InlineData("Run(() => { Action a = x ? G : H; a(); }); G();", 1)]
+    [InlineData("Action a = x ? G : H; a(); G();", 0)]
+    [InlineData("while (y) { Action a = x ? G : H; a(); }", 0)]
+    [InlineData("Action a = G; a();", 0)]
+    [InlineData("Action a = x ?? throw e; a();", 0)]
+    public void A_tail_call_of_a_chosen_delegate_is_flagged(string body, int findings) => Assert.Equal(
+        findings, JitRules.ChosenDelegateTailCalls(Source($"class C {{ void F() {{ {body} }} }}")).Count());
+
     private static SourceFile Source(string code) => new("src/X/A.cs", code);
 
     private static string Lines(int count) => string.Concat(Enumerable.Repeat("\n", count));

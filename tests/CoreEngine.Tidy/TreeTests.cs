@@ -72,6 +72,9 @@ public class TreeTests
     public void The_engine_measures_by_one_clock() => Keeps(ClockRules.OneClock);
 
     [Fact]
+    public void No_function_ends_by_calling_a_delegate_that_it_chose() => Keeps(JitRules.ChosenDelegateTailCalls);
+
+    [Fact]
     public void Projects_refer_downward_only() => Keeps(AllProjectReferences());
 
     [Fact]
@@ -94,6 +97,7 @@ public class TreeTests
         [
             SizeRules.FileLength, SizeRules.FunctionLength, SizeRules.LineLength,
             WordRules.UnsafePlaces, WordRules.NoReminders, WordRules.CatchAll, ClockRules.OneClock,
+            JitRules.ChosenDelegateTailCalls,
         ];
         Finding[] findings =
         [

@@ -71,9 +71,18 @@ internal sealed class EnvironmentFaults(ByzantineWorld world, Prng random)
         long durationNs = random.Between(1, random.Pick([10, 500, 3000]) * Millisecond);
         world.Count($"fault {kind}");
         world.Trace.Say(world.Now, replica.Address, $"fault {kind} for {durationNs / Millisecond} ms");
-        Action<Kind, ByzantineReplica, long> inject =
-            kind < Kind.Partition ? InjectProcessFault : kind < Kind.SlowDisk ? InjectNetworkFault : InjectDiskFault;
-        inject(kind, replica, durationNs);
+        switch (kind)
+        {
+            case < Kind.Partition:
+                InjectProcessFault(kind, replica, durationNs);
+                break;
+            case < Kind.SlowDisk:
+                InjectNetworkFault(kind, replica, durationNs);
+                break;
+            default:
+                InjectDiskFault(kind, replica, durationNs);
+                break;
+        }
     }
 
     private void InjectProcessFault(Kind kind, ByzantineReplica replica, long durationNs)

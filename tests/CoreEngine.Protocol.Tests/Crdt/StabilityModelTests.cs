@@ -59,19 +59,33 @@ public sealed class StabilityModelTests
     private void Step()
     {
         ModelReplica one = _replicas[(int)_chance.Between(0, _replicas.Count)];
-        long what = _chance.Between(0, 1000);
-        Action action = what switch
+        switch (_chance.Between(0, 1000))
         {
-            < 200 => () => Write(one),
-            < 500 => () => Exchange(one, _replicas[(int)_chance.Between(0, _replicas.Count)]),
-            < 650 => () => Learn(one),
-            < 800 => () => Report(one),
-            < 980 => Deliver,
-            < 992 => () => Order(one),
-            < 996 => Restore,
-            _ => () => Upset(one, _chance.Between(0, 3)),
-        };
-        action();
+            case < 200:
+                Write(one);
+                break;
+            case < 500:
+                Exchange(one, _replicas[(int)_chance.Between(0, _replicas.Count)]);
+                break;
+            case < 650:
+                Learn(one);
+                break;
+            case < 800:
+                Report(one);
+                break;
+            case < 980:
+                Deliver();
+                break;
+            case < 992:
+                Order(one);
+                break;
+            case < 996:
+                Restore();
+                break;
+            default:
+                Upset(one, _chance.Between(0, 3));
+                break;
+        }
     }
 
     /// <summary>Somebody loses its state, leaves or comes.</summary>

@@ -126,10 +126,18 @@ public sealed class SequenceHousekeepingTests
             Both(cluster =>
             {
                 CrdtReplica replica = cluster.Replicas[writer % 2];
-                Action act = writer < 2 ? () => replica.Pull(cluster.Replicas[1 - writer])
-                    : sends ? () => cluster.Clients[writer - 2].Sync(replica)
-                    : () => cluster.Clients[writer - 2].Pull(replica);
-                act();
+                if (writer < 2)
+                {
+                    replica.Pull(cluster.Replicas[1 - writer]);
+                }
+                else if (sends)
+                {
+                    cluster.Clients[writer - 2].Sync(replica);
+                }
+                else
+                {
+                    cluster.Clients[writer - 2].Pull(replica);
+                }
             });
         }
 

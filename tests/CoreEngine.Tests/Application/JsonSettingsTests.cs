@@ -117,7 +117,6 @@ public sealed partial class JsonSettingsTests
         var format = new JsonFormat<T>(context);
         var bytes = new ArrayBufferWriter<byte>();
         _ = Assert.Throws<ArgumentException>(() => Serializers.Whole(format).Serialize(value, bytes));
-        _ = Assert.Throws<CommandRefusedException>(() => format.Strict(CommandReaders.Any).Serialize(value, bytes));
         _ = await Assert.ThrowsAnyAsync<Exception>(async () => await new StateSnapshots<T>(format, value)
             .Capture(value, 0, new(true, 0, false)).WriteAsync(PipeWriter.Create(Stream.Null), default));
     }

@@ -15,14 +15,18 @@ internal sealed class WholeValues<T>(ISerializer<T> strict) : ISerializer<T>
 
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
+        var bytes = new ArrayBufferWriter<byte>();
         try
         {
-            strict.Serialize(value, writer);
+            strict.Serialize(value, bytes);
         }
         catch (CommandRefusedException error)
         {
             throw new ArgumentException(error.Message, nameof(value));
         }
+
+        RequireReadable(bytes.WrittenSpan);
+        writer.Write(bytes.WrittenSpan);
     }
 
     public T Deserialize(ReadOnlySpan<byte> bytes) => strict.Deserialize(bytes);
@@ -38,5 +42,22 @@ internal sealed class WholeValues<T>(ISerializer<T> strict) : ISerializer<T>
 
         var json = new StrictCommands<object?>(contract, CommandReaders.Any);
         return new(format.With(json.Serialize, json.Deserialize));
+    }
+
+    /// <summary>A command is read before it is acknowledged, but nothing else would read a stored value.</summary>
+    private void RequireReadable(ReadOnlySpan<byte> value)
+    {
+        try
+        {
+            _ = strict.Deserialize(value);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            throw new ArgumentException(
+                $"{typeof(T).Name} cannot be read back from its JSON. Check that neither [JsonIgnore] nor the JSON "
+                    + $"context leaves out a required member or a constructor argument. Cause: {error.Message}",
+                nameof(value),
+                error);
+        }
     }
 }

@@ -98,6 +98,41 @@ public sealed partial class JsonSettingsTests
     }
 
     [Fact]
+    public async Task A_value_that_cannot_be_read_is_not_stored()
+    {
+        await AssertRefusedAsync(new Pin("12"), PlainJson.Default);
+
+        var bytes = new ArrayBufferWriter<byte>();
+        ArgumentException error = Assert.Throws<ArgumentException>(
+            () => Serializers.Whole(new JsonFormat<Pin>(PlainJson.Default)).Serialize(new Pin("12"), bytes));
+        Assert.Matches(@"^Pin .*\[JsonIgnore\].*no digits", error.Message);
+        Assert.Equal(0, bytes.WrittenCount);
+
+        // Only a state may lack a required member that is ignored.
+        var mail = new Mail { Body = "x" };
+        var format = new JsonFormat<Mail>(PlainJson.Default);
+        _ = Assert.Throws<ArgumentException>(() => Serializers.Whole(format).Serialize(mail, bytes));
+        Assert.Null((await CopyAsync(new StateSnapshots<Mail>(format, mail), mail, new(true, 0, false))).Body);
+    }
+
+    [Fact]
+    public void A_command_with_an_ignored_argument_is_sent_as_in_earlier_releases()
+    {
+        Assert.Equal(new Upload("a", null!), Send(new Upload("a", [1, 2])));
+
+        // The reader fails, so the replicas reject it.
+        _ = Assert.Throws<FormatException>(() => Send(new Pin("12")));
+
+        static T Send<T>(T command)
+        {
+            ISerializer<T> commands = new JsonFormat<T>(PlainJson.Default).Strict(CommandReaders.Any);
+            var bytes = new ArrayBufferWriter<byte>();
+            Assert.Null(Record.Exception(() => commands.Serialize(command, bytes)));
+            return commands.Deserialize(bytes.WrittenSpan);
+        }
+    }
+
+    [Fact]
     public async Task A_wrapped_state_is_checked_and_its_outer_part_is_hashed()
     {
         ISerializer<(byte, HashSet<int>)> format =
@@ -182,6 +217,23 @@ public sealed partial class JsonSettingsTests
         public string Password { get; } = isGuest ? "" : password.Trim();
     }
 
+    internal sealed class Pin(string digits)
+    {
+        [JsonIgnore]
+        public string Digits { get; } = digits ?? throw new FormatException("no digits");
+    }
+
+    internal sealed class Mail
+    {
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWriting)]
+        public required string Body { get; init; }
+    }
+
+    internal sealed record Upload(string Name, [property: JsonIgnore] byte[] Body)
+    {
+        public int Size => Body.Length;
+    }
+
     internal sealed class Price(int net, int tax, string? currency)
     {
         public readonly int Tax = tax;
@@ -234,6 +286,9 @@ public sealed partial class JsonSettingsTests
     [JsonSerializable(typeof(HashSet<int>))]
     [JsonSerializable(typeof(Password))]
     [JsonSerializable(typeof(Login))]
+    [JsonSerializable(typeof(Pin))]
+    [JsonSerializable(typeof(Mail))]
+    [JsonSerializable(typeof(Upload))]
     internal sealed partial class PlainJson : JsonSerializerContext;
 
     [JsonSourceGenerationOptions(

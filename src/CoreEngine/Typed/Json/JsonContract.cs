@@ -229,9 +229,6 @@ internal sealed class JsonContract
         || (Use is JsonUse.Reply or JsonUse.OldState
             && member is { IsOmittable: true, HasInitializer: true, Property.AssociatedParameter: not null }));
 
-    private static bool IsIgnoredArgument(JsonPropertyInfo property) =>
-        property is { Get: null, AssociatedParameter.IsMemberInitializer: false };
-
     private static bool NeedsBuilder(JsonMember member) => member.Property.AssociatedParameter is { } parameter
         && (member.Comparer is not null || (parameter.IsMemberInitializer && member.HasInitializer));
 
@@ -330,10 +327,7 @@ internal sealed class JsonContract
     private void RecordRisks(Shape shape, JsonTypeInfo contract, JsonMember[] members)
     {
         shape.DropsUnknown = contract.Properties.Any(static each => each is { IsExtensionData: true, Set: null });
-
-        // The constructor gets a default value for an ignored argument, and may refuse it.
-        bool ignoresArgument = contract.Properties.Any(IsIgnoredArgument);
-        NeedsReadBack |= IsInput && (shape.DropsUnknown || ignoresArgument);
+        NeedsReadBack |= shape.DropsUnknown && IsInput;
         bool hasParameters = members.Any(static member => member.Parameter is not null);
         NeedsReadBack |= contract.Type.IsAssignableTo(typeof(IJsonOnDeserialized))
             || members.Any(static member => !member.IsPlain || member.Comparer is not null)

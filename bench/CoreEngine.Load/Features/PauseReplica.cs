@@ -79,9 +79,19 @@ internal static partial class PauseReplica
         while (!stop.IsCancellationRequested)
         {
             long start = Stopwatch.GetTimestamp();
-            CommandResult<long> result =
-                await typed.ProposeAsync($"item-{Random.Shared.Next(1000)}", CancellationToken.None);
-            _ = result.Status == CommandStatus.Applied ? 0 : throw new IOException($"{result.Status}: {result.Error}");
+            string key = $"item-{Random.Shared.Next(1000)}";
+            CommandResult<long> result = await typed.ProposeAsync(key, CancellationToken.None);
+            if (result.Status == CommandStatus.Unknown)
+            {
+                // A long pause at the leader causes an election. The retry counts as part of the write.
+                result = await typed.ProposeAsync(key, CancellationToken.None);
+            }
+
+            if (result.Status != CommandStatus.Applied)
+            {
+                throw new IOException($"{result.Status}: {result.Error}");
+            }
+
             longest = double.Max(longest, Stopwatch.GetElapsedTime(start).TotalMilliseconds);
         }
 

@@ -2,36 +2,20 @@ using System;
 using System.Buffers;
 using System.Linq;
 using System.Runtime.CompilerServices;
+using System.Text.Json.Serialization.Metadata;
 using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed;
 
-/// <summary>Applies the rules of JSON commands to values that are stored outside a typed state machine.</summary>
-internal sealed class WholeValues<T>(ISerializer<T> strict) : ISerializer<T>
+/// <summary>Checks JSON values that are stored outside a typed state machine. Nothing else reads one before it is
+/// acknowledged, so each is read back and compared.</summary>
+internal static class WholeValues<T>
 {
-    private static readonly ConditionalWeakTable<IJsonFormat<T>, WholeValues<T>> Cache = [];
+    private static readonly ConditionalWeakTable<IJsonFormat<T>, ISerializer<T>> Cache = [];
 
-    internal static WholeValues<T> Of(IJsonFormat<T> format) => Cache.GetValue(format, Create);
+    internal static ISerializer<T> Of(IJsonFormat<T> format) => Cache.GetValue(format, Create);
 
-    public void Serialize(T value, IBufferWriter<byte> writer)
-    {
-        var bytes = new ArrayBufferWriter<byte>();
-        try
-        {
-            strict.Serialize(value, bytes);
-        }
-        catch (CommandRefusedException error)
-        {
-            throw new ArgumentException(error.Message, nameof(value));
-        }
-
-        RequireReadable(bytes.WrittenSpan);
-        writer.Write(bytes.WrittenSpan);
-    }
-
-    public T Deserialize(ReadOnlySpan<byte> bytes) => strict.Deserialize(bytes);
-
-    private static WholeValues<T> Create(IJsonFormat<T> format)
+    private static ISerializer<T> Create(IJsonFormat<T> format)
     {
         var contract = JsonContract.For(format.Type, JsonUse.Value);
         if (contract.Root.Reachable().Keys.FirstOrDefault(static it => it.DropsUnknown) is { } lossy)
@@ -40,24 +24,44 @@ internal sealed class WholeValues<T>(ISerializer<T> strict) : ISerializer<T>
                 $"JSON would discard the extension data of {lossy.Type!.Name}. Give that property a public setter.");
         }
 
-        var json = new StrictCommands<object?>(contract, CommandReaders.Any);
-        return new(format.With(json.Serialize, json.Deserialize));
+        return format.With((value, writer) => Write(value, writer, contract), contract.Read<object?>);
     }
 
-    /// <summary>A command is read before it is acknowledged, but nothing else would read a stored value.</summary>
-    private void RequireReadable(ReadOnlySpan<byte> value)
+    private static void Write(object? value, IBufferWriter<byte> writer, JsonContract contract)
+    {
+        JsonTypeInfo type = OmittedDefaults.WriterFor(value, contract);
+        var json = new ArrayBufferWriter<byte>();
+        string? loss;
+        try
+        {
+            loss = JsonOutput.WriteAndInspect(json, value, type, contract);
+        }
+        catch (UnserializableException error)
+        {
+            loss = $"{error.Message} Cause: {error.InnerException?.Message}";
+        }
+
+        loss ??= ReadBack(json.WrittenSpan, type, contract);
+        if (loss is not null)
+        {
+            throw new ArgumentException(loss, nameof(value));
+        }
+
+        writer.Write(json.WrittenSpan);
+    }
+
+    private static string? ReadBack(ReadOnlySpan<byte> json, JsonTypeInfo type, JsonContract contract)
     {
         try
         {
-            _ = strict.Deserialize(value);
+            return JsonOutput.Compare(json, contract.Read<object?>(json), type, contract);
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            throw new ArgumentException(
-                $"{typeof(T).Name} cannot be read back from its JSON. Check that neither [JsonIgnore] nor the JSON "
-                    + $"context leaves out a required member or a constructor argument. Cause: {error.Message}",
-                nameof(value),
-                error);
+            // The application's constructors and getters may throw anything.
+            return $"{type.Type.Name} cannot be read back from its JSON. Check that JSON can construct each type in "
+                + "it, and that neither [JsonIgnore] nor the JSON context leaves out a member that is needed. "
+                + $"Mark computed properties with [JsonIgnore]. Cause: {error.Message}";
         }
     }
 }

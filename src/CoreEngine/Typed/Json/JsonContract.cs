@@ -34,11 +34,17 @@ internal sealed class JsonContract
     private readonly Dictionary<Type, Shape> _shapes = [];
     private readonly RecordReader[] _records = [];
     private readonly ScalarReader? _scalar;
+    private readonly bool _writesDefaults;
     private bool _writesMore;
 
     /// <param name="comparers">The initial state's, by owner and member. The root has an empty name.</param>
-    internal JsonContract(JsonTypeInfo original, JsonUse use, Dictionary<(Type, string), KeyComparer> comparers)
+    internal JsonContract(
+        JsonTypeInfo original,
+        JsonUse use,
+        Dictionary<(Type, string), KeyComparer> comparers,
+        bool writesDefaults = false)
     {
+        _writesDefaults = writesDefaults;
         (Original, _original, Use, _comparers) = (original, original.Options, use, comparers);
         var options = new JsonSerializerOptions(_original)
         {
@@ -78,6 +84,10 @@ internal sealed class JsonContract
     /// <summary>The generated code, which is faster, unless it would leave out a value.</summary>
     internal JsonTypeInfo Writing { get; }
 
+    /// <summary>Also writes the nulls and zeros that the context omits.</summary>
+    internal JsonTypeInfo WritingDefaults =>
+        field ??= new JsonContract(Original, Use, _comparers, writesDefaults: true).Writing;
+
     /// <summary>The structure of the objects.</summary>
     internal Shape Root { get; }
 
@@ -96,6 +106,9 @@ internal sealed class JsonContract
 
     /// <summary>An initializer may depend on a constructor's argument.</summary>
     internal bool HasUncertainInitializers { get; private set; }
+
+    /// <summary>Such an initializer may replace a null or zero that <see cref="Writing"/> omits.</summary>
+    internal bool MayReplaceDefaults { get; private set; }
 
     private bool IsInput => Use is JsonUse.Command or JsonUse.Value;
 
@@ -195,21 +208,23 @@ internal sealed class JsonContract
         ];
         JsonMember[] cleared = [.. members.Where(IsCleared)];
         Array.ForEach(members, member => Modify(member, type.Type));
-        if (cleared is not [] || members.Any(NeedsBuilder))
-        {
-            ModifyConstruction(type, members, cleared, isOpen);
-        }
+        ModifyConstruction(type, members, cleared, isOpen);
     }
 
     private void ModifyConstruction(JsonTypeInfo type, JsonMember[] members, JsonMember[] cleared, bool isOpen)
     {
         var constructor = type.ConstructorAttributeProvider as ConstructorInfo;
-        if (isOpen && Use != JsonUse.Value && constructor?.GetParameters() is [_, ..])
+        bool usesBuilder = cleared is not [] || members.Any(NeedsBuilder);
+        if (usesBuilder && isOpen && Use != JsonUse.Value && constructor?.GetParameters() is [_, ..])
         {
             // Earlier releases left this type to the generated code, and their logs must replay the same.
             type.OnDeserializing = ClearRandom + type.OnDeserializing;
+            usesBuilder = false;
         }
-        else if (constructor is null ? type.Type.IsValueType : !type.Type.IsAbstract)
+
+        usesBuilder &= constructor is null ? type.Type.IsValueType : !type.Type.IsAbstract;
+        MayReplaceDefaults |= OmittedDefaults.Protect(type, members, usesBuilder, this);
+        if (usesBuilder)
         {
             ObjectBuilder.Install(type, members, cleared);
         }
@@ -244,6 +259,7 @@ internal sealed class JsonContract
         }
 
         bool needsValue = Use == JsonUse.State || (Use != JsonUse.OldState && member.HasInitializer);
+        needsValue |= _writesDefaults && member.Initial is not null;
         if (needsValue && member is { IsOmittable: true, IsComputed: false, Get: not null })
         {
             property.ShouldSerialize = static (_, _) => true;

@@ -26,8 +26,9 @@ internal sealed class JsonMember
             .GetCustomAttribute<JsonIgnoreAttribute>()?.Condition;
         Get = ignored == JsonIgnoreCondition.WhenWriting ? null : property.Get;
         IsComputed = ignored == JsonIgnoreCondition.WhenReading;
-        IsOmittedArgument = this is { Parameter: not null, Get: not null, IsComputed: false, Property.Set: null }
-            && (options.IgnoreReadOnlyProperties || options.IgnoreReadOnlyFields);
+        IsIgnoredAsReadOnly =
+            property.Set is null && (options.IgnoreReadOnlyProperties || options.IgnoreReadOnlyFields);
+        IsOmittedArgument = this is { Parameter: not null, Get: not null, IsComputed: false } && IsIgnoredAsReadOnly;
         FindInitializer(samples);
         if (!IsComputed)
         {
@@ -54,6 +55,8 @@ internal sealed class JsonMember
         HiddenField?.FieldType is { } type && (!type.IsValueType || Nullable.GetUnderlyingType(type) is not null);
 
     internal bool IsComputed { get; private set; }
+
+    internal bool IsIgnoredAsReadOnly { get; }
 
     /// <summary>The constructor takes it, but the context may leave it out as read-only.</summary>
     internal bool IsOmittedArgument { get; }

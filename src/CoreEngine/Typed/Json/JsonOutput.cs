@@ -63,18 +63,21 @@ internal static class JsonOutput
     /// <summary>Returns the first part of a value that differs after reading what will be sent, with the remedy.
     /// </summary>
     internal static string? ReadBack<T>(
-        T value, ReadOnlySpan<byte> whole, ReadOnlySpan<byte> sent, JsonContract contract)
+        T value, ReadOnlySpan<byte> whole, ReadOnlySpan<byte> sent, JsonTypeInfo type, JsonContract contract)
     {
         try
         {
-            T copy = contract.Read<T>(sent);
-            return JsonTree.FindLoss(whole, copy, contract) ?? Inspector.FindLoss(copy, contract, []);
+            return Compare(whole, contract.Read<T>(sent), type, contract);
         }
         catch (Exception error) when (UnserializableException.IsCausedByValue(error))
         {
             throw new UnserializableException(value, contract, error);
         }
     }
+
+    /// <summary>Returns the first part of a value's JSON that its copy does not have, with the remedy.</summary>
+    internal static string? Compare(ReadOnlySpan<byte> json, object? copy, JsonTypeInfo type, JsonContract contract) =>
+        JsonTree.FindLoss(json, copy, contract, type: type) ?? Inspector.FindLoss(copy, contract, []);
 
     private static void WriteValue<T>(IBufferWriter<byte> output, T value, JsonTypeInfo type, JsonContract contract)
     {

@@ -67,9 +67,11 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
 
     /// <summary>Says which part of a value's JSON differs from that of its copy, if any.</summary>
     /// <param name="isOld">The bytes must be equal, since 0.2.0 may omit a value that is not the initial one.</param>
-    internal static string? FindLoss(ReadOnlySpan<byte> json, object? copy, JsonContract contract, bool isOld = false)
+    /// <param name="type">What wrote the JSON, if that was not the contract's usual writer.</param>
+    internal static string? FindLoss(
+        ReadOnlySpan<byte> json, object? copy, JsonContract contract, bool isOld = false, JsonTypeInfo? type = null)
     {
-        JsonTypeInfo type = isOld ? contract.Original : contract.Writing;
+        type ??= isOld ? contract.Original : contract.Writing;
         if (json.Length > LargeBytes && IsWrittenAs(json, copy, type))
         {
             return null;

@@ -2,6 +2,7 @@ using System;
 using System.Buffers;
 using System.Linq;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using CoreEngine.Apply;
 using CoreEngine.Model;
 
@@ -43,18 +44,19 @@ internal sealed class StrictCommands<T> : ISerializer<T>
 
     private void Write(T value, IBufferWriter<byte> writer)
     {
+        JsonTypeInfo type = OmittedDefaults.WriterFor(value, _contract);
         if (_baseline is null && !_contract.NeedsReadBack)
         {
-            Refuse(JsonOutput.WriteAndInspect(writer, value, _contract.Writing, _contract));
+            Refuse(JsonOutput.WriteAndInspect(writer, value, type, _contract));
             return;
         }
 
         var whole = new ArrayBufferWriter<byte>();
-        Refuse(JsonOutput.WriteAndInspect(whole, value, _contract.Writing, _contract));
+        Refuse(JsonOutput.WriteAndInspect(whole, value, type, _contract));
         ArrayBufferWriter<byte> fitted = _baseline is null ? whole : Fit(whole.WrittenMemory);
         if (_contract.NeedsReadBack || (_contract.HasUncertainInitializers && fitted.WrittenCount < whole.WrittenCount))
         {
-            Refuse(JsonOutput.ReadBack(value, whole.WrittenSpan, fitted.WrittenSpan, _contract));
+            Refuse(JsonOutput.ReadBack(value, whole.WrittenSpan, fitted.WrittenSpan, type, _contract));
         }
 
         writer.Write(fitted.WrittenSpan);
@@ -97,7 +99,7 @@ internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> ru
         ArrayBufferWriter<byte>? json = sorts || contract.NeedsReadBack ? new() : null;
         string? loss = JsonOutput.WriteAndInspect(json ?? writer, value, contract.Writing, contract);
         loss ??= contract.NeedsReadBack
-            ? JsonOutput.ReadBack(value, json!.WrittenSpan, json.WrittenSpan, contract)
+            ? JsonOutput.ReadBack(value, json!.WrittenSpan, json.WrittenSpan, contract.Writing, contract)
             : null;
         if (sorts)
         {

@@ -20,7 +20,7 @@ internal static class ProvenValues
         try
         {
             ReadOnlySpan<byte> sent = Serialize(command, whole);
-            RequireNoOmittedArgument(command, json, JsonUse.Command);
+            RequireAllWritten(command, json, JsonUse.Command);
             return sent.SequenceEqual(proven) || sent.SequenceEqual(Serialize(whole.Deserialize(proven), whole));
         }
         catch (Exception error) when (error is not OutOfMemoryException)
@@ -42,7 +42,7 @@ internal static class ProvenValues
         try
         {
             ReadOnlySpan<byte> claimed = Serialize(reply, sorting);
-            RequireNoOmittedArgument(reply, json, JsonUse.Reply);
+            RequireAllWritten(reply, json, JsonUse.Reply);
             if (proven.SequenceEqual(claimed))
             {
                 return true;
@@ -59,8 +59,8 @@ internal static class ProvenValues
         }
     }
 
-    /// <summary>A group accepts a command or reply without such an argument, but then signs nothing about it.</summary>
-    private static void RequireNoOmittedArgument<T>(T claim, IJsonFormat<T> json, JsonUse use)
+    /// <summary>A group accepts a command or reply that omits some parts, but then signs nothing about them.</summary>
+    private static void RequireAllWritten<T>(T claim, IJsonFormat<T> json, JsonUse use)
     {
         var contract = JsonContract.For(json.Type, use);
         _ = Serialize(claim, json.With(Write, contract.Read<object?>));
@@ -68,7 +68,7 @@ internal static class ProvenValues
         void Write(object? value, IBufferWriter<byte> output)
         {
             JsonOutput.Write(output, value, contract.Writing);
-            if (new Inspector(contract, checksText: false) { ChecksOmittedArguments = true }.Inspect(value) is { } loss)
+            if (new Inspector(contract, checksText: false) { IsThorough = true }.Inspect(value) is { } loss)
             {
                 throw new UnserializableException(loss);
             }

@@ -4,6 +4,7 @@ using System.Collections.Generic;
 using System.Net;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using CoreEngine.Model;
 using CoreEngine.Typed;
 using CoreEngine.Typed.Json;
 using Xunit;
@@ -28,6 +29,8 @@ public sealed partial class JsonInitializerTests
         AssertCarried(new Chore(new(2026, 1, 2)) { Remind = new(2026, 1, 1), Priority = 0 });
         AssertCarried(new Interval(3, 9) { Rest = 0 });
         AssertCarried(new Quota(0) { Left = null });
+        AssertCarried(new Trimmed(0) { Left = null, Spare = null, Name = "a" });
+        AssertCarried(new Trimmed(0) { Left = null, Spare = 4 });
         AssertCarried(new Dictionary<string, Quota> { ["a"] = new(null), ["b"] = new(2) { Left = null } });
 
         void AssertCarried<T>(T value) => Assert.Equal(value, For<T>(use).Deserialize(Write(For<T>(use), value)));
@@ -45,6 +48,23 @@ public sealed partial class JsonInitializerTests
 
         static void AssertUnchanged<T>(string use, T value) => Assert.Equal(
             JsonSerializer.SerializeToUtf8Bytes(value, typeof(T), SparseJson.Default), Write(For<T>(use), value));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(5)]
+    public void A_new_member_is_sent_if_its_initializer_would_replace_it(int total)
+    {
+        byte[] first = new JsonFormat<FirstQuota>(SparseJson.Default).Shape;
+        var format = new JsonFormat<Quota>(SparseJson.Default);
+        ISerializer<Quota> deployed = format.Strict(new(first, []));
+        ISerializer<Quota> mixed = format.Strict(new(first, [(2, first)]));
+        var command = new Quota(total) { Left = null };
+
+        Assert.Equal(command, deployed.Deserialize(Write(deployed, command)));
+        var error = Assert.Throws<CommandRefusedException>(() => Write(mixed, command));
+        Assert.Equal(RefusalCode.NotDeployed, error.Refusal.Code);
+        Assert.Equal("{}"u8, Write(mixed, new(null)));
     }
 
     [Fact]
@@ -76,6 +96,7 @@ public sealed partial class JsonInitializerTests
     {
         AssertRefused(new Html("a&b"), "Html.Text changes");
         AssertRefused(new Converted(100, 2), "Converted.Amount changes");
+        AssertRefused(new Filled(null) { Name = null }, "Filled.* changes");
         var other = JsonElement.Parse("\"b\"");
         AssertRefused(new Open { Name = "a", Rest = new() { ["Name"] = other } }, "Open.Name changes");
         Assert.Equal("""{"Text":"ab"}"""u8, Write(For<Html>("value"), new("ab")));
@@ -140,6 +161,23 @@ public sealed partial class JsonInitializerTests
         public JsonElement Unset { get; set; }
     }
 
+    internal sealed record FirstQuota(int? Total);
+
+    /// <summary>Its own setters make the replicas read it back.</summary>
+    internal sealed record Trimmed(int? Total)
+    {
+        public int? Left { get; set; } = Total;
+
+        public int? Spare { get; set => field = value < 0 ? 0 : value; } = Total;
+
+        public string? Name { get; set => field = value?.Trim(); }
+    }
+
+    internal sealed record Filled(string? Name)
+    {
+        public string? Name { get; init; } = Name ?? "";
+    }
+
     internal sealed record Guest(int Id)
     {
         public string? Name { get; set => field = value!.Trim(); }
@@ -176,6 +214,9 @@ public sealed partial class JsonInitializerTests
     [JsonSerializable(typeof(Chore))]
     [JsonSerializable(typeof(Interval))]
     [JsonSerializable(typeof(Dictionary<string, Quota>))]
+    [JsonSerializable(typeof(FirstQuota))]
+    [JsonSerializable(typeof(Trimmed))]
+    [JsonSerializable(typeof(Filled))]
     [JsonSerializable(typeof(Guest))]
     [JsonSerializable(typeof(Visit))]
     [JsonSerializable(typeof(Html))]

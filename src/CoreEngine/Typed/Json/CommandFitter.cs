@@ -11,7 +11,8 @@ namespace CoreEngine.Typed.Json;
 /// <summary>Rewrites a command for other releases, or refuses it if a replica could not read it whole.</summary>
 /// <remarks>Members are written in the baseline's order and then by name, whatever their order in this release.
 /// </remarks>
-internal readonly struct CommandFitter(Utf8JsonWriter writer)
+/// <param name="omitsInitial">Whether a later release's member is left out while it has its initial value.</param>
+internal readonly struct CommandFitter(Utf8JsonWriter writer, bool omitsInitial)
 {
     /// <summary>The baseline of a part that was added later.</summary>
     private static readonly Shape Added = new(Shape.Object);
@@ -111,7 +112,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
     {
         ShapeMember? first = baseline.Members.GetValueOrDefault(name);
         Reader? lacking = null;
-        bool isImplied = own is not null && (own.IsComputed || JsonTree.HasText(value, own.Initial));
+        bool isImplied = own is not null && MayOmit(value, own);
         Reader[] inner = peers is [] ? peers : new Reader[peers.Length];
         for (int index = 0; index < peers.Length; index++)
         {
@@ -129,6 +130,9 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         writer.WritePropertyName(lacking is { } peer ? throw Refuse(peer, $"the member '{name}'") : name);
         Write(value, name, own?.Shape ?? Shape.Any, BaselineOf(first, baseline), inner);
     }
+
+    private bool MayOmit(JsonElement value, ShapeMember own) =>
+        own.IsComputed || (omitsInitial && JsonTree.HasText(value, own.Initial));
 
     private static Shape BaselineOf(ShapeMember? member, Shape owner) =>
         member?.Shape ?? (owner.Kind == Shape.Opaque ? Shape.Any : Added);

@@ -18,8 +18,9 @@ internal struct Inspector(
     private (object? Value, bool IsMutable) _first;
     private int _depth;
 
-    /// <summary>A command or reply may omit them, as its context says: nothing has relied on their values.</summary>
-    internal bool ChecksOmittedArguments { get; init; } = contract.Use is JsonUse.State or JsonUse.Value;
+    /// <summary>Also checks omitted arguments, and the items of memories and of the application's own dictionaries.
+    /// Earlier releases accept a command or reply without these checks.</summary>
+    internal bool IsThorough { get; init; } = contract.Use is JsonUse.State or JsonUse.Value;
 
     /// <summary>A reply only has to keep its data, since no command will change it or look up its keys.</summary>
     private readonly bool IsReply => contract.Use == JsonUse.Reply;
@@ -87,7 +88,7 @@ internal struct Inspector(
             return loss;
         }
 
-        bool mayOmit = shape.HasOmittedArguments && ChecksOmittedArguments;
+        bool mayOmit = shape.HasOmittedArguments && IsThorough;
         return mayOmit ? OmittedArguments.FindLoss(owner, shape, contract) : null;
     }
 
@@ -163,11 +164,20 @@ internal struct Inspector(
 
     private string? VisitItems(object collection, Shape shape)
     {
-        var map = collection as IDictionary;
-        IEnumerable? items = shape.Kind == Shape.Map ? map?.Values
-            : contract.Use == JsonUse.State ? Slice.ItemsOf(collection)
-            : collection as IEnumerable;
-        return VisitEach(map?.Keys, shape.Key) ?? VisitEach(items, shape.Item);
+        if (shape.Kind != Shape.Map)
+        {
+            return VisitEach(IsThorough ? Slice.ItemsOf(collection) : collection as IEnumerable, shape.Item);
+        }
+
+        // Earlier releases accept an ExpandoObject, whose data comes back whole as JSON elements.
+        bool isUntyped = shape.Item.Type == typeof(object) && contract.Use != JsonUse.Value;
+        if (collection is not IDictionary && (isUntyped || !IsThorough))
+        {
+            return null;
+        }
+
+        return VisitEach(MapEntries.KeysOf(collection), shape.Key)
+            ?? VisitEach(MapEntries.ValuesOf(collection), shape.Item);
     }
 
     private string? VisitEach(IEnumerable? items, Shape shape)

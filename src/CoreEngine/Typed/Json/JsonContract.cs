@@ -34,7 +34,6 @@ internal sealed class JsonContract
     private readonly Dictionary<Type, Shape> _shapes = [];
     private readonly RecordReader[] _records = [];
     private readonly ScalarReader? _scalar;
-    private readonly bool _writesDefaults;
     private bool _writesMore;
 
     /// <param name="comparers">The initial state's, by owner and member. The root has an empty name.</param>
@@ -42,9 +41,9 @@ internal sealed class JsonContract
         JsonTypeInfo original,
         JsonUse use,
         Dictionary<(Type, string), KeyComparer> comparers,
-        bool writesDefaults = false)
+        bool keepsDefaults = false)
     {
-        _writesDefaults = writesDefaults;
+        KeepsDefaults = keepsDefaults;
         (Original, _original, Use, _comparers) = (original, original.Options, use, comparers);
         var options = new JsonSerializerOptions(_original)
         {
@@ -84,9 +83,11 @@ internal sealed class JsonContract
     /// <summary>The generated code, which is faster, unless it would leave out a value.</summary>
     internal JsonTypeInfo Writing { get; }
 
-    /// <summary>Also writes the nulls and zeros that the context omits.</summary>
-    internal JsonTypeInfo WritingDefaults =>
-        field ??= new JsonContract(Original, Use, _comparers, writesDefaults: true).Writing;
+    /// <summary>Writes the nulls and zeros that the context omits, and restores them in a reply that it reads.
+    /// </summary>
+    internal bool KeepsDefaults { get; }
+
+    internal JsonContract WithDefaults => field ??= new(Original, Use, _comparers, keepsDefaults: true);
 
     /// <summary>The structure of the objects.</summary>
     internal Shape Root { get; }
@@ -259,7 +260,7 @@ internal sealed class JsonContract
         }
 
         bool needsValue = Use == JsonUse.State || (Use != JsonUse.OldState && member.HasInitializer);
-        needsValue |= _writesDefaults && member.Initial is not null;
+        needsValue |= KeepsDefaults && member.Initial is not null;
         if (needsValue && member is { IsOmittable: true, IsComputed: false, Get: not null })
         {
             property.ShouldSerialize = static (_, _) => true;

@@ -25,6 +25,10 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
     /// <summary>False once it has hashed an array that may be a set in a converter's own format.</summary>
     internal bool IsConclusive { get; private set; } = true;
 
+    /// <summary>Tells null from other empty values, and skips no initial value. A missing member counts as null.
+    /// </summary>
+    internal bool IsExact { get; init; }
+
     internal static bool HasText(JsonElement value, string? text) =>
         text is not null && Ascii.Equals(JsonMarshal.GetRawUtf8Value(value), text);
 
@@ -84,14 +88,16 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
             return null;
         }
 
-        var whole = new JsonTree(includesComputed: true);
+        // Earlier releases let a setter turn null into an empty value, in all that a state machine handles.
+        bool isExact = contract.Use == JsonUse.Value;
+        var whole = new JsonTree(includesComputed: true) { IsExact = isExact };
         if (!isOld && whole.Hash(json, contract.Shape) == whole.Hash(again.WrittenSpan, contract.Shape))
         {
             return null;
         }
 
         JsonElement left = JsonElement.Parse(json, Deep), right = JsonElement.Parse(again.WrittenSpan, Deep);
-        string? path = new JsonTree().FindDifference(left, right, contract.Shape);
+        string? path = new JsonTree { IsExact = isExact }.FindDifference(left, right, contract.Shape);
         if (path is null && contract.Use == JsonUse.State
             && new JsonTree(includesComputed: true).FindDifference(left, right, contract.Shape) is { } computed)
         {
@@ -103,6 +109,15 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
             ? null
             : $"{contract.Root.Type?.Name}{path} changes when it is serialized and read back. Give it a public setter "
                 + "or a constructor parameter that keeps the value, and use a list instead of a stack.";
+    }
+
+    /// <summary>Whether a copy has the data of some JSON, with the same nulls.</summary>
+    internal static bool IsExactCopy(ReadOnlySpan<byte> json, object? copy, JsonTypeInfo type, Shape shape)
+    {
+        var again = new ArrayBufferWriter<byte>(CapacityFor(json));
+        JsonOutput.Write(again, copy, type);
+        var exact = new JsonTree { IsExact = true };
+        return json.SequenceEqual(again.WrittenSpan) || exact.Hash(json, shape) == exact.Hash(again.WrittenSpan, shape);
     }
 
     internal ulong Hash(JsonElement value, Shape shape) => Hash(JsonMarshal.GetRawUtf8Value(value), shape);
@@ -122,7 +137,7 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
     private ulong Hash(ref JsonCursor value, Shape shape)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        ulong hash = 0;
+        ulong hash = IsExact && value.Kind != JsonValueKind.Null ? (ulong)value.Kind : 0;
         if (value.Kind == JsonValueKind.Array)
         {
             for (int index = 0; value.NextItem(); index++)
@@ -160,7 +175,7 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
 
         bool isComposite = value.Kind is JsonValueKind.Object or JsonValueKind.Array;
         ulong hash = Hash(ref value, owner.ValueOf(member));
-        bool isUnused = member is not null && (isComposite
+        bool isUnused = member is not null && (isComposite || IsExact
             ? hash == 0
             : Ascii.Equals(value.Take(), member.Initial) || (hash == 0 && IsEmpty(member.Initial)));
         return isUnused ? 0 : Mix(Hash(WithoutZone(name, owner.Key)), hash);

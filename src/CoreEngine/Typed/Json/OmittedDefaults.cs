@@ -27,7 +27,8 @@ internal static class OmittedDefaults
             [.. members.Where(IsOmitted).Where(member => usesBuilder || member.Property.AssociatedParameter is null)];
 
         // Until a group is strict, its replies lack an ignored member whatever its value.
-        JsonMember[] cleared = [.. omitted.Where(static member => member.IsPlain && !member.IsIgnoredAsReadOnly)];
+        JsonMember[] cleared =
+            [.. omitted.Where(member => !member.IsIgnoredAsReadOnly && (member.IsPlain || contract.KeepsDefaults))];
         if (cleared is not [] && contract.Use == JsonUse.Reply)
         {
             type.OnDeserializing = (instance => Clear(instance, cleared, contract)) + type.OnDeserializing;
@@ -42,10 +43,37 @@ internal static class OmittedDefaults
     {
         if (contract.MayReplaceDefaults && LosesDefault(value, contract))
         {
-            return contract.WritingDefaults;
+            return contract.WithDefaults.Writing;
         }
 
         return contract.Writing;
+    }
+
+    /// <summary>Undoing an initializer may run the application's setters. Such a copy is used only if it is exact.
+    /// </summary>
+    internal static T ReadReply<T>(ReadOnlySpan<byte> json, JsonContract contract)
+    {
+        T reply = contract.Read<T>(json);
+        if (!contract.MayReplaceDefaults || !contract.NeedsReadBack)
+        {
+            return reply;
+        }
+
+        try
+        {
+            if (JsonTree.IsExactCopy(json, reply, contract.Writing, contract.Shape))
+            {
+                return reply;
+            }
+
+            T cleared = contract.WithDefaults.Read<T>(json);
+            return JsonTree.IsExactCopy(json, cleared, contract.Writing, contract.Shape) ? cleared : reply;
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // The application's code needs its initializers. The replicas have checked the reply as first read.
+            return reply;
+        }
     }
 
     private static bool IsOmitted(JsonMember member) =>
@@ -56,7 +84,7 @@ internal static class OmittedDefaults
 
     private static void Clear(object reply, JsonMember[] members, JsonContract contract)
     {
-        if (contract.NeedsReadBack)
+        if (contract.NeedsReadBack && !contract.KeepsDefaults)
         {
             // The replicas read such a reply too, and cache its loss. They must keep agreeing with earlier releases.
             return;
@@ -146,10 +174,10 @@ internal static class OmittedDefaults
         }
     }
 
-    private static IEnumerable ItemsOf(object value, Shape shape) => value switch
+    private static IEnumerable ItemsOf(object value, Shape shape) => shape.Kind switch
     {
-        IDictionary map when shape.Kind == Shape.Map => map.Values,
-        IEnumerable items when shape.Kind is Shape.List or Shape.Set => items,
+        Shape.Map => MapEntries.ValuesOf(value),
+        Shape.List or Shape.Set when Slice.ItemsOf(value) is { } items => items,
         _ => Array.Empty<object>(),
     };
 }

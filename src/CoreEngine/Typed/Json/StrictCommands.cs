@@ -53,7 +53,7 @@ internal sealed class StrictCommands<T> : ISerializer<T>
 
         var whole = new ArrayBufferWriter<byte>();
         Refuse(JsonOutput.WriteAndInspect(whole, value, type, _contract));
-        ArrayBufferWriter<byte> fitted = _baseline is null ? whole : Fit(whole.WrittenMemory);
+        ArrayBufferWriter<byte> fitted = _baseline is null ? whole : Fit(whole.WrittenMemory, type);
         if (_contract.NeedsReadBack || (_contract.HasUncertainInitializers && fitted.WrittenCount < whole.WrittenCount))
         {
             Refuse(JsonOutput.ReadBack(value, whole.WrittenSpan, fitted.WrittenSpan, type, _contract));
@@ -70,12 +70,47 @@ internal sealed class StrictCommands<T> : ISerializer<T>
         }
     }
 
-    private ArrayBufferWriter<byte> Fit(ReadOnlyMemory<byte> json)
+    /// <summary>Initial values come from sample arguments, so this command's may be different.</summary>
+    private ArrayBufferWriter<byte> Fit(ReadOnlyMemory<byte> json, JsonTypeInfo type)
+    {
+        ArrayBufferWriter<byte> fitted = Fit(json, omitsInitial: true);
+        bool mayChange = _contract.HasUncertainInitializers && fitted.WrittenCount < json.Length;
+        if (mayChange && IsChangedByOmissions(json.Span, fitted.WrittenSpan, type))
+        {
+            return Fit(json, omitsInitial: false);
+        }
+
+        return fitted;
+    }
+
+    private bool IsChangedByOmissions(ReadOnlySpan<byte> whole, ReadOnlySpan<byte> fitted, JsonTypeInfo type)
+    {
+        try
+        {
+            T copy = Deserialize(fitted);
+            if (JsonTree.IsExactCopy(whole, copy, type, _contract.Shape))
+            {
+                return false;
+            }
+
+            // The application's own setter may make the same change to the whole command.
+            var unfitted = new ArrayBufferWriter<byte>();
+            JsonOutput.Write(unfitted, Deserialize(whole), type);
+            return !JsonTree.IsExactCopy(unfitted.WrittenSpan, copy, type, _contract.Shape);
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            // The read-back that follows reports a command that cannot be read.
+            return false;
+        }
+    }
+
+    private ArrayBufferWriter<byte> Fit(ReadOnlyMemory<byte> json, bool omitsInitial)
     {
         using var document = JsonDocument.Parse(json, JsonTree.Deep);
         var fitted = new ArrayBufferWriter<byte>();
         JsonOutput.Write(fitted, document.RootElement, (writer, root) =>
-            new CommandFitter(writer).Write(root, "command", _contract.Shape, _baseline!, _peers));
+            new CommandFitter(writer, omitsInitial).Write(root, "command", _contract.Shape, _baseline!, _peers));
         return fitted;
     }
 }
@@ -116,5 +151,5 @@ internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> ru
         }
     }
 
-    public T Deserialize(ReadOnlySpan<byte> bytes) => contract.Read<T>(bytes);
+    public T Deserialize(ReadOnlySpan<byte> bytes) => OmittedDefaults.ReadReply<T>(bytes, contract);
 }

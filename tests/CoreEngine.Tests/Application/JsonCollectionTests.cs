@@ -1,0 +1,127 @@
+using System;
+using System.Buffers;
+using System.Collections;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Dynamic;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using CoreEngine.Typed;
+using CoreEngine.Typed.Json;
+using Xunit;
+// Goal: the JSON checks reach the items of every collection. Method: use a memory and an application's own dictionary.
+
+namespace CoreEngine.Tests.Application;
+
+public sealed partial class JsonCollectionTests
+{
+    private static readonly JsonFormat<Shelf> Format = new(ShelfJson.Default);
+
+    [Fact]
+    public void An_item_keeps_its_omitted_zero()
+    {
+        var paid = new Bill(50, 10) { Left = 0 };
+        ISerializer<Shelf>[] serializers = [Format.Strict(CommandReaders.Any), Serializers.Whole(Format)];
+        foreach (ISerializer<Shelf> serializer in serializers)
+        {
+            Assert.Equal(paid, Copy(serializer, new() { Bills = new View<Bill>(new() { ["a"] = paid }) }).Bills!["a"]);
+            Assert.Equal(paid, Copy(serializer, new() { Recent = new[] { paid } }).Recent.Span[0]);
+        }
+    }
+
+    [Fact]
+    public void A_subclass_is_neither_stored_nor_proven_as_its_base_type()
+    {
+        Shelf[] shelves =
+        [
+            new() { Bills = new View<Bill>(new() { ["a"] = new Taxed(3) }) },
+            new() { Recent = new Bill[] { new Taxed(3) } },
+        ];
+
+        Assert.All(shelves, shelf =>
+        {
+            var error = Assert.Throws<ArgumentException>(() => Copy(Serializers.Whole(Format), shelf));
+            Assert.Matches("holds a Taxed", error.Message);
+            Assert.Matches("holds a Taxed", FindLoss(shelf, JsonUse.State));
+            Assert.False(ProvenValues.IsReply(JsonSerializer.SerializeToUtf8Bytes(shelf, Format.Type), shelf, Format));
+
+            // Earlier releases apply such a command, and cache such a reply.
+            Assert.Null(FindLoss(shelf, JsonUse.Command));
+            Assert.Null(FindLoss(shelf, JsonUse.Reply));
+        });
+    }
+
+    [Fact]
+    public void A_state_may_still_hold_an_expando_object()
+    {
+        var shelf = new Shelf { Notes = new ExpandoObject() };
+        shelf.Notes["a"] = 1;
+
+        Assert.Null(FindLoss(shelf, JsonUse.State));
+        Assert.Matches("is declared as object", FindLoss(shelf, JsonUse.Value));
+    }
+
+    [Fact]
+    public void An_array_stays_shared_in_a_snapshot()
+    {
+        byte[] shared = [1];
+        var shelf = new Shelf { Files = new View<byte[]>(new() { ["a"] = shared, ["b"] = shared }) };
+        var state = new StateJson(Format.Type, new Shelf());
+        byte[] json = JsonSerializer.SerializeToUtf8Bytes(shelf, state.Contract.Writing);
+
+        var copy = (Shelf)state.ReadBack(json, state.Links.Find(shelf), isOld: false)!;
+
+        Assert.Same(copy.Files!["a"], copy.Files["b"]);
+    }
+
+    private static string? FindLoss(Shelf shelf, JsonUse use) =>
+        Inspector.FindLoss(shelf, JsonContract.For(Format.Type, use), []);
+
+    private static Shelf Copy(ISerializer<Shelf> serializer, Shelf shelf)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        serializer.Serialize(shelf, bytes);
+        return serializer.Deserialize(bytes.WrittenSpan);
+    }
+
+    internal record Bill(int Total, int Paid)
+    {
+        public int Left { get; set; } = Total - Paid;
+    }
+
+    internal sealed record Taxed(int Tax) : Bill(1, 0);
+
+    internal sealed class Shelf
+    {
+        public IReadOnlyDictionary<string, Bill>? Bills { get; set; }
+
+        public IReadOnlyDictionary<string, byte[]>? Files { get; set; }
+
+        public IDictionary<string, object?>? Notes { get; set; }
+
+        public ReadOnlyMemory<Bill> Recent { get; set; }
+    }
+
+    private sealed class View<T>(Dictionary<string, T> items) : IReadOnlyDictionary<string, T>
+    {
+        public IEnumerable<string> Keys => items.Keys;
+
+        public IEnumerable<T> Values => items.Values;
+
+        public int Count => items.Count;
+
+        public T this[string key] => items[key];
+
+        public bool ContainsKey(string key) => items.ContainsKey(key);
+
+        public bool TryGetValue(string key, [MaybeNullWhen(false)] out T value) => items.TryGetValue(key, out value);
+
+        public IEnumerator<KeyValuePair<string, T>> GetEnumerator() => items.GetEnumerator();
+
+        IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+    }
+
+    [JsonSourceGenerationOptions(DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonSerializable(typeof(Shelf))]
+    internal sealed partial class ShelfJson : JsonSerializerContext;
+}

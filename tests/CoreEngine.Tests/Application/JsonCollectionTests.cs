@@ -62,16 +62,21 @@ public sealed partial class JsonCollectionTests
     }
 
     [Fact]
-    public void An_array_stays_shared_in_a_snapshot()
+    public void A_state_that_loses_no_data_keeps_the_snapshot_of_earlier_releases()
     {
-        byte[] shared = [1];
-        var shelf = new Shelf { Files = new View<byte[]>(new() { ["a"] = shared, ["b"] = shared }) };
-        var state = new StateJson(Format.Type, new Shelf());
-        byte[] json = JsonSerializer.SerializeToUtf8Bytes(shelf, state.Contract.Writing);
+        byte[] file = [1];
+        var bill = new Bill(2, 1) { Tags = new(StringComparer.OrdinalIgnoreCase) };
+        var shelf = new Shelf
+        {
+            Files = new View<byte[]>(new() { ["a"] = file, ["b"] = file }),
+            Bills = new View<Bill>(new() { ["a"] = bill, ["b"] = bill }),
+        };
 
-        var copy = (Shelf)state.ReadBack(json, state.Links.Find(shelf), isOld: false)!;
+        var state = new StateJson(Format.Type, shelf);
 
-        Assert.Same(copy.Files!["a"], copy.Files["b"]);
+        Assert.Null(FindLoss(shelf, JsonUse.State));
+        Assert.Empty(state.Links.Find(shelf));
+        Assert.Same(JsonContract.For(Format.Type, JsonUse.State), state.Contract);
     }
 
     private static string? FindLoss(Shelf shelf, JsonUse use) =>
@@ -87,6 +92,8 @@ public sealed partial class JsonCollectionTests
     internal record Bill(int Total, int Paid)
     {
         public int Left { get; set; } = Total - Paid;
+
+        public HashSet<string>? Tags { get; set; }
     }
 
     internal sealed record Taxed(int Tax) : Bill(1, 0);

@@ -65,6 +65,11 @@ public sealed partial class JsonInitializerTests
         var error = Assert.Throws<CommandRefusedException>(() => Write(mixed, command));
         Assert.Equal(RefusalCode.NotDeployed, error.Refusal.Code);
         Assert.Equal("{}"u8, Write(mixed, new(null)));
+
+        // A third release adds an unused member, and retries the command.
+        ISerializer<ThirdQuota> third =
+            new JsonFormat<ThirdQuota>(SparseJson.Default).Strict(new(first, [(2, format.Shape)]));
+        Assert.Equal(Write(deployed, command), Write(third, new(total) { Left = null }));
     }
 
     [Fact]
@@ -96,7 +101,7 @@ public sealed partial class JsonInitializerTests
     {
         AssertRefused(new Html("a&b"), "Html.Text changes");
         AssertRefused(new Converted(100, 2), "Converted.Amount changes");
-        AssertRefused(new Filled(null) { Name = null }, "Filled.* changes");
+        AssertRefused(new Filled(null) { Name = null }, "Filled.Name changes between null");
         var other = JsonElement.Parse("\"b\"");
         AssertRefused(new Open { Name = "a", Rest = new() { ["Name"] = other } }, "Open.Name changes");
         Assert.Equal("""{"Text":"ab"}"""u8, Write(For<Html>("value"), new("ab")));
@@ -163,6 +168,13 @@ public sealed partial class JsonInitializerTests
 
     internal sealed record FirstQuota(int? Total);
 
+    internal sealed record ThirdQuota(int? Total)
+    {
+        public int? Left { get; set; } = Total;
+
+        public string? Note { get; set; }
+    }
+
     /// <summary>Its own setters make the replicas read it back.</summary>
     internal sealed record Trimmed(int? Total)
     {
@@ -215,6 +227,7 @@ public sealed partial class JsonInitializerTests
     [JsonSerializable(typeof(Interval))]
     [JsonSerializable(typeof(Dictionary<string, Quota>))]
     [JsonSerializable(typeof(FirstQuota))]
+    [JsonSerializable(typeof(ThirdQuota))]
     [JsonSerializable(typeof(Trimmed))]
     [JsonSerializable(typeof(Filled))]
     [JsonSerializable(typeof(Guest))]

@@ -11,11 +11,11 @@ namespace CoreEngine.Typed.Json;
 /// <summary>Rewrites a command for other releases, or refuses it if a replica could not read it whole.</summary>
 /// <remarks>Members are written in the baseline's order and then by name, whatever their order in this release.
 /// </remarks>
-/// <param name="omitsInitial">Whether a later release's member is left out while it has its initial value.</param>
-internal readonly struct CommandFitter(Utf8JsonWriter writer, bool omitsInitial)
+/// <param name="mayOmit">Whether a later release's member is left out while it has its initial value.</param>
+internal readonly struct CommandFitter(Utf8JsonWriter writer, Func<ShapeMember, bool> mayOmit)
 {
     /// <summary>The baseline of a part that was added later.</summary>
-    private static readonly Shape Added = new(Shape.Object);
+    internal static readonly Shape Added = new(Shape.Object);
 
     internal void Write(JsonElement value, string name, Shape own, Shape baseline, Reader[] peers)
     {
@@ -112,7 +112,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer, bool omitsInitial)
     {
         ShapeMember? first = baseline.Members.GetValueOrDefault(name);
         Reader? lacking = null;
-        bool isImplied = own is not null && MayOmit(value, own);
+        bool isImplied = IsImplied(value, own);
         Reader[] inner = peers is [] ? peers : new Reader[peers.Length];
         for (int index = 0; index < peers.Length; index++)
         {
@@ -122,7 +122,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer, bool omitsInitial)
             inner[index] = (peers[index].Replica, theirs?.Shape ?? Shape.Any);
         }
 
-        if (isImplied && (lacking is not null || Lacks(baseline, first, own)))
+        if (isImplied && (lacking is not null || Lacks(baseline, first, own)) && MayOmit(own!))
         {
             return;
         }
@@ -131,8 +131,10 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer, bool omitsInitial)
         Write(value, name, own?.Shape ?? Shape.Any, BaselineOf(first, baseline), inner);
     }
 
-    private bool MayOmit(JsonElement value, ShapeMember own) =>
-        own.IsComputed || (omitsInitial && JsonTree.HasText(value, own.Initial));
+    private bool MayOmit(ShapeMember own) => own.IsComputed || mayOmit(own);
+
+    private static bool IsImplied(JsonElement value, ShapeMember? own) =>
+        own is not null && (own.IsComputed || JsonTree.HasText(value, own.Initial));
 
     private static Shape BaselineOf(ShapeMember? member, Shape owner) =>
         member?.Shape ?? (owner.Kind == Shape.Opaque ? Shape.Any : Added);

@@ -23,7 +23,7 @@ internal struct Inspector(
     internal bool IsThorough { get; init; } = contract.Use is JsonUse.State or JsonUse.Value;
 
     /// <summary>A reply only has to keep its data, since no command will change it or look up its keys.</summary>
-    private readonly bool IsReply => contract.Use == JsonUse.Reply;
+    private bool ChecksOnlyData { get; set; } = contract.Use == JsonUse.Reply;
 
     /// <summary>Returns the path of the first part that would come back different, with the remedy.</summary>
     /// <param name="json">The value as it was written. The writer replaces an unpaired surrogate with U+FFFD.</param>
@@ -58,7 +58,7 @@ internal struct Inspector(
 
         if (!isRoot && IsSeenAgain(value, actual))
         {
-            return contract.KeepsReferences || IsReply ? null
+            return contract.KeepsReferences || ChecksOnlyData ? null
                 : " holds a mutable object that another member holds too, and JSON would make two of it. Store a copy "
                 + "or an ID, use read-only types, or set ReferenceHandler to Preserve in the JSON context.";
         }
@@ -93,7 +93,7 @@ internal struct Inspector(
     }
 
     private readonly string? VisitScalar(object value, Shape shape) =>
-        shape.Type == typeof(object) && value is not JsonElement && !IsReply
+        shape.Type == typeof(object) && value is not JsonElement && !ChecksOnlyData
             ? $" is declared as object, so its {value.GetType().Name} would come back as a JsonElement. "
                 + "Declare the exact type, or JsonElement."
         : value is string text && Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text)) != text && shape != Shape.Any
@@ -106,7 +106,7 @@ internal struct Inspector(
         {
             // JSON reads an ICollection as a list, which would accept duplicates.
             bool losesSet = contract.Use == JsonUse.State && shape is { Kind: Shape.List, IsMutable: true }
-                && Shape.IsSet(value.GetType());
+                && Shape.IsSet(value.GetType()) && !ChecksOnlyData;
             return (shape.Type!.IsInterface || value is Array) && !losesSet ? shape : null;
         }
 
@@ -123,7 +123,7 @@ internal struct Inspector(
 
     private bool IsSeenAgain(object value, Shape shape)
     {
-        bool isTracked = IsReply
+        bool isTracked = ChecksOnlyData
             ? contract.Original.Options.ReferenceHandler is not null
             : shape.IsMutable || shape.IsCollection;
         if (!isTracked || value is ValueType or Array { Length: 0 })
@@ -169,16 +169,26 @@ internal struct Inspector(
             return VisitEach(IsThorough ? Slice.ItemsOf(collection) : collection as IEnumerable, shape.Item);
         }
 
-        // Earlier releases accept an ExpandoObject, whose data comes back whole as JSON elements.
-        bool isUntyped = shape.Item.Type == typeof(object) && contract.Use != JsonUse.Value;
-        if (collection is not IDictionary && (isUntyped || !IsThorough))
+        if (collection is IDictionary || contract.Use == JsonUse.Value)
+        {
+            return VisitEntries(collection, shape);
+        }
+
+        if (!IsThorough || comparers is not null)
         {
             return null;
         }
 
-        return VisitEach(MapEntries.KeysOf(collection), shape.Key)
-            ?? VisitEach(MapEntries.ValuesOf(collection), shape.Item);
+        // Earlier releases accept anything here, so only what loses data is refused.
+        bool before = ChecksOnlyData;
+        ChecksOnlyData = true;
+        string? loss = VisitEntries(collection, shape);
+        ChecksOnlyData = before;
+        return loss;
     }
+
+    private string? VisitEntries(object map, Shape shape) =>
+        VisitEach(MapEntries.KeysOf(map), shape.Key) ?? VisitEach(MapEntries.ValuesOf(map), shape.Item);
 
     private string? VisitEach(IEnumerable? items, Shape shape)
     {
@@ -200,7 +210,7 @@ internal struct Inspector(
 
     private readonly string? VisitComparer(object? value, Shape shape, KeyComparer? restored, (Type, string) member)
     {
-        if (value is null || shape.Kind is not (Shape.Map or Shape.Set) || IsReply)
+        if (value is null || shape.Kind is not (Shape.Map or Shape.Set) || ChecksOnlyData)
         {
             return null;
         }

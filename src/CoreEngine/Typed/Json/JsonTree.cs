@@ -89,15 +89,23 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
         }
 
         // Earlier releases let a setter turn null into an empty value, in all that a state machine handles.
-        bool isExact = contract.Use == JsonUse.Value;
-        var whole = new JsonTree(includesComputed: true) { IsExact = isExact };
+        var whole = new JsonTree(includesComputed: true) { IsExact = contract.Use == JsonUse.Value };
         if (!isOld && whole.Hash(json, contract.Shape) == whole.Hash(again.WrittenSpan, contract.Shape))
         {
             return null;
         }
 
-        JsonElement left = JsonElement.Parse(json, Deep), right = JsonElement.Parse(again.WrittenSpan, Deep);
-        string? path = new JsonTree { IsExact = isExact }.FindDifference(left, right, contract.Shape);
+        return DescribeLoss(JsonElement.Parse(json, Deep), JsonElement.Parse(again.WrittenSpan, Deep), contract, isOld);
+    }
+
+    private static string? DescribeLoss(JsonElement left, JsonElement right, JsonContract contract, bool isOld)
+    {
+        string? path = new JsonTree().FindDifference(left, right, contract.Shape);
+        if (path is null && contract.Use == JsonUse.Value)
+        {
+            return FindLostNull(left, right, contract);
+        }
+
         if (path is null && contract.Use == JsonUse.State
             && new JsonTree(includesComputed: true).FindDifference(left, right, contract.Shape) is { } computed)
         {
@@ -179,6 +187,18 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
             ? hash == 0
             : Ascii.Equals(value.Take(), member.Initial) || (hash == 0 && IsEmpty(member.Initial)));
         return isUnused ? 0 : Mix(Hash(WithoutZone(name, owner.Key)), hash);
+    }
+
+    /// <summary>Starts from the copy, since the JSON of the original may omit a null.</summary>
+    private static string? FindLostNull(JsonElement original, JsonElement copy, JsonContract contract)
+    {
+        if (new JsonTree { IsExact = true }.FindDifference(copy, original, contract.Shape) is not { } path)
+        {
+            return null;
+        }
+
+        return $"{contract.Root.Type?.Name}{path} changes between null and an empty value when it is read back. "
+            + "Give it an initializer with the value that its setter or constructor would choose.";
     }
 
     private static bool IsWrittenAs(ReadOnlySpan<byte> json, object? value, JsonTypeInfo type)

@@ -121,14 +121,9 @@ internal sealed class StatePart(JsonContract contract, StatePart? owner, object?
                 .Select((item, index) => Item(item, shape.Kind == Shape.Set ? item : index)) ?? [];
         }
 
-        if (Value is not { } map)
-        {
-            return [];
-        }
-
         // With references, an object has the first path that leads to it.
         IEnumerable<StatePart> entries =
-            MapEntries.ValuesOf(map).Cast<object?>().Zip(MapEntries.KeysOf(map).Cast<object?>(), Item);
+            Value is IDictionary map ? map.Values.Cast<object?>().Zip(map.Keys.Cast<object?>(), Item) : [];
         return contract.KeepsReferences ? entries.OrderBy(static each => each.Path, StringComparer.Ordinal) : entries;
     }
 

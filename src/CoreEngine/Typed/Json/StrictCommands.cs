@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Collections.Generic;
 using System.Linq;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
@@ -73,14 +74,31 @@ internal sealed class StrictCommands<T> : ISerializer<T>
     /// <summary>Initial values come from sample arguments, so this command's may be different.</summary>
     private ArrayBufferWriter<byte> Fit(ReadOnlyMemory<byte> json, JsonTypeInfo type)
     {
-        ArrayBufferWriter<byte> fitted = Fit(json, omitsInitial: true);
+        ArrayBufferWriter<byte> fitted = Fit(json, _baseline!, _peers, static _ => true);
         bool mayChange = _contract.HasUncertainInitializers && fitted.WrittenCount < json.Length;
         if (mayChange && IsChangedByOmissions(json.Span, fitted.WrittenSpan, type))
         {
-            return Fit(json, omitsInitial: false);
+            return FitEachMember(json, type);
         }
 
         return fitted;
+    }
+
+    /// <summary>Sends only the members that are needed, so that a later release's retry has the same bytes.</summary>
+    private ArrayBufferWriter<byte> FitEachMember(ReadOnlyMemory<byte> json, JsonTypeInfo type)
+    {
+        Dictionary<ShapeMember, bool> needed = [];
+        return Fit(json, _baseline!, _peers, member =>
+        {
+            if (!needed.TryGetValue(member, out bool isNeeded))
+            {
+                ArrayBufferWriter<byte> without = Fit(json, CommandFitter.Added, [], other => other == member);
+                isNeeded = IsChangedByOmissions(json.Span, without.WrittenSpan, type);
+                needed[member] = isNeeded;
+            }
+
+            return !isNeeded;
+        });
     }
 
     private bool IsChangedByOmissions(ReadOnlySpan<byte> whole, ReadOnlySpan<byte> fitted, JsonTypeInfo type)
@@ -105,12 +123,13 @@ internal sealed class StrictCommands<T> : ISerializer<T>
         }
     }
 
-    private ArrayBufferWriter<byte> Fit(ReadOnlyMemory<byte> json, bool omitsInitial)
+    private ArrayBufferWriter<byte> Fit(
+        ReadOnlyMemory<byte> json, Shape baseline, (uint, Shape)[] peers, Func<ShapeMember, bool> mayOmit)
     {
         using var document = JsonDocument.Parse(json, JsonTree.Deep);
         var fitted = new ArrayBufferWriter<byte>();
         JsonOutput.Write(fitted, document.RootElement, (writer, root) =>
-            new CommandFitter(writer, omitsInitial).Write(root, "command", _contract.Shape, _baseline!, _peers));
+            new CommandFitter(writer, mayOmit).Write(root, "command", _contract.Shape, baseline, peers));
         return fitted;
     }
 }

@@ -39,6 +39,9 @@ public sealed partial class JsonCommandTests
         Assert.Equal(new Sale2(5), Read<Sale2>("""{"price":5}"""));
         AssertNotDeployed<Sale2, Sale>(new(5, "gift"), "note");
         AssertNotDeployed<Sale2, Sale>(new(5) { Count = 0 }, "count");
+
+        // A purely positional record is not read back, so nothing else would notice a dropped member.
+        AssertNotDeployed<Sale3, Sale>(new(5, "gift"), "note");
     }
 
     [Fact]

@@ -25,6 +25,16 @@ internal sealed record Newcomer(uint Replica, string Address, ulong Incarnation,
 {
     /// <summary>The zone that it reports, or else that of its earlier incarnation.</summary>
     public string? Zone { get; init; }
+
+    /// <summary>Null until the coordinator has seen it join, and in a plan from 0.4.0.</summary>
+    public NewcomerEntry? Entry { get; init; }
+
+    /// <param name="incarnation">0 while it is not connected. Another directory has yet to join.</param>
+    internal Newcomer WithIncarnation(ulong incarnation)
+    {
+        bool isOther = incarnation != 0 && incarnation != Entry?.Incarnation;
+        return this with { Incarnation = incarnation, Entry = isOther ? null : Entry };
+    }
 }
 
 /// <summary>A change as it is stored and sent.</summary>

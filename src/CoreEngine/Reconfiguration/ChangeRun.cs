@@ -92,6 +92,10 @@ internal sealed class ChangeRun(
         {
             store(null);
         }
+        else
+        {
+            RecordEntries(store);
+        }
 
         return left;
     }
@@ -115,6 +119,14 @@ internal sealed class ChangeRun(
         }
 
         return isStopped || left == Superseded ? Outcome.Unknown : null;
+    }
+
+    private void RecordEntries(Action<ChangePlan?> store)
+    {
+        if (HasBegun && NewcomerEntry.Record(host, plan))
+        {
+            store(plan);
+        }
     }
 
     /// <summary>Finds the running replicas, and returns what prevents the change, or null. It changes no group.
@@ -260,7 +272,7 @@ internal sealed class ChangeRun(
             return linked == 0 ? $"replica {id} is not connected" : AskerGone;
         }
 
-        plan.Add[index] = plan.Add[index] with { Incarnation = plan.IsResumed ? planned : linked };
+        plan.Add[index] = plan.Add[index].WithIncarnation(plan.IsResumed ? planned : linked);
         if (linked == 0
             || !(hasBegun || await port.IsListeningAsync(Peer.Parse(id, address), SurveyTimeout).ConfigureAwait(false)))
         {

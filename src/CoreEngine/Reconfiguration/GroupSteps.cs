@@ -86,6 +86,11 @@ internal sealed class GroupSteps(
     private async Task<ChangeReply> ServeGroupsAsync(uint caller)
     {
         Group[] groups = OwnGroups();
+        if (_plan.Add.Any(newcomer => groups.Any(group => NewcomerEntry.IsRetiredFrom(group, newcomer))))
+        {
+            return new(ChangeRun.Superseded, [], []);
+        }
+
         if (FindLaterChange(Array.FindAll(groups, HasSuccessor)) is { } later)
         {
             return new(later, [], []);

@@ -1,8 +1,10 @@
 using System;
 using System.IO;
 using System.Linq;
+using System.Text.Json;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Reconfiguration;
 using Xunit;
 using StuckOwner = CoreEngine.Hosting.Tests.Machines.ReplicaChangeTests.StuckOwner;
 
@@ -78,6 +80,45 @@ public sealed class ResumedChangeTests
         await ResumeInVainAsync(cluster);
 
         Assert.Equal([1, 2, 3], cluster.Engine(2).Members.Select(static it => it.Replica));
+    }
+
+    [Theory]
+    [Trait("Category", "Slow")]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_addition_ends_if_neither_it_nor_its_machine_has_heard_of_the_retirement(bool restarts)
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAsync([1, 2, 3], [1, 2, 3]);
+        _ = await cluster.CountAsync(1, "a");
+
+        // A replica learns of its removal when it campaigns.
+        cluster.Settings["ElectionMin"] = "3s";
+        cluster.Settings["ElectionMax"] = "4s";
+        await cluster.StartAsync([4], [1, 2, 3, 4], joins: true);
+        Engine coordinator = cluster.Engine(1);
+        var owner = new StuckOwner();
+        using IDisposable stuck = coordinator.Register(owner);
+        ChangePlan plan = ReplicaChanges.PlanOf(coordinator.Host, new([cluster.PeerOf(4)], []));
+        var port = new LatePort(new ChangePort(coordinator.Host, default));
+        var run = new ChangeRun(coordinator.Host, port, plan, default);
+        string stored = "";
+        await Polling.UntilAsync(async () => await run.PassAsync(Store) == "stuck");
+        if (restarts)
+        {
+            plan = JsonSerializer.Deserialize(stored, ChangeJson.Default.ChangePlan)!;
+            run = new(coordinator.Host, port, plan with { IsResumed = true }, default);
+        }
+
+        owner.Obstacle = null;
+        port.Meanwhile = new(() => cluster.ChangeAsync(2, [], [4]));
+        string? left = null;
+        await Polling.UntilAsync(async () => run.OutcomeAfter(left = await run.PassAsync(Store)) is not null);
+
+        Assert.Equal([1, 2, 3], Fleet.VotersOf(cluster.Tally(2, "a").Group));
+        Assert.Equal(ChangeRun.Superseded, left);
+
+        void Store(ChangePlan? latest) => stored = JsonSerializer.Serialize(latest!, ChangeJson.Default.ChangePlan);
     }
 
     [Theory]
@@ -187,5 +228,21 @@ public sealed class ResumedChangeTests
         using IDisposable owner = cluster.Engine(1).Register(new StuckOwner { Obstacle = null });
         await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange is null);
         Assert.False(File.Exists(Path.Combine(cluster.DirectoryOf(1), "replica-change.json")));
+    }
+
+    /// <summary>Outdates the members that a coordinator has read, before its next call.</summary>
+    private sealed class LatePort(IChangePort port) : IChangePort
+    {
+        internal Lazy<Task> Meanwhile { get; set; } = new(Task.CompletedTask);
+
+        public async Task<CallResult> CallAsync(uint replica, byte[] request, TimeSpan timeout)
+        {
+            await Meanwhile.Value;
+            return await port.CallAsync(replica, request, timeout);
+        }
+
+        public Task<ulong> InspectAsync(Func<ulong> inspect) => port.InspectAsync(inspect);
+
+        public Task<bool> IsListeningAsync(Peer peer, TimeSpan timeout) => port.IsListeningAsync(peer, timeout);
     }
 }

@@ -79,6 +79,24 @@ public sealed partial class JsonCollectionTests
         Assert.Same(JsonContract.For(Format.Type, JsonUse.State), state.Contract);
     }
 
+    [Fact]
+    public void An_item_that_is_also_a_member_is_checked_as_that_member_alone()
+    {
+        var bill = new Bill(2, 1);
+        var shelf = new Shelf { Bills = new View<Bill>(new() { ["a"] = bill }), Last = bill };
+        Assert.Null(FindLossWith(ReferenceHandler.IgnoreCycles));
+
+        bill.Tags = new(StringComparer.OrdinalIgnoreCase);
+        bill.Related = shelf.Bills;
+        Assert.Matches("Last.Tags would come back with another comparer", FindLossWith(ReferenceHandler.Preserve));
+
+        string? FindLossWith(ReferenceHandler handler)
+        {
+            var json = new ShelfJson(new() { ReferenceHandler = handler });
+            return Inspector.FindLoss(shelf, JsonContract.For(json.Shelf, JsonUse.State), []);
+        }
+    }
+
     private static string? FindLoss(Shelf shelf, JsonUse use) =>
         Inspector.FindLoss(shelf, JsonContract.For(Format.Type, use), []);
 
@@ -94,6 +112,8 @@ public sealed partial class JsonCollectionTests
         public int Left { get; set; } = Total - Paid;
 
         public HashSet<string>? Tags { get; set; }
+
+        public IReadOnlyDictionary<string, Bill>? Related { get; set; }
     }
 
     internal sealed record Taxed(int Tax) : Bill(1, 0);
@@ -107,6 +127,8 @@ public sealed partial class JsonCollectionTests
         public IDictionary<string, object?>? Notes { get; set; }
 
         public ReadOnlyMemory<Bill> Recent { get; set; }
+
+        public Bill? Last { get; set; }
     }
 
     private sealed class View<T>(Dictionary<string, T> items) : IReadOnlyDictionary<string, T>

@@ -73,6 +73,15 @@ public sealed partial class JsonInitializerTests
     }
 
     [Fact]
+    public void A_new_member_and_its_alias_are_not_both_left_out()
+    {
+        byte[] first = new JsonFormat<FirstQuota>(SparseJson.Default).Shape;
+        ISerializer<AliasedQuota> format = new JsonFormat<AliasedQuota>(SparseJson.Default).Strict(new(first, []));
+
+        Assert.Null(format.Deserialize(Write(format, new(5) { Left = null })).Left);
+    }
+
+    [Fact]
     public void A_log_replays_with_the_same_commands_and_lost_replies()
     {
         Assert.Equal(40, For<Bill>("command").Deserialize("""{"Total":50,"Paid":10}"""u8).Left);
@@ -168,6 +177,13 @@ public sealed partial class JsonInitializerTests
 
     internal sealed record FirstQuota(int? Total);
 
+    internal sealed record AliasedQuota(int? Total)
+    {
+        public int? Left { get; set; } = Total;
+
+        public int? Rest { get => Left; set => Left = value; }
+    }
+
     internal sealed record ThirdQuota(int? Total)
     {
         public int? Left { get; set; } = Total;
@@ -228,6 +244,7 @@ public sealed partial class JsonInitializerTests
     [JsonSerializable(typeof(Dictionary<string, Quota>))]
     [JsonSerializable(typeof(FirstQuota))]
     [JsonSerializable(typeof(ThirdQuota))]
+    [JsonSerializable(typeof(AliasedQuota))]
     [JsonSerializable(typeof(Trimmed))]
     [JsonSerializable(typeof(Filled))]
     [JsonSerializable(typeof(Guest))]

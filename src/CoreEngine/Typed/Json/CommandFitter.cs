@@ -15,7 +15,7 @@ namespace CoreEngine.Typed.Json;
 internal readonly struct CommandFitter(Utf8JsonWriter writer, Func<ShapeMember, bool> mayOmit)
 {
     /// <summary>The baseline of a part that was added later.</summary>
-    internal static readonly Shape Added = new(Shape.Object);
+    private static readonly Shape Added = new(Shape.Object);
 
     internal void Write(JsonElement value, string name, Shape own, Shape baseline, Reader[] peers)
     {

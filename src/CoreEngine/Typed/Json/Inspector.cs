@@ -18,12 +18,15 @@ internal struct Inspector(
     private (object? Value, bool IsMutable) _first;
     private int _depth;
 
+    /// <summary>Kept apart, so that an object whose data alone was checked gets every check elsewhere.</summary>
+    private Dictionary<object, bool>? _seenForData;
+
     /// <summary>Also checks omitted arguments, and the items of memories and of the application's own dictionaries.
     /// Earlier releases accept a command or reply without these checks.</summary>
     internal bool IsThorough { get; init; } = contract.Use is JsonUse.State or JsonUse.Value;
 
     /// <summary>A reply only has to keep its data, since no command will change it or look up its keys.</summary>
-    private bool ChecksOnlyData { get; set; } = contract.Use == JsonUse.Reply;
+    private bool ChecksOnlyData { get; init; } = contract.Use == JsonUse.Reply;
 
     /// <summary>Returns the path of the first part that would come back different, with the remedy.</summary>
     /// <param name="json">The value as it was written. The writer replaces an unpaired surrogate with U+FFFD.</param>
@@ -180,11 +183,9 @@ internal struct Inspector(
         }
 
         // Earlier releases accept anything here, so only what loses data is refused.
-        bool before = ChecksOnlyData;
-        ChecksOnlyData = true;
-        string? loss = VisitEntries(collection, shape);
-        ChecksOnlyData = before;
-        return loss;
+        _seenForData ??= new(ReferenceEqualityComparer.Instance);
+        Inspector lenient = this with { ChecksOnlyData = true, _seen = _seenForData, _first = (collection, false) };
+        return lenient.VisitEntries(collection, shape);
     }
 
     private string? VisitEntries(object map, Shape shape) =>

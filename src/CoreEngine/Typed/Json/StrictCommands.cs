@@ -74,7 +74,7 @@ internal sealed class StrictCommands<T> : ISerializer<T>
     /// <summary>Initial values come from sample arguments, so this command's may be different.</summary>
     private ArrayBufferWriter<byte> Fit(ReadOnlyMemory<byte> json, JsonTypeInfo type)
     {
-        ArrayBufferWriter<byte> fitted = Fit(json, _baseline!, _peers, static _ => true);
+        ArrayBufferWriter<byte> fitted = Fit(json, _peers, static _ => true);
         bool mayChange = _contract.HasUncertainInitializers && fitted.WrittenCount < json.Length;
         if (mayChange && IsChangedByOmissions(json.Span, fitted.WrittenSpan, type))
         {
@@ -88,17 +88,25 @@ internal sealed class StrictCommands<T> : ISerializer<T>
     private ArrayBufferWriter<byte> FitEachMember(ReadOnlyMemory<byte> json, JsonTypeInfo type)
     {
         Dictionary<ShapeMember, bool> needed = [];
-        return Fit(json, _baseline!, _peers, member =>
+        ArrayBufferWriter<byte> fitted = Fit(json, _peers, member =>
         {
             if (!needed.TryGetValue(member, out bool isNeeded))
             {
-                ArrayBufferWriter<byte> without = Fit(json, CommandFitter.Added, [], other => other == member);
+                ArrayBufferWriter<byte> without = Fit(json, [], other => other == member);
                 isNeeded = IsChangedByOmissions(json.Span, without.WrittenSpan, type);
                 needed[member] = isNeeded;
             }
 
             return !isNeeded;
         });
+
+        if (IsChangedByOmissions(json.Span, fitted.WrittenSpan, type))
+        {
+            // Two members can stand in for each other.
+            return Fit(json, _peers, static _ => false);
+        }
+
+        return fitted;
     }
 
     private bool IsChangedByOmissions(ReadOnlySpan<byte> whole, ReadOnlySpan<byte> fitted, JsonTypeInfo type)
@@ -124,12 +132,12 @@ internal sealed class StrictCommands<T> : ISerializer<T>
     }
 
     private ArrayBufferWriter<byte> Fit(
-        ReadOnlyMemory<byte> json, Shape baseline, (uint, Shape)[] peers, Func<ShapeMember, bool> mayOmit)
+        ReadOnlyMemory<byte> json, (uint, Shape)[] peers, Func<ShapeMember, bool> mayOmit)
     {
         using var document = JsonDocument.Parse(json, JsonTree.Deep);
         var fitted = new ArrayBufferWriter<byte>();
         JsonOutput.Write(fitted, document.RootElement, (writer, root) =>
-            new CommandFitter(writer, mayOmit).Write(root, "command", _contract.Shape, baseline, peers));
+            new CommandFitter(writer, mayOmit).Write(root, "command", _contract.Shape, _baseline!, peers));
         return fitted;
     }
 }

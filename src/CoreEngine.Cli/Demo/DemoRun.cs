@@ -111,7 +111,6 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
 
         _clients = DemoClients.Start(directory, Honest);
         screen.Note("clients read and write at the three honest replicas; some clients keep their answers");
-        await Cluster.WaitAsync(_ => Clients.Read().Counts.Ok > 0, "no client was served", Patience, stop);
         await LoadAsync(1 - WarmUpPart, stop);
         await FinishAsync(stop);
         _results.Evidence.AddRange(await DemoEvidence.CollectAsync(directory, Honest, stop));
@@ -129,6 +128,8 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     /// <summary>Warm-up, then the phase whose throughput is reported.</summary>
     private async Task LoadAsync(double steadyPart, CancellationToken stop)
     {
+        // On a busy machine, the clients' processes can take longer to start than this phase lasts.
+        await Cluster.WaitAsync(_ => IsAnyClientServed(), "no client was served", Patience, stop);
         await Task.Delay(options.Part(WarmUpPart), stop);
         Clients.RequireAlive();
         ClientTotals before = Clients.Read();
@@ -136,6 +137,12 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         await WorkAsync("regions", steadyPart, stop);
         _results.Steady = Clients.Read().Since(before);
         _results.SteadyTime = Stopwatch.GetElapsedTime(start);
+    }
+
+    private bool IsAnyClientServed()
+    {
+        Clients.RequireAlive();
+        return Clients.Read().Counts.Ok > 0;
     }
 
     /// <summary>Lets the clients work. With regions, it measures the latency in each meanwhile.</summary>

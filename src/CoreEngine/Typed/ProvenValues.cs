@@ -68,7 +68,8 @@ internal static class ProvenValues
         void Write(object? value, IBufferWriter<byte> output)
         {
             JsonOutput.Write(output, value, contract.Writing);
-            if (new Inspector(contract, checksText: false) { IsThorough = true }.Inspect(value) is { } loss)
+            var inspector = new Inspector(contract, checksText: false) { IsThorough = true, ChecksOnlyData = true };
+            if (inspector.Inspect(value) is { } loss)
             {
                 throw new UnserializableException(loss);
             }

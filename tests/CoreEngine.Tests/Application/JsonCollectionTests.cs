@@ -43,12 +43,25 @@ public sealed partial class JsonCollectionTests
             var error = Assert.Throws<ArgumentException>(() => Copy(Serializers.Whole(Format), shelf));
             Assert.Matches("holds a Taxed", error.Message);
             Assert.Matches("holds a Taxed", FindLoss(shelf, JsonUse.State));
-            Assert.False(ProvenValues.IsReply(JsonSerializer.SerializeToUtf8Bytes(shelf, Format.Type), shelf, Format));
+            byte[] proven = JsonSerializer.SerializeToUtf8Bytes(shelf, Format.Type);
+            Assert.False(ProvenValues.IsReply(proven, shelf, Format));
+            Assert.False(ProvenValues.IsCommand(proven, shelf, Format));
 
             // Earlier releases apply such a command, and cache such a reply.
             Assert.Null(FindLoss(shelf, JsonUse.Command));
             Assert.Null(FindLoss(shelf, JsonUse.Reply));
         });
+    }
+
+    [Fact]
+    public void A_command_whose_memory_loses_no_data_is_proven()
+    {
+        var bill = new Bill(2, 1) { Tags = new(StringComparer.OrdinalIgnoreCase) };
+        var shelf = new Shelf { Recent = new[] { bill, bill } };
+        var sent = new ArrayBufferWriter<byte>();
+        Format.Strict(CommandReaders.Any).Serialize(shelf, sent);
+
+        Assert.True(ProvenValues.IsCommand(sent.WrittenSpan, shelf, Format));
     }
 
     [Fact]

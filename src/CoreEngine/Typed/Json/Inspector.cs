@@ -25,8 +25,8 @@ internal struct Inspector(
     /// Earlier releases accept a command or reply without these checks.</summary>
     internal bool IsThorough { get; init; } = contract.Use is JsonUse.State or JsonUse.Value;
 
-    /// <summary>A reply only has to keep its data, since no command will change it or look up its keys.</summary>
-    private bool ChecksOnlyData { get; init; } = contract.Use == JsonUse.Reply;
+    /// <summary>A reply or claim only has to keep its data: no command will change it or look up its keys.</summary>
+    internal bool ChecksOnlyData { get; init; } = contract.Use == JsonUse.Reply;
 
     /// <summary>Returns the path of the first part that would come back different, with the remedy.</summary>
     /// <param name="json">The value as it was written. The writer replaces an unpaired surrogate with U+FFFD.</param>

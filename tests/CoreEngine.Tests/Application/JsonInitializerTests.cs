@@ -79,6 +79,10 @@ public sealed partial class JsonInitializerTests
         ISerializer<AliasedQuota> format = new JsonFormat<AliasedQuota>(SparseJson.Default).Strict(new(first, []));
 
         Assert.Null(format.Deserialize(Write(format, new(5) { Left = null })).Left);
+
+        // A third release adds an unused member, and retries the command.
+        ISerializer<LaterQuota> third = new JsonFormat<LaterQuota>(SparseJson.Default).Strict(new(first, []));
+        Assert.Equal(Write(format, new(5) { Left = null }), Write(third, new(5) { Left = null }));
     }
 
     [Fact]
@@ -177,7 +181,12 @@ public sealed partial class JsonInitializerTests
 
     internal sealed record FirstQuota(int? Total);
 
-    internal sealed record AliasedQuota(int? Total)
+    internal sealed record LaterQuota(int? Total) : AliasedQuota(Total)
+    {
+        public int Unused { get; set; } = 1;
+    }
+
+    internal record AliasedQuota(int? Total)
     {
         public int? Left { get; set; } = Total;
 
@@ -245,6 +254,7 @@ public sealed partial class JsonInitializerTests
     [JsonSerializable(typeof(FirstQuota))]
     [JsonSerializable(typeof(ThirdQuota))]
     [JsonSerializable(typeof(AliasedQuota))]
+    [JsonSerializable(typeof(LaterQuota))]
     [JsonSerializable(typeof(Trimmed))]
     [JsonSerializable(typeof(Filled))]
     [JsonSerializable(typeof(Guest))]

@@ -87,22 +87,22 @@ internal sealed class StrictCommands<T> : ISerializer<T>
     /// <summary>Sends only the members that are needed, so that a later release's retry has the same bytes.</summary>
     private ArrayBufferWriter<byte> FitEachMember(ReadOnlyMemory<byte> json, JsonTypeInfo type)
     {
-        Dictionary<ShapeMember, bool> needed = [];
+        Dictionary<ShapeMember, bool> omitted = [];
         ArrayBufferWriter<byte> fitted = Fit(json, _peers, member =>
         {
-            if (!needed.TryGetValue(member, out bool isNeeded))
+            if (omitted.TryAdd(member, true))
             {
-                ArrayBufferWriter<byte> without = Fit(json, [], other => other == member);
-                isNeeded = IsChangedByOmissions(json.Span, without.WrittenSpan, type);
-                needed[member] = isNeeded;
+                // Two members can stand in for each other, so each trial includes the earlier omissions.
+                ArrayBufferWriter<byte> without = Fit(json, [], omitted.GetValueOrDefault);
+                omitted[member] = !IsChangedByOmissions(json.Span, without.WrittenSpan, type);
             }
 
-            return !isNeeded;
+            return omitted[member];
         });
 
         if (IsChangedByOmissions(json.Span, fitted.WrittenSpan, type))
         {
-            // Two members can stand in for each other.
+            // The trials keep a member of the baseline, which a peer may lack.
             return Fit(json, _peers, static _ => false);
         }
 

@@ -19,7 +19,7 @@ internal enum ChangeStage
     Force = 5,
 }
 
-/// <param name="Incarnation">The incarnation that is connected now.</param>
+/// <param name="Incarnation">The incarnation that was last connected.</param>
 /// <param name="Groups">The groups on subsets in which it replaces another replica.</param>
 internal sealed record Newcomer(uint Replica, string Address, ulong Incarnation, HashSet<uint> Groups)
 {
@@ -32,7 +32,12 @@ internal sealed record Newcomer(uint Replica, string Address, ulong Incarnation,
     /// <param name="incarnation">0 while it is not connected. Another directory has yet to join.</param>
     internal Newcomer WithIncarnation(ulong incarnation)
     {
-        bool isOther = incarnation != 0 && incarnation != Entry?.Incarnation;
+        if (incarnation == 0)
+        {
+            return this;
+        }
+
+        bool isOther = incarnation != Entry?.Incarnation;
         return this with { Incarnation = incarnation, Entry = isOther ? null : Entry };
     }
 }

@@ -121,6 +121,36 @@ public sealed class ResumedChangeTests
         void Store(ChangePlan? latest) => stored = JsonSerializer.Serialize(latest!, ChangeJson.Default.ChangePlan);
     }
 
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_plan_that_is_stored_while_its_newcomer_is_down_resumes()
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAsync([1, 2, 3], [1, 2, 3]);
+        _ = await cluster.CountAsync(1, "a");
+        await cluster.StartAsync([4], [1, 2, 3, 4], joins: true);
+        Engine coordinator = cluster.Engine(1);
+        var owner = new StuckOwner();
+        using IDisposable stuck = coordinator.Register(owner);
+        ChangePlan plan = ReplicaChanges.PlanOf(coordinator.Host, new([cluster.PeerOf(4)], []));
+        var port = new ChangePort(coordinator.Host, default);
+        var run = new ChangeRun(coordinator.Host, port, plan, default);
+        await Polling.UntilAsync(async () => await PassAsync() == "stuck");
+        await cluster.StopAsync(4);
+        await Polling.UntilAsync(async () => (await PassAsync())!.Contains("not connected", StringComparison.Ordinal));
+
+        // Any pass may store the plan, such as one that sees a second newcomer join.
+        run = new(coordinator.Host, port, plan with { IsResumed = true }, default);
+        owner.Obstacle = null;
+        await cluster.StartAsync([4], [1, 2, 3, 4], joins: true);
+        string? left = null;
+        await Polling.UntilAsync(async () => run.OutcomeAfter(left = await PassAsync()) is not null);
+
+        Assert.Null(left);
+
+        Task<string?> PassAsync() => run.PassAsync(static _ => { });
+    }
+
     [Theory]
     [Trait("Category", "Slow")]
     [InlineData(false)]

@@ -68,8 +68,7 @@ internal static class ProvenValues
         void Write(object? value, IBufferWriter<byte> output)
         {
             JsonOutput.Write(output, value, contract.Writing);
-            var inspector = new Inspector(contract, checksText: false) { IsThorough = true, ChecksOnlyData = true };
-            if (inspector.Inspect(value) is { } loss)
+            if (Inspector.FindUnsigned(value, contract) is { } loss)
             {
                 throw new UnserializableException(loss);
             }

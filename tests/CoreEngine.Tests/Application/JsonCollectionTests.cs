@@ -64,6 +64,31 @@ public sealed partial class JsonCollectionTests
         Assert.True(ProvenValues.IsCommand(sent.WrittenSpan, shelf, Format));
     }
 
+    [Theory]
+    [InlineData("nothing")]
+    [InlineData("a subclass")]
+    [InlineData("a nested subclass")]
+    [InlineData("a cycle")]
+    [InlineData("half a character")]
+    public void A_claim_matches_only_if_its_items_lose(string loss)
+    {
+        var bill = new Bill(2, 1);
+        bill.Related = loss == "a cycle" ? new Dictionary<string, Bill> { ["a"] = bill } : null;
+        object note = loss switch
+        {
+            "a subclass" => new Taxed(3),
+            "a nested subclass" => new Shelf { Last = new Taxed(3) },
+            "half a character" => new Bill(3, 1) { Tags = ["\ud800"] },
+            _ => new Bill(3, 1),
+        };
+        var shelf = new Shelf { Recent = new[] { bill, bill }, Loose = new[] { note, 1, "a", new object() } };
+        var format = new JsonFormat<Shelf>(new ShelfJson(new() { ReferenceHandler = ReferenceHandler.IgnoreCycles }));
+        byte[] proven = JsonSerializer.SerializeToUtf8Bytes(shelf, format.Type);
+
+        Assert.Equal(loss == "nothing", ProvenValues.IsCommand(proven, shelf, format));
+        Assert.Equal(loss == "nothing", ProvenValues.IsReply(proven, shelf, format));
+    }
+
     [Fact]
     public void A_state_may_still_hold_an_expando_object()
     {
@@ -140,6 +165,8 @@ public sealed partial class JsonCollectionTests
         public IDictionary<string, object?>? Notes { get; set; }
 
         public ReadOnlyMemory<Bill> Recent { get; set; }
+
+        public ReadOnlyMemory<object> Loose { get; set; }
 
         public Bill? Last { get; set; }
     }

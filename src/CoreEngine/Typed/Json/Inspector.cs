@@ -4,6 +4,8 @@ using System.Collections.Generic;
 using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
 
 namespace CoreEngine.Typed.Json;
 
@@ -23,10 +25,12 @@ internal struct Inspector(
 
     /// <summary>Also checks omitted arguments, and the items of memories and of the application's own dictionaries.
     /// Earlier releases accept a command or reply without these checks.</summary>
-    internal bool IsThorough { get; init; } = contract.Use is JsonUse.State or JsonUse.Value;
+    private bool IsThorough { get; init; } = contract.Use is JsonUse.State or JsonUse.Value;
 
     /// <summary>A reply or claim only has to keep its data: no command will change it or look up its keys.</summary>
-    internal bool ChecksOnlyData { get; init; } = contract.Use == JsonUse.Reply;
+    private bool ChecksOnlyData { get; init; } = contract.Use == JsonUse.Reply;
+
+    private bool IsClaim { get; init; }
 
     /// <summary>Returns the path of the first part that would come back different, with the remedy.</summary>
     /// <param name="json">The value as it was written. The writer replaces an unpaired surrogate with U+FFFD.</param>
@@ -35,6 +39,11 @@ internal struct Inspector(
         bool checksText = contract.Use != JsonUse.Reply && json.IndexOf("\\uFFFD"u8) >= 0;
         return contract.Root.IsSafe && !checksText ? null : new Inspector(contract, checksText).Inspect(value);
     }
+
+    /// <summary>Returns the first data in a proof's claim that its JSON omits.</summary>
+    internal static string? FindUnsigned(object? claim, JsonContract contract) =>
+        new Inspector(contract, checksText: true) { IsClaim = true, IsThorough = true, ChecksOnlyData = true }
+            .Inspect(claim);
 
     internal string? Inspect(object? root) =>
         (VisitComparer(root, contract.Root, contract.Comparer, (contract.Reading.Type, ""))
@@ -49,7 +58,7 @@ internal struct Inspector(
 
         if (shape.Kind != Shape.Object && !shape.IsCollection)
         {
-            return VisitScalar(value, shape);
+            return VisitScalar(value, shape) ?? VisitUntyped(value, shape);
         }
 
         RuntimeHelpers.EnsureSufficientExecutionStack();
@@ -103,6 +112,23 @@ internal struct Inspector(
             ? " has an unpaired surrogate, which JSON would replace. Do not cut a string inside a character."
         : null;
 
+    /// <summary>JSON writes a value that is declared as object as the nearest type that its context knows.</summary>
+    private readonly string? VisitUntyped(object value, Shape shape)
+    {
+        Type actual = value.GetType();
+        if (!IsClaim || shape.Type != typeof(object) || actual == typeof(object) || value is JsonElement or JsonNode)
+        {
+            return null;
+        }
+
+        if (!contract.Original.Options.TryGetTypeInfo(actual, out JsonTypeInfo? type))
+        {
+            return $" holds a {actual.Name}, which the JSON context lacks.";
+        }
+
+        return FindUnsigned(value, JsonContract.For(type, contract.Use));
+    }
+
     private readonly Shape? FindDerived(object value, Shape shape)
     {
         if (shape.IsCollection)
@@ -126,6 +152,12 @@ internal struct Inspector(
 
     private bool IsSeenAgain(object value, Shape shape)
     {
+        if (IsClaim && !contract.KeepsReferences)
+        {
+            // A cycle that JSON cuts then ends at the depth limit.
+            return false;
+        }
+
         bool isTracked = ChecksOnlyData
             ? contract.Original.Options.ReferenceHandler is not null
             : shape.IsMutable || shape.IsCollection;

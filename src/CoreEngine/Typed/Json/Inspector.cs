@@ -30,7 +30,10 @@ internal struct Inspector(
     /// <summary>A reply or claim only has to keep its data: no command will change it or look up its keys.</summary>
     private bool ChecksOnlyData { get; init; } = contract.Use == JsonUse.Reply;
 
-    private bool IsClaim { get; init; }
+    /// <summary>Only a claim has it: the values seen so far that are declared as object.</summary>
+    private HashSet<object>? SeenUntyped { get; init; }
+
+    private readonly bool IsClaim => SeenUntyped is not null;
 
     /// <summary>Returns the path of the first part that would come back different, with the remedy.</summary>
     /// <param name="json">The value as it was written. The writer replaces an unpaired surrogate with U+FFFD.</param>
@@ -42,12 +45,20 @@ internal struct Inspector(
 
     /// <summary>Returns the first data in a proof's claim that its JSON omits.</summary>
     internal static string? FindUnsigned(object? claim, JsonContract contract) =>
-        new Inspector(contract, checksText: true) { IsClaim = true, IsThorough = true, ChecksOnlyData = true }
-            .Inspect(claim);
+        ForClaim(contract, new(ReferenceEqualityComparer.Instance), depth: 0).Inspect(claim);
 
     internal string? Inspect(object? root) =>
         (VisitComparer(root, contract.Root, contract.Comparer, (contract.Reading.Type, ""))
             ?? Visit(root, contract.Root, isRoot: true)) is { } loss ? contract.Root.Type?.Name + loss : null;
+
+    private static Inspector ForClaim(JsonContract contract, HashSet<object> seen, int depth) =>
+        new(contract, checksText: true)
+        {
+            SeenUntyped = seen,
+            IsThorough = true,
+            ChecksOnlyData = true,
+            _depth = depth,
+        };
 
     private string? Visit(object? value, Shape shape, bool isRoot = false)
     {
@@ -112,7 +123,6 @@ internal struct Inspector(
             ? " has an unpaired surrogate, which JSON would replace. Do not cut a string inside a character."
         : null;
 
-    /// <summary>JSON writes a value that is declared as object as the nearest type that its context knows.</summary>
     private readonly string? VisitUntyped(object value, Shape shape)
     {
         Type actual = value.GetType();
@@ -121,12 +131,24 @@ internal struct Inspector(
             return null;
         }
 
-        if (!contract.Original.Options.TryGetTypeInfo(actual, out JsonTypeInfo? type))
+        if (contract.KeepsReferences && !SeenUntyped!.Add(value))
+        {
+            return null;
+        }
+
+        // A converter usually hands a known type back to the serializer, so such a type is still checked.
+        JsonTypeInfo? type = UntypedValues.NearestType(actual, contract.Original.Options);
+        if (type?.Type != actual && UntypedValues.HaveCustomConverter(contract.Original.Options))
+        {
+            return null;
+        }
+
+        if (type is null)
         {
             return $" holds a {actual.Name}, which the JSON context lacks.";
         }
 
-        return FindUnsigned(value, JsonContract.For(type, contract.Use));
+        return ForClaim(JsonContract.For(type, contract.Use), SeenUntyped!, _depth).Inspect(value);
     }
 
     private readonly Shape? FindDerived(object value, Shape shape)

@@ -30,6 +30,31 @@ public sealed partial class UntypedClaimTests
     }
 
     [Fact]
+    public void Another_type_matches_if_all_its_data_is_written()
+    {
+        Assert.True(Matches(new Named("a")));
+        Assert.True(Matches(new Pet[] { new Dog(1) }));
+        Assert.False(Matches(new Aged("a", 1)));
+        Assert.False(Matches(new Cat(9)));
+    }
+
+    [Fact]
+    public void A_tuple_is_proven_only_if_fields_are_written()
+    {
+        Assert.True(Matches((1, 2), new() { IncludeFields = true }));
+        Assert.False(Matches((1, 2)));
+    }
+
+    [Fact]
+    public void Extension_data_and_computed_members_are_checked()
+    {
+        Assert.True(Matches(1, extra: new Answer()));
+        Assert.False(Matches(1, extra: new Graded()));
+        Assert.True(Matches(new Wrapper(new Answer())));
+        Assert.False(Matches(new Wrapper(new Graded())));
+    }
+
+    [Fact]
     public void A_cycle_is_proven_only_if_references_are_kept()
     {
         var answer = new Answer();
@@ -46,17 +71,42 @@ public sealed partial class UntypedClaimTests
     public void A_converter_may_write_a_type_that_the_context_lacks() =>
         Assert.True(Matches(Guid.Empty, new() { Converters = { new TextConverter() } }));
 
-    private static bool Matches(object data, JsonSerializerOptions? options = null)
+    private static bool Matches(object data, JsonSerializerOptions? options = null, object? extra = null)
     {
         var format = new JsonFormat<Answer>(new AnswerJson(options ?? new()));
-        var answer = new Answer { Data = data };
+        var answer = new Answer { Data = data, Extra = new() { ["More"] = extra } };
         return ProvenValues.IsReply(JsonSerializer.SerializeToUtf8Bytes(answer, format.Type), answer, format);
     }
 
     internal class Answer
     {
         public object? Data { get; set; }
+
+        [JsonExtensionData]
+        public Dictionary<string, object?>? Extra { get; set; }
     }
+
+    internal sealed class Wrapper(Answer inner)
+    {
+        public Answer Value => inner;
+    }
+
+    internal interface INamed
+    {
+        string Name { get; }
+    }
+
+    private sealed record Named(string Name) : INamed;
+
+    private sealed record Aged(string Name, int Age) : INamed;
+
+    [JsonPolymorphic(UnknownDerivedTypeHandling = JsonUnknownDerivedTypeHandling.FallBackToBaseType)]
+    [JsonDerivedType(typeof(Dog))]
+    internal record Pet;
+
+    internal sealed record Dog(int Tricks) : Pet;
+
+    internal sealed record Cat(int Lives) : Pet;
 
     private sealed class Graded : Answer
     {
@@ -80,5 +130,10 @@ public sealed partial class UntypedClaimTests
     [JsonSerializable(typeof(IEnumerable<Answer>))]
     [JsonSerializable(typeof(IReadOnlyList<Answer>))]
     [JsonSerializable(typeof(IReadOnlyDictionary<string, int>))]
+    [JsonSerializable(typeof(INamed))]
+    [JsonSerializable(typeof(Pet[]))]
+    [JsonSerializable(typeof(Cat))]
+    [JsonSerializable(typeof(Wrapper))]
+    [JsonSerializable(typeof((int, int)))]
     internal sealed partial class AnswerJson : JsonSerializerContext;
 }

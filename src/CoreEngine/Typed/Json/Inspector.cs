@@ -4,8 +4,6 @@ using System.Collections.Generic;
 using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
-using System.Text.Json.Nodes;
-using System.Text.Json.Serialization.Metadata;
 
 namespace CoreEngine.Typed.Json;
 
@@ -30,10 +28,7 @@ internal struct Inspector(
     /// <summary>A reply or claim only has to keep its data: no command will change it or look up its keys.</summary>
     private bool ChecksOnlyData { get; init; } = contract.Use == JsonUse.Reply;
 
-    /// <summary>Only a claim has it: the values seen so far that are declared as object.</summary>
-    private HashSet<object>? SeenUntyped { get; init; }
-
-    private readonly bool IsClaim => SeenUntyped is not null;
+    private bool IsClaim { get; init; }
 
     /// <summary>Returns the path of the first part that would come back different, with the remedy.</summary>
     /// <param name="json">The value as it was written. The writer replaces an unpaired surrogate with U+FFFD.</param>
@@ -43,22 +38,14 @@ internal struct Inspector(
         return contract.Root.IsSafe && !checksText ? null : new Inspector(contract, checksText).Inspect(value);
     }
 
-    /// <summary>Returns the first data in a proof's claim that its JSON omits.</summary>
+    /// <summary>Returns the first data in a proof's claim that its JSON omits, or throws if it is untyped.</summary>
     internal static string? FindUnsigned(object? claim, JsonContract contract) =>
-        ForClaim(contract, new(ReferenceEqualityComparer.Instance), depth: 0).Inspect(claim);
+        new Inspector(contract, checksText: true) { IsClaim = true, IsThorough = true, ChecksOnlyData = true }
+            .Inspect(claim);
 
     internal string? Inspect(object? root) =>
         (VisitComparer(root, contract.Root, contract.Comparer, (contract.Reading.Type, ""))
             ?? Visit(root, contract.Root, isRoot: true)) is { } loss ? contract.Root.Type?.Name + loss : null;
-
-    private static Inspector ForClaim(JsonContract contract, HashSet<object> seen, int depth) =>
-        new(contract, checksText: true)
-        {
-            SeenUntyped = seen,
-            IsThorough = true,
-            ChecksOnlyData = true,
-            _depth = depth,
-        };
 
     private string? Visit(object? value, Shape shape, bool isRoot = false)
     {
@@ -67,9 +54,14 @@ internal struct Inspector(
             return null;
         }
 
+        if (IsClaim)
+        {
+            UntypedClaims.RequireAllWritten(value, shape.CaseOf(value), contract.Original.Options);
+        }
+
         if (shape.Kind != Shape.Object && !shape.IsCollection)
         {
-            return VisitScalar(value, shape) ?? VisitUntyped(value, shape);
+            return VisitScalar(value, shape);
         }
 
         RuntimeHelpers.EnsureSufficientExecutionStack();
@@ -122,34 +114,6 @@ internal struct Inspector(
         : value is string text && Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text)) != text && shape != Shape.Any
             ? " has an unpaired surrogate, which JSON would replace. Do not cut a string inside a character."
         : null;
-
-    private readonly string? VisitUntyped(object value, Shape shape)
-    {
-        Type actual = value.GetType();
-        if (!IsClaim || shape.Type != typeof(object) || actual == typeof(object) || value is JsonElement or JsonNode)
-        {
-            return null;
-        }
-
-        if (contract.KeepsReferences && !SeenUntyped!.Add(value))
-        {
-            return null;
-        }
-
-        // A converter usually hands a known type back to the serializer, so such a type is still checked.
-        JsonTypeInfo? type = UntypedValues.NearestType(actual, contract.Original.Options);
-        if (type?.Type != actual && UntypedValues.HaveCustomConverter(contract.Original.Options))
-        {
-            return null;
-        }
-
-        if (type is null)
-        {
-            return $" holds a {actual.Name}, which the JSON context lacks.";
-        }
-
-        return ForClaim(JsonContract.For(type, contract.Use), SeenUntyped!, _depth).Inspect(value);
-    }
 
     private readonly Shape? FindDerived(object value, Shape shape)
     {

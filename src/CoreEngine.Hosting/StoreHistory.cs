@@ -4,7 +4,6 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Histories;
-using CoreEngine.Raft;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Sharding;
 
@@ -31,8 +30,7 @@ internal sealed class StoreHistory(Engine engine, ShardedStore store) : IHistory
     /// </summary>
     internal IEnumerable<Group> LocalGroups => engine.Groups.Where(group => group.Name == Declaration
         || (group.Name.StartsWith($"{store.Name}@", StringComparison.Ordinal) && !group.Members.IsRemoved
-            && !group.Runtime.IsClosing
-            && MemberIncarnations.HasIncarnation(group.Runtime.Configuration, engine.Replica, engine.Incarnation)));
+            && !group.Runtime.IsClosing && group.Runtime.Context.IsListed));
 
     public async Task<Finding> ProbeAsync(CancellationToken timeout)
     {

@@ -86,6 +86,27 @@ internal sealed class Configuration
     internal static ulong SurvivorIncarnation(ulong incarnation, ulong epoch) =>
         unchecked(incarnation ^ (epoch * 0x9E3779B97F4A7C15UL)) | 1;
 
+    /// <summary>Whether a replica is a member with the data directory of this incarnation.</summary>
+    /// <remarks>The survivor of the forced recovery has two: its directory's and the derived one. Either can be the
+    /// listed one, because a survivor that is added again uses the derived one until it learns of its removal.
+    /// </remarks>
+    internal bool Lists(uint replica, ulong incarnation)
+    {
+        if (Find(replica) is not { Incarnation: var listed })
+        {
+            return false;
+        }
+
+        if (listed == incarnation)
+        {
+            return true;
+        }
+
+        return ForcedEpoch != 0
+            && (listed == SurvivorIncarnation(incarnation, ForcedEpoch)
+                || incarnation == SurvivorIncarnation(listed, ForcedEpoch));
+    }
+
     /// <summary>The replica's member index; -1 for a non-member.</summary>
     internal int IndexOf(uint replica)
     {

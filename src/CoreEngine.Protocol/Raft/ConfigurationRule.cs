@@ -65,6 +65,27 @@ internal static class ConfigurationRule
         return named == 0 || named == incarnation;
     }
 
+    /// <summary>Leader: whether a reply comes from the member's data directory. If the configuration lists none, the
+    /// term's first reply decides (Raft S30, S31).</summary>
+    internal static bool TryIdentify(RaftState state, int member, ulong incarnation)
+    {
+        ConfigurationMember row = state.Configuration.Members[member];
+        Progress peer = state.Peers[member];
+        if (row.Incarnation == 0)
+        {
+            peer.Incarnation = peer.Incarnation == 0 ? incarnation : peer.Incarnation;
+            return peer.Incarnation == incarnation;
+        }
+
+        if (!state.Configuration.Lists(row.Replica, incarnation))
+        {
+            return false;
+        }
+
+        peer.Incarnation = row.Incarnation;
+        return true;
+    }
+
     /// <summary>
     /// Whether a certificate's voters form a quorum of its configuration. If this log lacks that configuration, because
     /// it lags or was trimmed, the leader's count is trusted.

@@ -76,7 +76,7 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>The highest read round that the follower has echoed in this term.</summary>
     internal ulong RoundEchoed;
 
-    /// <summary>The incarnation in this term's first reply, or 0. Others are ignored (Raft S30, S31).</summary>
+    /// <summary>0 until it replies in this term; see <see cref="ConfigurationRule.TryIdentify"/>.</summary>
     internal ulong Incarnation;
 
     /// <summary>The follower's last reported median fsync latency; 0 if unknown.</summary>

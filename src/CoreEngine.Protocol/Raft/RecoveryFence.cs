@@ -27,7 +27,7 @@ internal static class RecoveryFence
         }
 
         // A newcomer passes through configurations that list neither it nor its leader.
-        bool isNewcomer = history != 0 && !Lists(state, state.Options.Replica, state.Incarnation);
+        bool isNewcomer = history != 0 && !state.Configuration.Lists(state.Options.Replica, state.Incarnation);
         if (isNewcomer || state.Unfenced?.Contains((header.From, epoch)) == true)
         {
             return true;
@@ -39,7 +39,8 @@ internal static class RecoveryFence
 
     internal static ReceiveResult OnRequest(RaftState state, in MessageHeader header, Outputs outputs)
     {
-        if (header.ForcedEpoch != state.Configuration.ForcedEpoch || !Lists(state, header.From, header.Incarnation))
+        if (header.ForcedEpoch != state.Configuration.ForcedEpoch
+            || !state.Configuration.Lists(header.From, header.Incarnation))
         {
             return ReceiveResult.Stranger;
         }
@@ -65,7 +66,4 @@ internal static class RecoveryFence
         _ = unfenced.Add((header.From, header.ForcedEpoch));
         return ReceiveResult.Accepted;
     }
-
-    private static bool Lists(RaftState state, uint replica, ulong incarnation) =>
-        state.Configuration.Find(replica)?.Incarnation == incarnation;
 }

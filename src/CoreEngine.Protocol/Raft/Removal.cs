@@ -18,8 +18,7 @@ internal static class Removal
     internal static void NotifyIfRemoved(RaftState state, uint replica, ulong incarnation, Outputs outputs)
     {
         Configuration configuration = state.Configuration;
-        ConfigurationMember? row = configuration.Find(replica);
-        bool isMember = row is not null && (row.Incarnation == 0 || row.Incarnation == incarnation);
+        bool isMember = configuration.Find(replica) is { Incarnation: 0 } || configuration.Lists(replica, incarnation);
         if (isMember || configuration.Epoch == 0 || configuration.Epoch > state.CommitIndex)
         {
             return;

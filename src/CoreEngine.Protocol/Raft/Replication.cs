@@ -198,13 +198,11 @@ internal static class Replication
         }
 
         Progress peer = state.Peers[member];
-        if (!ConfigurationRule.HasIncarnation(state, member, body.Incarnation)
-            || (peer.Incarnation != 0 && peer.Incarnation != body.Incarnation))
+        if (!ConfigurationRule.TryIdentify(state, member, body.Incarnation))
         {
             return ReceiveResult.Stranger;
         }
 
-        peer.Incarnation = body.Incarnation;
         peer.ContactNs = state.NowNs;
         peer.IsLinkFull = false;
         peer.FlushMicros = body.FlushMicros;
@@ -262,13 +260,11 @@ internal static class Replication
         }
 
         Progress peer = state.Peers[member];
-        if (!ConfigurationRule.HasIncarnation(state, member, body.Incarnation)
-            || (peer.Incarnation != 0 && peer.Incarnation != body.Incarnation))
+        if (!ConfigurationRule.TryIdentify(state, member, body.Incarnation))
         {
             return ReceiveResult.Stranger;
         }
 
-        peer.Incarnation = body.Incarnation;
         peer.ContactNs = state.NowNs;
         return ReceiveResult.Accepted;
     }

@@ -47,7 +47,7 @@ internal static class RollbackDetection
         }
 
         MessageHeader header = message.Header;
-        bool isOurs = BinaryPrimitives.ReadUInt64LittleEndian(message.Body) == state.Options.Incarnation;
+        bool isOurs = BinaryPrimitives.ReadUInt64LittleEndian(message.Body) == state.Incarnation;
         bool isNew = isOurs && header.Term == state.Term && header.From == state.Leader
             && state.Role == Role.Follower && header.LogIndex > state.LastIndex
             && state.Repair.PossibleLoss == StateLoss.None;

@@ -8,7 +8,6 @@ using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Raft;
 using CoreEngine.Reconfiguration;
 using CoreEngine.Threading;
 
@@ -153,7 +152,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
     }
 
     private bool IsVoterIn(Group group) => group.Runtime.Configuration is var now
-        && now.Find(_self) is { IsVoter: true } && MemberIncarnations.HasIncarnation(now, _self, host.Incarnation);
+        && now.Find(_self) is { IsVoter: true } && now.Lists(_self, host.Incarnation);
 
     /// <summary>The leader of the first group coordinates. A change refuses to begin beside another.</summary>
     private void Coordinate(MembershipPlan plan, uint[] wanted)

@@ -166,6 +166,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// if it is added again.</summary>
     internal bool HasLeft { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
+    /// <summary>Any thread. Whether <see cref="Configuration"/> lists this data directory.</summary>
+    internal bool IsListed => Configuration.Lists(shard.Replica, shard.Log.Identity.Incarnation);
+
     /// <summary>Any thread. The refusal for waits that <see cref="HasLeft"/> ends.</summary>
     internal Refusal Removal => new(RefusalCode.Removed, View.Read().Status.RemovedAt);
 
@@ -214,8 +217,8 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
         HasLeft = hasLeft;
         return hasChanged;
 
-        bool IsIn(Configuration members) => members.Find(shard.Replica) is { } row
-            && (row.Incarnation == 0 || row.Incarnation == shard.Log.Identity.Incarnation);
+        bool IsIn(Configuration members) => members.Find(shard.Replica) is { Incarnation: 0 }
+            || members.Lists(shard.Replica, shard.Log.Identity.Incarnation);
     }
 
     internal InvalidOperationException RemovedError() => new($"Group '{Name}': {Removal.Statement}.");

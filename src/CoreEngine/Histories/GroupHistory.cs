@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
@@ -67,8 +66,7 @@ internal sealed class GroupHistory(Group group) : IHistory
     public string? FindLack(IReadOnlyDictionary<uint, int> holders)
     {
         Membership members = group.Members;
-        if (Fault is not null || members.IsRemoved
-            || members.Members.All(it => it.Incarnation != group.Runtime.Context.Shard.Log.Identity.Incarnation))
+        if (Fault is not null || members.IsRemoved || !group.Runtime.Context.IsListed)
         {
             return null;
         }

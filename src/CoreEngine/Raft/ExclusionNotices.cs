@@ -88,8 +88,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
             return ReceiveResult.Stale;
         }
 
-        bool isFellow = MemberIncarnations.HasIncarnation(
-            group.Configuration, header.From, loop.Peers.LinkedIncarnation(header.From));
+        bool isFellow = group.Configuration.Lists(header.From, loop.Peers.LinkedIncarnation(header.From));
         ulong history = HistoryTerms.IdOf(header.Term);
         int order = history.CompareTo(HistoryTerms.IdOf(group.Core.Status.Term));
         if ((header.Flags & ForcedFlag) != 0 && isFellow && order > 0)
@@ -115,8 +114,8 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
     private static bool IsFormed(GroupRuntime group) =>
         group.Fault is null && Roster.Spans(group.Options) && group.Configuration.Epoch != 0;
 
-    private bool ListsSelf(GroupRuntime group) => IsFormed(group) && !group.Core.Status.IsRemoved
-        && MemberIncarnations.HasIncarnation(group.Configuration, _shard.Replica, _shard.Log.Identity.Incarnation);
+    private static bool ListsSelf(GroupRuntime group) =>
+        IsFormed(group) && !group.Core.Status.IsRemoved && group.Context.IsListed;
 
     /// <summary>A leader sends heartbeats to any directory with a member's ID, but answers only the member's reads.
     /// </summary>
@@ -165,8 +164,7 @@ internal sealed class ExclusionNotices(EngineLoop loop, ReplicaStanding standing
         foreach (uint peer in loop.Peers.Linked)
         {
             ulong incarnation = loop.Peers.LinkedIncarnation(peer);
-            if (!_shard.Roster!.Excludes(peer, incarnation) || agreed.Epoch == 0
-                || MemberIncarnations.HasIncarnation(agreed, peer, incarnation))
+            if (!_shard.Roster!.Excludes(peer, incarnation) || agreed.Epoch == 0 || agreed.Lists(peer, incarnation))
             {
                 continue;
             }

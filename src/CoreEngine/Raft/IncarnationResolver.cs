@@ -124,7 +124,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             GroupRuntime group = loop.Groups[_cursor = (_cursor + 1) % loop.Groups.Length];
             if (group.Fault is null && Roster.Spans(group.Options) && group.Core.Status.Role == Role.Leader
                 && group.Configuration.Find(replica) is not null
-                && !MemberIncarnations.HasIncarnation(group.Configuration, replica, incarnation))
+                && !group.Configuration.Lists(replica, incarnation))
             {
                 return group.Id;
             }
@@ -183,9 +183,8 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             }
 
             Configuration agreed = group.Suffix.Configurations.At(group.Frontiers.Committed);
-            bool isNamed = MemberIncarnations.HasIncarnation(agreed, body.Replica, body.Incarnation);
-            bool namesRequester =
-                MemberIncarnations.HasIncarnation(agreed, requester, loop.Peers.LinkedIncarnation(requester));
+            bool isNamed = agreed.Lists(body.Replica, body.Incarnation);
+            bool namesRequester = agreed.Lists(requester, loop.Peers.LinkedIncarnation(requester));
 
             // A replica that a forced recovery has left out must go on rejecting the new members.
             if (isNamed && agreed.Epoch != 0 && (agreed.ForcedEpoch == 0 || namesRequester))

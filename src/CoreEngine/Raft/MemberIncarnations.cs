@@ -18,13 +18,6 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
     internal ulong AgreedEpoch =>
         ulong.Max(group.CommitProof.ConfigEpoch, Reported.ForcedEpoch >= ForcedEpoch ? Reported.Epoch : 0);
 
-    /// <summary>Whether a replica is a member with the data directory of this incarnation.</summary>
-    internal static bool HasIncarnation(Configuration members, uint replica, ulong incarnation) =>
-        members.Find(replica) is { Incarnation: var listed }
-        && (listed == incarnation
-            || (members.ForcedEpoch != 0
-                && listed == ForcedRecovery.IncarnationAfter(incarnation, members.ForcedEpoch)));
-
     /// <summary>Accepts the incarnations of a group's new configuration.</summary>
     /// <param name="leader">The current leader; 0 if none is known.</param>
     internal void MembersChanged(Configuration before, Configuration configuration, uint leader)
@@ -35,7 +28,8 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
         {
             if (configuration.Find(member.Replica) is null)
             {
-                loop.Peers.Forget(member.Replica, member.Incarnation);
+                ulong known = loop.Peers.AcceptedIncarnation(member.Replica);
+                loop.Peers.Forget(member.Replica, before.Lists(member.Replica, known) ? known : member.Incarnation);
             }
         }
 
@@ -68,8 +62,8 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
         {
             ConfigurationLog known = other.Suffix.Configurations;
             isNamed |= other != group
-                && (known.At(other.Frontiers.Committed).Find(member.Replica)?.Incarnation == linked
-                    || known.Latest.Find(member.Replica)?.Incarnation == linked);
+                && (known.At(other.Frontiers.Committed).Lists(member.Replica, linked)
+                    || known.Latest.Lists(member.Replica, linked));
         }
 
         return isNamed;

@@ -2,7 +2,6 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Text.Json.Serialization;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Raft;
 
 namespace CoreEngine.Reconfiguration;
 
@@ -104,7 +103,7 @@ internal sealed record ChangeRequest(
     /// <summary>Whether a member runs with the directory that a configuration lists.</summary>
     internal bool Runs(Configuration members, uint replica) => Running.Contains(replica)
         && (Incarnations?.TryGetValue(replica, out ulong incarnation) != true
-            || MemberIncarnations.HasIncarnation(members, replica, incarnation));
+            || members.Lists(replica, incarnation));
 }
 
 /// <param name="From">The retiring replicas that are still members of the documents.</param>

@@ -289,7 +289,7 @@ internal sealed class ChangeRun(
 
     private bool NeedsReplacement(uint id, ulong incarnation) => !plan.Remove.Contains(id)
         && GroupSteps.GroupsOf(host).Select(static it => it.Runtime.Configuration)
-            .Any(now => now.Find(id) is not null && !Raft.MemberIncarnations.HasIncarnation(now, id, incarnation));
+            .Any(now => now.Find(id) is not null && !now.Lists(id, incarnation));
 
     private async Task<string?> SurveyAsync()
     {

@@ -43,6 +43,6 @@ internal static class ClosedState
         ];
 
         bool HasLostMember(UnopenedGroup group, uint id) => group.Members.Find(id) is { } row
-            && !(row.IsVoter && plan.Add.Any(it => it.Replica == id && it.Incarnation == row.Incarnation));
+            && !(row.IsVoter && plan.Add.Any(it => it.Replica == id && group.Members.Lists(id, it.Incarnation)));
     }
 }

@@ -81,7 +81,7 @@ internal sealed class GroupSteps(
     }
 
     private Group[] OwnGroups() => [.. GroupsOf(host).Where(group => !group.Members.IsRemoved
-        && MemberIncarnations.HasIncarnation(group.Runtime.Configuration, _self, host.Incarnation))];
+        && group.Runtime.Context.IsListed)];
 
     private async Task<ChangeReply> ServeGroupsAsync(uint caller)
     {
@@ -450,7 +450,7 @@ internal sealed class GroupSteps(
     }
 
     private bool IsStale(Configuration now, ConfigurationMember row) => _plan.Add.Any(
-        it => it.Replica == row.Replica && !MemberIncarnations.HasIncarnation(now, it.Replica, it.Incarnation));
+        it => it.Replica == row.Replica && !now.Lists(it.Replica, it.Incarnation));
 
     private bool IsDegraded(Group group) => IsFixed(group) && group.Runtime.Configuration is var now
         && now.Members.ToArray().Count(row => !IsStale(now, row)) < group.Runtime.Options.InitialMembers?.Count;

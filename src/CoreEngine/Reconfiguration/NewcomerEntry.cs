@@ -1,7 +1,6 @@
 using System.Linq;
 using CoreEngine.Lifecycle;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Raft;
 
 namespace CoreEngine.Reconfiguration;
 
@@ -43,6 +42,6 @@ internal sealed record NewcomerEntry(uint Group, ulong Epoch, ulong Incarnation)
         (from it in GroupSteps.GroupsOf(host)
          let now = it.Runtime.Configuration
          where plan.Groups.Contains(it.Number) && it.Frontiers.Committed >= now.Epoch
-         where MemberIncarnations.HasIncarnation(now, newcomer.Replica, newcomer.Incarnation)
+         where now.Lists(newcomer.Replica, newcomer.Incarnation)
          select new NewcomerEntry(it.Number, now.Epoch, newcomer.Incarnation)).FirstOrDefault();
 }

@@ -1,0 +1,88 @@
+using System;
+using System.IO;
+using System.Threading.Tasks;
+using CoreEngine.IO.Log;
+using CoreEngine.Model;
+using CoreEngine.Tests.Documents;
+using CoreEngine.Tests.Support;
+using Xunit;
+// Goal: the survivor of a forced recovery follows like any member. Method: replica 1 survives, and 3 and 4 join it.
+
+namespace CoreEngine.Tests.Lifecycle;
+
+public sealed class SurvivorTests
+{
+    private static readonly GroupOptions Options = GroupOptions.Raft() with { Snapshots = new() { KeptLogBytes = 0 } };
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_survivor_receives_a_large_snapshot()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(2, group: Options);
+        await RecoverAsync(cluster);
+        ulong held = cluster.Group(3).Frontiers.Committed;
+        await cluster.StopAsync(1);
+        await cluster.Group(3).WaitAsync(Frontier.Applied, held).WaitAsync(Cluster.Patience);
+
+        // The transfer must not fit into its first window.
+        var random = new Random(1);
+        for (int i = 0; i < 300_000; i++)
+        {
+            cluster.Machine(3).Heads[(ulong)random.NextInt64()] = (ulong)random.NextInt64();
+        }
+
+        await Polling.UntilAsync(async () =>
+        {
+            _ = await cluster.LeaderAsync(through: 3);
+            _ = await cluster.Group(3).SnapshotAsync();
+            return cluster.Runtime(3).Suffix.BaseIndex > held;
+        });
+        await cluster.StartAsync(1);
+
+        await cluster.Group(1).WaitAsync(Frontier.Applied, cluster.Group(3).Frontiers.Committed)
+            .WaitAsync(Cluster.Patience);
+        Assert.True(cluster.Machine(1).Heads.Count > 300_000);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_survivor_that_restarts_with_Join_knows_when_it_has_left()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(2, group: Options);
+        await RecoverAsync(cluster);
+
+        // The log must lose the configurations from before the recovery.
+        await Polling.UntilAsync(async () =>
+        {
+            _ = await cluster.Group(3).ProposeAsync(RecordingMachine.Command(1, length: 200_000));
+            _ = await cluster.Group(1).SnapshotAsync();
+            return !File.Exists(Path.Combine(cluster.Directory(1), LogFormat.SegmentName(1)));
+        });
+        await cluster.StopAsync(1);
+        cluster.Options = static options => options with { Join = true };
+        await cluster.StartAsync(1);
+
+        await DocumentSteps.ChangeAsync(stop => cluster.Group(3).RemoveAsync(1, stop), default);
+
+        await Polling.UntilAsync(() => cluster.Group(1).HasLeft, timeout: Cluster.Patience);
+    }
+
+    private static async Task RecoverAsync(Cluster cluster)
+    {
+        _ = await cluster.LeaderAsync();
+        await cluster.StopAsync(2);
+        Group group = cluster.Group(1);
+        await Polling.UntilAsync(async () => (await group.ForceRecoverAsync(true)).Outcome == Outcome.Committed);
+        for (uint id = 3; id <= 4; id++)
+        {
+            cluster.Format(id);
+            await cluster.StartAsync(id);
+            await DocumentSteps.AddAsync(group, cluster, id, default);
+            await Polling.UntilAsync(() => group.Members is { IsJoint: false, Members: [.., var last] }
+                && (last.Replica, last.Kind) == (id, MemberKind.Voter));
+        }
+
+        await Polling.UntilAsync(async () => (await group.TransferLeadershipAsync(3, TimeSpan.FromSeconds(5))).IsDone);
+        _ = await cluster.LeaderAsync(through: 3);
+    }
+}

@@ -65,25 +65,33 @@ internal static class ConfigurationRule
         return named == 0 || named == incarnation;
     }
 
-    /// <summary>Leader: whether a reply comes from the member's data directory. If the configuration lists none, the
-    /// term's first reply decides (Raft S30, S31).</summary>
-    internal static bool TryIdentify(RaftState state, int member, ulong incarnation)
+    /// <summary>Leader: whether a reply comes from the member's data directory. If the configuration lists none,
+    /// the term's first reply decides (Raft S30, S31).</summary>
+    internal static bool TryIdentify(RaftState state, int member, ulong incarnation, ushort flags)
     {
         ConfigurationMember row = state.Configuration.Members[member];
-        Progress peer = state.Peers[member];
-        if (row.Incarnation == 0)
+        if ((flags & ForcedRecovery.SurvivorFlag) != 0 && state.Configuration.Lists(row.Replica, incarnation))
         {
-            peer.Incarnation = peer.Incarnation == 0 ? incarnation : peer.Incarnation;
-            return peer.Incarnation == incarnation;
+            incarnation = row.Incarnation;
         }
 
-        if (!state.Configuration.Lists(row.Replica, incarnation))
+        Progress peer = state.Peers[member];
+        if (!HasIncarnation(state, member, incarnation) || (peer.Incarnation != 0 && peer.Incarnation != incarnation))
         {
             return false;
         }
 
-        peer.Incarnation = row.Incarnation;
+        peer.Incarnation = incarnation;
         return true;
+    }
+
+    /// <summary>Leader: whether this is the directory that <see cref="TryIdentify"/> has accepted in this term. Only
+    /// for messages that count towards no commit or read.</summary>
+    internal static bool IsIdentified(RaftState state, int member, ulong directory)
+    {
+        ulong known = state.Peers[member].Incarnation;
+        return known == directory
+            || (known != 0 && state.Configuration.Lists(state.Quorum.ReplicaAt(member), directory));
     }
 
     /// <summary>
@@ -127,8 +135,9 @@ internal static class ConfigurationRule
     /// </summary>
     private static bool IsLeaving(RaftState state) =>
         state.ConfigEpoch > ulong.Max(state.CommitIndex, state.RemovedAt)
-        && state.Log.Configurations.At(state.ConfigEpoch - 1).Find(state.Options.Replica) is { MayLead: true } row
-        && (row.Incarnation == 0 || row.Incarnation == state.Incarnation);
+        && state.Log.Configurations.At(state.ConfigEpoch - 1) is var before
+        && before.Find(state.Options.Replica) is { MayLead: true } row
+        && (row.Incarnation == 0 || before.Lists(row.Replica, state.Incarnation));
 
     /// <summary>False if an entry is flagged as a configuration but does not parse as one.</summary>
     internal static bool IsValid(in RecordHeader header, in Entry entry) =>

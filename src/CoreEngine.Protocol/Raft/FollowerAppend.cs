@@ -315,6 +315,11 @@ internal static class FollowerAppend
             state.Acknowledged = ackIndex;
         }
 
+        if (state.Incarnation != state.Options.Incarnation)
+        {
+            flags |= ForcedRecovery.SurvivorFlag;
+        }
+
         flags |= CommitStall.ReplyFlags(state);
         flags |= (ushort)(Handover.ReplyFlags(state) | SuccessorTrial.ReplyFlags(state));
         ref OutboundMessage message = ref Durability.Reply(state, outputs);

@@ -18,6 +18,10 @@ internal static class ForcedRecovery
     /// <summary>The minimum term increase, so that lost replicas that keep holding elections never catch up.</summary>
     internal const ulong TermLeap = 1_000_000;
 
+    /// <summary>On an append reply: its incarnation is the derived one. A copy of the survivor's directory from before
+    /// the recovery does not set it, so its replies are ignored.</summary>
+    internal const ushort SurvivorFlag = 0x4000;
+
     /// <summary>
     /// Writes the new configuration. The group resumes once it is durable and this replica is elected.
     /// </summary>

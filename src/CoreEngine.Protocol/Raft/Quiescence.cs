@@ -311,7 +311,7 @@ internal static class Quiescence
         }
 
         Progress peer = state.Peers[member];
-        if (peer.Incarnation == 0 || !ConfigurationRule.TryIdentify(state, member, body.Incarnation))
+        if (!ConfigurationRule.IsIdentified(state, member, body.Incarnation))
         {
             return ReceiveResult.Stranger;
         }

@@ -198,7 +198,7 @@ internal static class Replication
         }
 
         Progress peer = state.Peers[member];
-        if (!ConfigurationRule.TryIdentify(state, member, body.Incarnation))
+        if (!ConfigurationRule.TryIdentify(state, member, body.Incarnation, header.Flags))
         {
             return ReceiveResult.Stranger;
         }
@@ -260,7 +260,8 @@ internal static class Replication
         }
 
         Progress peer = state.Peers[member];
-        if (!ConfigurationRule.TryIdentify(state, member, body.Incarnation))
+        if (!ConfigurationRule.IsIdentified(state, member, body.Incarnation)
+            && !ConfigurationRule.TryIdentify(state, member, body.Incarnation, flags: 0))
         {
             return ReceiveResult.Stranger;
         }

@@ -111,8 +111,8 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             && (!loop.Peers.IsLinked(replica) || loop.Peers.LinkedIncarnation(replica) == incarnation),
 
         // This shard may have no group that names it, and need it for a new one.
-        var rows => rows.Where(row => row.Replica == replica).DistinctBy(static row => row.Incarnation)
-            .ToArray() is [var named] && named.Incarnation == incarnation,
+        var rows => Array.FindAll(rows, row => row.Replica == replica) is [_, ..] named
+            && named.All(row => loop.Shard.Roster.Names(row, replica, incarnation)),
     };
 
     /// <summary>Returns the next group that is led here and has the replica under another incarnation, or 0. Only a

@@ -59,12 +59,33 @@ public sealed class SurvivorTests
     }
 
     [Fact]
-    public void Another_directory_does_not_count_as_the_survivor()
+    public void A_survivor_that_alone_has_its_removal_can_still_commit_it()
+    {
+        Cluster cluster = Recover();
+        Apply(cluster, 4, Change.Remove(5));
+        Transfer(cluster, 4, 3);
+        cluster[3].Change(Change.Remove(3));
+        cluster[3].Persist();
+        Assert.Equal(-1, cluster[3].State.Self);
+        Assert.Contains(3u, Change.Voters(cluster[4]));
+        cluster.Drop();
+        cluster[3].Crash();
+        cluster[3].Restart();
+
+        cluster.Run(5000);
+
+        Assert.Equal(Role.Leader, cluster[4].Role);
+    }
+
+    [Theory]
+    [InlineData(1003ul)]
+    [InlineData(2003ul)]
+    public void A_directory_that_lacks_the_recovery_does_not_count_as_the_survivor(ulong incarnation)
     {
         Cluster cluster = Recover();
         cluster[5].Crash();
         cluster[3].Crash();
-        cluster[3].Wipe(incarnation: 2003);
+        cluster[3].Wipe(incarnation);
         cluster[3].Restart();
 
         cluster[4].Link(3, connected: true);

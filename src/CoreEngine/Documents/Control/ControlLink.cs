@@ -124,15 +124,17 @@ internal sealed class ControlLink
     {
         foreach (ConfigurationMember member in _control.Configuration.Members)
         {
-            if (!_loop.Peers.IsRefused(member.Replica, member.Incarnation))
+            ulong linked = _loop.Peers.LinkedIncarnation(member.Replica);
+            ulong directory = _control.Configuration.Lists(member.Replica, linked) ? linked : member.Incarnation;
+            if (!_loop.Peers.IsRefused(member.Replica, directory))
             {
                 continue;
             }
 
-            _loop.Peers.Readmit(member.Replica, member.Incarnation);
-            if (_loop.Peers.LinkedIncarnation(member.Replica) == member.Incarnation)
+            _loop.Peers.Readmit(member.Replica, directory);
+            if (linked == directory)
             {
-                Ingress.LinkChanged(_loop, new LinkEvent(member.Replica, true, member.Incarnation));
+                Ingress.LinkChanged(_loop, new LinkEvent(member.Replica, true, directory));
             }
         }
     }

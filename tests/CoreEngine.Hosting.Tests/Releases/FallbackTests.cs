@@ -65,6 +65,8 @@ public class FallbackTests
         service.Partition(3);
         await service.DeployAsync<Change>(new(Version: 1), 3);
 
+        // No read falls back during the replay, and only a local one waits for its end.
+        Assert.Equal(default, (await QueryAsync(service, Read.Local)).Point.Refusal);
         ReadResult local = (await QueryAsync(service, Quick.OrLocal())).Point;
         Assert.Equal((true, null, Guarantee.LocalRead), (local.IsDegraded, local.Age, local.Guarantee));
         Assert.Equal(RefusalCode.NoLeader, (await QueryAsync(service, Quick.OrStale(Hour))).Point.Refusal.Code);

@@ -20,27 +20,17 @@ public sealed class SurvivorTests
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, group: Options);
         await RecoverAsync(cluster);
-        ulong held = cluster.Group(3).Frontiers.Committed;
         await cluster.StopAsync(1);
-        await cluster.Group(3).WaitAsync(Frontier.Applied, held).WaitAsync(Cluster.Patience);
-
-        // The transfer must not fit into its first window.
-        var random = new Random(1);
-        for (int i = 0; i < 300_000; i++)
-        {
-            cluster.Machine(3).Heads[(ulong)random.NextInt64()] = (ulong)random.NextInt64();
-        }
-
+        Receipt missed = default;
         await Polling.UntilAsync(async () =>
-        {
-            _ = await cluster.LeaderAsync(through: 3);
-            _ = await cluster.Group(3).SnapshotAsync();
-            return cluster.Runtime(3).Suffix.BaseIndex > held;
-        });
+            (missed = await cluster.Group(3).ProposeAsync(RecordingMachine.Command(1))).Outcome == Outcome.Committed);
+
+        // Either may lead.
+        await EnlargeAndTrimAsync(cluster, 3, missed.Coordinate.Index);
+        await EnlargeAndTrimAsync(cluster, 4, missed.Coordinate.Index);
         await cluster.StartAsync(1);
 
-        await cluster.Group(1).WaitAsync(Frontier.Applied, cluster.Group(3).Frontiers.Committed)
-            .WaitAsync(Cluster.Patience);
+        await cluster.Group(1).WaitAsync(Frontier.Applied, missed.Coordinate.Index).WaitAsync(Cluster.Patience);
         Assert.True(cluster.Machine(1).Heads.Count > 300_000);
     }
 
@@ -65,6 +55,20 @@ public sealed class SurvivorTests
         await DocumentSteps.ChangeAsync(stop => cluster.Group(3).RemoveAsync(1, stop), default);
 
         await Polling.UntilAsync(() => cluster.Group(1).HasLeft, timeout: Cluster.Patience);
+    }
+
+    /// <summary>The snapshot must not fit into a transfer's first window.</summary>
+    private static async Task EnlargeAndTrimAsync(Cluster cluster, uint replica, ulong index)
+    {
+        await cluster.Group(replica).WaitAsync(Frontier.Applied, index).WaitAsync(Cluster.Patience);
+        var random = new Random(1);
+        for (int i = 0; i < 300_000; i++)
+        {
+            cluster.Machine(replica).Heads[(ulong)random.NextInt64()] = (ulong)random.NextInt64();
+        }
+
+        Assert.True((await cluster.Group(replica).SnapshotAsync()).IsTaken);
+        await Polling.UntilAsync(() => cluster.Runtime(replica).Suffix.BaseIndex >= index);
     }
 
     private static async Task RecoverAsync(Cluster cluster)

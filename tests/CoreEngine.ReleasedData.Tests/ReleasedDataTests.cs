@@ -100,7 +100,7 @@ public sealed class ReleasedDataTests : IDisposable
             },
         };
         ChildResult result = await ChildProcess.RunAsync(
-            ["faketime", "-m", "2026-01-01 01:00:00", dotnet, program, "check", archive.Split('-', 2)[1], _root],
+            FakeTime.Command("2026-01-01 01:00:00", dotnet, program, "check", archive.Split('-', 2)[1], _root),
             options);
         string output = result.RequireSuccess();
         foreach ((string expected, string actual) in (await File.ReadAllLinesAsync($"{path}.txt"))

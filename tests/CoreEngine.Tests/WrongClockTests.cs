@@ -73,7 +73,7 @@ public sealed class WrongClockTests
         string[] scope = Has(clock, "x") ? [] : ["--exclude-monotonic"];
         using ChildProcess first = Start(1);
         using ChildProcess second = Start(2);
-        using ChildProcess third = Start(3, ["faketime", "-m", .. scope, "-f", clock]);
+        using ChildProcess third = Start(3, FakeTime.Command([.. scope, "-f", clock]));
         try
         {
             await ExpectAsync(1, first);

@@ -85,15 +85,6 @@ internal static class ConfigurationRule
         return true;
     }
 
-    /// <summary>Leader: whether this is the directory that <see cref="TryIdentify"/> has accepted in this term. Only
-    /// for messages that count towards no commit or read.</summary>
-    internal static bool IsIdentified(RaftState state, int member, ulong directory)
-    {
-        ulong known = state.Peers[member].Incarnation;
-        return known == directory
-            || (known != 0 && state.Configuration.Lists(state.Quorum.ReplicaAt(member), directory));
-    }
-
     /// <summary>
     /// Whether a certificate's voters form a quorum of its configuration. If this log lacks that configuration, because
     /// it lags or was trimmed, the leader's count is trusted.

@@ -315,11 +315,7 @@ internal static class FollowerAppend
             state.Acknowledged = ackIndex;
         }
 
-        if (state.Incarnation != state.Options.Incarnation)
-        {
-            flags |= ForcedRecovery.SurvivorFlag;
-        }
-
+        flags |= ForcedRecovery.ReplyFlags(state);
         flags |= CommitStall.ReplyFlags(state);
         flags |= (ushort)(Handover.ReplyFlags(state) | SuccessorTrial.ReplyFlags(state));
         ref OutboundMessage message = ref Durability.Reply(state, outputs);

@@ -18,8 +18,8 @@ internal static class ForcedRecovery
     /// <summary>The minimum term increase, so that lost replicas that keep holding elections never catch up.</summary>
     internal const ulong TermLeap = 1_000_000;
 
-    /// <summary>On an append reply: its incarnation is the derived one. A copy of the survivor's directory from before
-    /// the recovery does not set it, so its replies are ignored.</summary>
+    /// <summary>On an append or install reply: its incarnation is the derived one. A copy of the survivor's directory
+    /// from before the recovery does not set it, so its replies are ignored.</summary>
     internal const ushort SurvivorFlag = 0x4000;
 
     /// <summary>
@@ -101,6 +101,9 @@ internal static class ForcedRecovery
         ulong bumped = IncarnationAfter(state.Options.Incarnation, forced);
         return state.Configuration.Members[state.Self].Incarnation == bumped ? bumped : state.Options.Incarnation;
     }
+
+    internal static ushort ReplyFlags(RaftState state) =>
+        state.Incarnation == state.Options.Incarnation ? default : SurvivorFlag;
 
     /// <summary>Derives a new, nonzero incarnation for the same data directory.</summary>
     internal static ulong IncarnationAfter(ulong incarnation, ulong epoch) =>

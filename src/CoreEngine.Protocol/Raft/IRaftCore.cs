@@ -21,6 +21,9 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     /// <summary>A mask, by member index, of the members that need a snapshot; 0 unless this replica leads.</summary>
     ulong SnapshotPeers { get; }
 
+    /// <summary>What identifies this replica's data directory in a reply to the leader.</summary>
+    (ulong Incarnation, ushort Flags) ReplyIdentity { get; }
+
     /// <summary>The source of timestamps for entries appended in this turn.</summary>
     LogTime Time { get; }
 

@@ -311,7 +311,7 @@ internal static class Quiescence
         }
 
         Progress peer = state.Peers[member];
-        if (!ConfigurationRule.IsIdentified(state, member, body.Incarnation))
+        if (peer.Incarnation != body.Incarnation)
         {
             return ReceiveResult.Stranger;
         }
@@ -455,7 +455,7 @@ internal static class Quiescence
     {
         ref OutboundMessage message = ref Durability.Reply(state, outputs);
         message.Header = state.HeaderTo(MessageType.Quiesce, replica, index);
-        new QuiesceBody(state.Options.Incarnation, kind).Write(message.Body);
+        new QuiesceBody(state.Incarnation, kind).Write(message.Body);
         message.BodyLength = QuiesceBody.Bytes;
     }
 }

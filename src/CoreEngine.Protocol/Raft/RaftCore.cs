@@ -298,6 +298,9 @@ internal sealed class RaftCore : IRaftCore
     public ulong SnapshotPeers => SnapshotRule.Waiting(_state);
 
     /// <inheritdoc/>
+    public (ulong Incarnation, ushort Flags) ReplyIdentity => (_state.Incarnation, ForcedRecovery.ReplyFlags(_state));
+
+    /// <inheritdoc/>
     public LogTime Time => _time;
 
     /// <inheritdoc/>

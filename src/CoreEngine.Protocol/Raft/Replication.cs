@@ -260,8 +260,7 @@ internal static class Replication
         }
 
         Progress peer = state.Peers[member];
-        if (!ConfigurationRule.IsIdentified(state, member, body.Incarnation)
-            && !ConfigurationRule.TryIdentify(state, member, body.Incarnation, flags: 0))
+        if (!ConfigurationRule.TryIdentify(state, member, body.Incarnation, message.Header.Flags))
         {
             return ReceiveResult.Stranger;
         }

@@ -190,6 +190,8 @@ internal sealed class TracedCore : IRaftCore
 
     public ulong SnapshotPeers => _core.SnapshotPeers;
 
+    public (ulong Incarnation, ushort Flags) ReplyIdentity => _core.ReplyIdentity;
+
     public LogTime Time => _core.Time;
 
     public void RequestLevel(int level) => _core.RequestLevel(level);

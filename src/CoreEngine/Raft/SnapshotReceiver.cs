@@ -4,7 +4,6 @@ using CoreEngine.Context;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
-using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Raft;
@@ -16,24 +15,19 @@ namespace CoreEngine.Raft;
 /// restarts it (S41).
 /// </remarks>
 internal sealed class SnapshotReceiver(
-    ShardContext shard, GroupContext group, in SnapshotIdentity identity, in SnapshotManifest manifest)
+    ShardContext shard, SnapshotTransfers transfers, in SnapshotIdentity identity, in SnapshotManifest manifest)
 {
     /// <summary>Bytes that the leader may have in flight beyond those written here.</summary>
     internal const long WindowBytes = 64 * SnapshotFormat.ChunkBytesMax;
 
     private readonly ShardContext _shard = shard;
-    private readonly GroupContext _group = group;
     private readonly SnapshotManifest _manifest = manifest;
-    private readonly SnapshotSink _sink = new SnapshotSink(shard.Snapshots, SnapshotFormat.IncomingOf(group.Id));
+    private readonly SnapshotSink _sink = new(shard.Snapshots, SnapshotFormat.IncomingOf(manifest.Group));
     private readonly Queue<byte[]> _queue = new();
     private long _expected = SnapshotFormat.FirstChunk;
     private uint _ordinal;
     private ulong _content;
-    private uint _leader;
-    private ulong _term;
-
-    /// <summary>The sequence field of the leader's last frame: see <see cref="SnapshotSender"/>.</summary>
-    private ulong _mark;
+    private FrameHeader _lastFrame;
     private bool _isReplyOwed;
     private bool _hasReleases;
 
@@ -54,9 +48,7 @@ internal sealed class SnapshotReceiver(
     /// <summary>Records the sending leader, which is now owed a progress reply.</summary>
     internal void RecordLeader(in FrameHeader header)
     {
-        _leader = header.From;
-        _term = header.Term;
-        _mark = header.Sequence;
+        _lastFrame = header;
         _isReplyOwed = true;
     }
 
@@ -111,7 +103,7 @@ internal sealed class SnapshotReceiver(
         if (_isReplyOwed)
         {
             _isReplyOwed = false;
-            Reply(_sink.Offset);
+            transfers.Reply(_lastFrame, Identity, _sink.Offset, _expected);
             any = true;
         }
 
@@ -129,26 +121,5 @@ internal sealed class SnapshotReceiver(
             _shard.Counters.SnapshotChunksCorrupt++;
             Abort();
         }
-    }
-
-    private void Reply(long next)
-    {
-        var body = new InstallReplyBody(Identity, _shard.Log.Identity.Incarnation, next);
-        Reply(_shard, _group, (_leader, _term, _mark), body, _expected);
-    }
-
-    internal static void Reply(
-        ShardContext shard,
-        GroupContext group,
-        (uint From, ulong Term, ulong Mark) last,
-        in InstallReplyBody body,
-        long received)
-    {
-        Span<byte> bytes = shard.Scratch.AsSpan(0, InstallReplyBody.Bytes);
-        body.Write(bytes);
-        const byte Type = (byte)MessageType.InstallReply;
-        var frame = new FrameHeader(
-            Type, 0, group.Id, shard.Replica, last.From, last.Term, last.Mark, (ulong)received);
-        _ = shard.TrySend(Lane.Control, frame, bytes);
     }
 }

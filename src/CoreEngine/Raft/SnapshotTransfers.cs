@@ -66,9 +66,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
         if (group.Snapshots.IsInstalling)
         {
             // The whole file is here. The acknowledgement follows once the state machine has restored it.
-            ulong own = shard.Log.Identity.Incarnation;
-            var all = new InstallReplyBody(body.Identity, own, body.Identity.FileBytes);
-            SnapshotReceiver.Reply(shard, group.Context, (header.From, header.Term, header.Sequence), all, all.Next);
+            Reply(header, body.Identity, body.Identity.FileBytes, body.Identity.FileBytes);
             return;
         }
 
@@ -89,6 +87,18 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
         {
             _receiving.Take(body.Offset, payload);
         }
+    }
+
+    /// <summary>Reports progress, and echoes the last frame's mark: see <see cref="SnapshotSender"/>.</summary>
+    internal void Reply(in FrameHeader last, in SnapshotIdentity snapshot, long written, long received)
+    {
+        (ulong incarnation, ushort flags) = core.ReplyIdentity;
+        Span<byte> body = shard.Scratch.AsSpan(0, InstallReplyBody.Bytes);
+        new InstallReplyBody(snapshot, incarnation, written).Write(body);
+        const byte Type = (byte)MessageType.InstallReply;
+        var frame = new FrameHeader(
+            Type, flags, group.Id, shard.Replica, last.From, last.Term, last.Sequence, (ulong)received);
+        _ = shard.TrySend(Lane.Control, frame, body);
     }
 
     /// <summary>Handles an InstallReply that the core has accepted.</summary>
@@ -218,7 +228,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
             return false;
         }
 
-        _receiving = new SnapshotReceiver(shard, group.Context, body.Identity, manifest);
+        _receiving = new SnapshotReceiver(shard, this, body.Identity, manifest);
         return true;
     }
 

@@ -3,6 +3,7 @@ using CoreEngine.Model;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Tests.Harness;
+using CoreEngine.Protocol.Wire;
 using Xunit;
 // Goal: the survivor of a forced recovery follows like any member. Method: bare cores; replica 3 survives, and 4 leads.
 
@@ -93,6 +94,22 @@ public sealed class SurvivorTests
         cluster[3].Persist();
 
         Assert.Equal(ReceiveResult.Stranger, cluster[4].Deliver(cluster.Wire.Last(static mail => mail.From == 3)));
+    }
+
+    [Fact]
+    public void A_copy_from_before_the_recovery_cannot_continue_a_snapshot_transfer()
+    {
+        Cluster cluster = Recover();
+
+        Assert.Equal(ReceiveResult.Accepted, Reply(cluster[3].State.Incarnation));
+        Assert.Equal(ReceiveResult.Stranger, Reply(cluster[3].Options.Incarnation));
+
+        ReceiveResult Reply(ulong incarnation)
+        {
+            byte[] body = new byte[InstallReplyBody.Bytes];
+            new InstallReplyBody(new SnapshotIdentity(1, 1, 1, 8192), incarnation, 4096).Write(body);
+            return cluster[4].Deliver(new Mail(cluster[3].State.HeaderTo(MessageType.InstallReply, 4u, 0), body));
+        }
     }
 
     private static Cluster Recover(long quiesceAfterNs = 0)

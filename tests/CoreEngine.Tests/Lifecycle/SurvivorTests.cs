@@ -14,13 +14,20 @@ public sealed class SurvivorTests
 {
     private static readonly GroupOptions Options = GroupOptions.Raft() with { Snapshots = new() { KeptLogBytes = 0 } };
 
-    [Fact]
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
     [Trait("Category", "Slow")]
-    public async Task A_survivor_receives_a_large_snapshot()
+    public async Task A_survivor_receives_a_large_snapshot(bool missesItsRemoval)
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, group: Options);
         await RecoverAsync(cluster);
         await cluster.StopAsync(1);
+        if (missesItsRemoval)
+        {
+            await DocumentSteps.ChangeAsync(stop => cluster.Group(3).RemoveAsync(1, stop), default);
+        }
+
         Receipt missed = default;
         await Polling.UntilAsync(async () =>
             (missed = await cluster.Group(3).ProposeAsync(RecordingMachine.Command(1))).Outcome == Outcome.Committed);
@@ -29,6 +36,10 @@ public sealed class SurvivorTests
         await EnlargeAndTrimAsync(cluster, 3, missed.Coordinate.Index);
         await EnlargeAndTrimAsync(cluster, 4, missed.Coordinate.Index);
         await cluster.StartAsync(1);
+        if (missesItsRemoval)
+        {
+            await DocumentSteps.AddAsync(cluster.Group(3), cluster, 1, default);
+        }
 
         await cluster.Group(1).WaitAsync(Frontier.Applied, missed.Coordinate.Index).WaitAsync(Cluster.Patience);
         Assert.True(cluster.Machine(1).Heads.Count > 300_000);

@@ -9,6 +9,7 @@ using CoreEngine.Model.Signing;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Typed;
+using CoreEngine.Typed.Json;
 
 namespace CoreEngine;
 
@@ -126,11 +127,12 @@ public sealed class CommitProof
         }
         else if (!ProvenValues.IsCommand(commit.Command.Span, command, commands))
         {
-            error = "The proof is for another command.";
+            error = ProvenValues.ExplainOmission(command, commands, JsonUse.Command)
+                ?? "The proof is for another command.";
         }
         else if (!ProvenValues.IsReply(outcome.Reply.Span, reply, replies))
         {
-            error = "A quorum signed another reply.";
+            error = ProvenValues.ExplainOmission(reply, replies, JsonUse.Reply) ?? "A quorum signed another reply.";
         }
         else
         {

@@ -59,6 +59,25 @@ internal static class ProvenValues
         }
     }
 
+    /// <summary>Says what JSON omits from a claim, which then matches no proof. Null if it omits nothing.</summary>
+    internal static string? ExplainOmission<T>(T claim, ISerializer<T> serializer, JsonUse use)
+    {
+        if (serializer is not IJsonFormat<T> json)
+        {
+            return null;
+        }
+
+        try
+        {
+            RequireAllWritten(claim, json, use);
+            return null;
+        }
+        catch (Exception error) when (error is not OutOfMemoryException)
+        {
+            return $"No proof can cover this {(use == JsonUse.Command ? "command" : "reply")}: {error.Message}";
+        }
+    }
+
     /// <summary>A group accepts a command or reply that omits some parts, but then signs nothing about them.</summary>
     private static void RequireAllWritten<T>(T claim, IJsonFormat<T> json, JsonUse use)
     {

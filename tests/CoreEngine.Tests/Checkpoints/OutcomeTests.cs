@@ -235,8 +235,10 @@ public sealed class OutcomeTests
         // The context writes the free charge like this. A proposer writes the usual one so, if a release added Fee.
         proof = await ProveAsync(cluster, 1, (await CommitAsync(cluster, [.. "{}"u8])).Coordinate);
         Assert.Null(ErrorOf(usual, usual));
-        Assert.All([free, tipped], it => Assert.Equal("The proof is for another command.", ErrorOf(it, usual)));
-        Assert.All([free, tipped], it => Assert.Equal("A quorum signed another reply.", ErrorOf(usual, it)));
+        Assert.Equal("The proof is for another command.", ErrorOf(free, usual));
+        Assert.Equal("A quorum signed another reply.", ErrorOf(usual, free));
+        Assert.Matches("^No proof can cover this command: .*holds a TippedCharge", ErrorOf(tipped, usual));
+        Assert.Matches("^No proof can cover this reply: .*holds a TippedCharge", ErrorOf(usual, tipped));
 
         string? ErrorOf(Charge command, Charge reply) =>
             proof.TryVerifyTypedReply(keys, id, 1, command, json, reply, json, out _, out string? error) ? null : error;

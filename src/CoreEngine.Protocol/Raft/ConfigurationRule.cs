@@ -125,10 +125,15 @@ internal static class ConfigurationRule
     /// entry, so it may still campaign, without counting its own vote (Raft thesis, 4.2.2).
     /// </summary>
     private static bool IsLeaving(RaftState state) =>
+        RowBeforeRemoval(state) is { MayLead: true } row
+        && (row.Incarnation == 0 || row.Incarnation == state.Incarnation);
+
+    /// <summary>The row that this replica gets back if its removal is overwritten; null once that is committed.
+    /// </summary>
+    internal static ConfigurationMember? RowBeforeRemoval(RaftState state) =>
         state.ConfigEpoch > ulong.Max(state.CommitIndex, state.RemovedAt)
-        && state.Log.Configurations.At(state.ConfigEpoch - 1) is var before
-        && before.Find(state.Options.Replica) is { MayLead: true } row
-        && (row.Incarnation == 0 || before.Lists(row.Replica, state.Incarnation));
+            ? state.Log.Configurations.At(state.ConfigEpoch - 1).Find(state.Options.Replica)
+            : null;
 
     /// <summary>False if an entry is flagged as a configuration but does not parse as one.</summary>
     internal static bool IsValid(in RecordHeader header, in Entry entry) =>

@@ -93,13 +93,15 @@ internal static class ForcedRecovery
     internal static ulong IncarnationOf(RaftState state)
     {
         ulong forced = state.Configuration.ForcedEpoch;
-        if (forced == 0 || state.Self < 0)
+        if (forced == 0)
         {
             return state.Options.Incarnation;
         }
 
         ulong bumped = IncarnationAfter(state.Options.Incarnation, forced);
-        return state.Configuration.Members[state.Self].Incarnation == bumped ? bumped : state.Options.Incarnation;
+        ConfigurationMember? own =
+            state.Self < 0 ? ConfigurationRule.RowBeforeRemoval(state) : state.Configuration.Members[state.Self];
+        return own?.Incarnation == bumped ? bumped : state.Options.Incarnation;
     }
 
     internal static ushort ReplyFlags(RaftState state) =>

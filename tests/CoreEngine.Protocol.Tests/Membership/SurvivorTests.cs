@@ -79,6 +79,35 @@ public sealed class SurvivorTests
     }
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_survivor_whose_removal_was_overwritten_votes_and_catches_up(bool losesLeader)
+    {
+        Cluster cluster = Recover();
+        Transfer(cluster, 4, 3);
+        cluster[3].Change(Change.Remove(3));
+        cluster[3].Persist();
+        Assert.Equal(-1, cluster[3].State.Self);
+        cluster.Drop();
+        cluster[3].Crash();
+        cluster.Run(5000);
+        Node leader = cluster[4].Role == Role.Leader ? cluster[4] : cluster[5];
+        leader.Propose("missed");
+        cluster.Run(100);
+        ulong missed = leader.Commit;
+        Assert.True(missed > cluster[3].LastIndex);
+        if (losesLeader)
+        {
+            leader.Crash();
+        }
+
+        cluster[3].Restart();
+        cluster.Run(5000);
+
+        Assert.InRange(cluster[3].Commit, missed, ulong.MaxValue);
+    }
+
+    [Theory]
     [InlineData(1003ul)]
     [InlineData(2003ul)]
     public void A_directory_that_lacks_the_recovery_does_not_count_as_the_survivor(ulong incarnation)

@@ -74,6 +74,7 @@ internal static class ProvenValues
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
+            // The application's getters and converters can throw anything, and verification must not.
             return $"No proof can cover this {(use == JsonUse.Command ? "command" : "reply")}: {error.Message}";
         }
     }

@@ -101,6 +101,13 @@ sql() {
     echo "$platform: the SQLite checks passed"
 }
 
+# Not for NativeAOT, which fails these checks unless IlcTrimMetadata is false; see docs/internals/releases.md.
+json() {
+    enter json
+    timeout 300 ../Replica json >json.log 2>&1 || fail "the JSON checks"
+    echo "$platform: the JSON checks passed"
+}
+
 # Wine implements FlushFileBuffers with fsync, which strace can fail.
 failed_flush() {
     enter flush
@@ -127,7 +134,10 @@ case $platform in
         cluster plaintext '+ [A-Za-z_]*, native library'
         cluster tls 'TLS 1.3'
         ;;
-    readytorun | trimmed) sql ;;
+    readytorun | trimmed)
+        sql
+        json
+        ;;
     arm64)
         replica=(qemu-aarch64-static -L "$out/arm64-root" "$out/arm64/Replica")
         cluster tls ', native library.*TLS 1.3'

@@ -17,6 +17,12 @@ if (args is ["json"])
     return;
 }
 
+if (args is ["get-only"])
+{
+    await GetOnlyChecks.RunAsync();
+    return;
+}
+
 const int SegmentBytes = 1024 * 1024;
 (uint id, int count, int port) = (uint.Parse(args[1]), int.Parse(args[2]), int.Parse(args[3]));
 Console.Out.NewLine = "\n";

@@ -101,11 +101,11 @@ sql() {
     echo "$platform: the SQLite checks passed"
 }
 
-# Not for NativeAOT, which fails these checks unless IlcTrimMetadata is false; see docs/internals/releases.md.
-json() {
-    enter json
-    timeout 300 ../Replica json >json.log 2>&1 || fail "the JSON checks"
-    echo "$platform: the JSON checks passed"
+# Argument: json or get-only. NativeAOT fails the former; see docs/internals/releases.md.
+checks() {
+    enter "$1"
+    timeout 300 ../Replica "$1" >checks.log 2>&1 || fail "the $1 checks"
+    echo "$platform: the $1 checks passed"
 }
 
 # Wine implements FlushFileBuffers with fsync, which strace can fail.
@@ -131,12 +131,14 @@ case $platform in
     aot)
         replica=("$out/aot/Replica")
         sql
+        checks get-only
         cluster plaintext '+ [A-Za-z_]*, native library'
         cluster tls 'TLS 1.3'
         ;;
     readytorun | trimmed)
         sql
-        json
+        checks json
+        checks get-only
         ;;
     arm64)
         replica=(qemu-aarch64-static -L "$out/arm64-root" "$out/arm64/Replica")

@@ -19,6 +19,7 @@ namespace CoreEngine;
 [SuppressMessage("ApiDesign", "RS0022", Justification = "the base class has no protected members")]
 public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine<TCommand, TReply>, IStateMachine
 {
+    private readonly ISerializer<TState> _states;
     private readonly StateSnapshots<TState> _snapshots;
 
     /// <summary>Uses source-generated JSON.</summary>
@@ -37,6 +38,7 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     {
         ArgumentNullException.ThrowIfNull(states);
         State = initial;
+        _states = states;
         _snapshots = new(states, initial) { Warn = LogWarning };
     }
 
@@ -88,6 +90,12 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     /// <exception cref="CommandRejectedException">Fails this command only. Throw it before changing the state, which
     /// is not rolled back. Any other exception stops the group.</exception>
     protected abstract TReply Apply(TCommand command, CommandContext context);
+
+    private protected override void WarnOfUncheckedTypes()
+    {
+        base.WarnOfUncheckedTypes();
+        NativeAotWarning.Log(_states, LogWarning);
+    }
 
     private ReadOnlySpan<byte> ApplyOne(scoped in CommittedEntry entry, bool isReplyWanted)
     {

@@ -12,6 +12,7 @@ namespace CoreEngine;
 public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 {
     private readonly ArrayBufferWriter<byte> _reply = new();
+    private readonly ISerializer<TReply> _replies;
     private Predicate<CommandContext>? _skips;
     private Action<string>? _warn;
     private long _serializerErrors;
@@ -21,6 +22,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     {
         ArgumentNullException.ThrowIfNull(commands);
         ArgumentNullException.ThrowIfNull(replies);
+        _replies = replies;
         CommandSerializer = commands;
         ReplySerializer = (replies as IJsonFormat<TReply>)?.ForReplies(() => Rules) ?? replies;
     }
@@ -81,6 +83,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     CommandGate IReleasedMachine.Attach(Action<string> warn, Predicate<CommandContext> skips, int waitingMax)
     {
         (_warn, _skips, Rules, Current) = (warn, skips, default, null);
+        WarnOfUncheckedTypes();
         return Gate = new(CommandSerializer, Warn, waitingMax) { UpgradeReason = UpgradeReason };
     }
 
@@ -100,6 +103,12 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     private protected virtual IComparableState? CaptureComparable() =>
         ((IStateMachine)this).Capture() as IComparableState;
+
+    private protected virtual void WarnOfUncheckedTypes()
+    {
+        NativeAotWarning.Log(CommandSerializer, LogWarning);
+        NativeAotWarning.Log(_replies, LogWarning);
+    }
 
     private protected virtual void VerifyRelease()
     {

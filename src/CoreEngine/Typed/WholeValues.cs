@@ -42,6 +42,7 @@ internal static class WholeValues<T>
         }
 
         loss ??= ReadBack(json.WrittenSpan, type, contract);
+        loss ??= UnreadMembers.FindLoss(json.WrittenSpan, type, contract);
         if (loss is not null)
         {
             throw new ArgumentException(loss, nameof(value));

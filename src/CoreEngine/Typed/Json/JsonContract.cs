@@ -105,6 +105,8 @@ internal sealed class JsonContract
     /// <summary>Only reading a value back shows whether it survives.</summary>
     internal bool NeedsReadBack { get; private set; }
 
+    internal bool HasUnreadMembers { get; private set; }
+
     /// <summary>An initializer may depend on a constructor's argument.</summary>
     internal bool HasUncertainInitializers { get; private set; }
 
@@ -345,6 +347,7 @@ internal sealed class JsonContract
     {
         shape.DropsUnknown = contract.Properties.Any(static each => each is { IsExtensionData: true, Set: null });
         NeedsReadBack |= shape.DropsUnknown && IsInput;
+        HasUnreadMembers |= members.Any(static member => member.IsUnread);
         bool hasParameters = members.Any(static member => member.Parameter is not null);
         NeedsReadBack |= contract.Type.IsAssignableTo(typeof(IJsonOnDeserialized))
             || members.Any(static member => !member.IsPlain || member.Comparer is not null)

@@ -46,7 +46,7 @@ internal sealed class StrictCommands<T> : ISerializer<T>
     private void Write(T value, IBufferWriter<byte> writer)
     {
         JsonTypeInfo type = OmittedDefaults.WriterFor(value, _contract);
-        if (_baseline is null && !_contract.NeedsReadBack)
+        if (_baseline is null && !_contract.NeedsReadBack && !_contract.HasUnreadMembers)
         {
             Refuse(JsonOutput.WriteAndInspect(writer, value, type, _contract));
             return;
@@ -54,6 +54,7 @@ internal sealed class StrictCommands<T> : ISerializer<T>
 
         var whole = new ArrayBufferWriter<byte>();
         Refuse(JsonOutput.WriteAndInspect(whole, value, type, _contract));
+        Refuse(UnreadMembers.FindLoss(whole.WrittenSpan, type, _contract));
         ArrayBufferWriter<byte> fitted = _baseline is null ? whole : Fit(whole.WrittenMemory, type);
         if (_contract.NeedsReadBack || (_contract.HasUncertainInitializers && fitted.WrittenCount < whole.WrittenCount))
         {
@@ -178,5 +179,14 @@ internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> ru
         }
     }
 
-    public T Deserialize(ReadOnlySpan<byte> bytes) => OmittedDefaults.ReadReply<T>(bytes, contract);
+    public T Deserialize(ReadOnlySpan<byte> bytes)
+    {
+        // The caller checks this, because the replicas must cache the same reply as earlier releases do.
+        if (UnreadMembers.FindLoss(bytes, contract.Writing, contract) is { } loss)
+        {
+            throw new UnserializableException(loss);
+        }
+
+        return OmittedDefaults.ReadReply<T>(bytes, contract);
+    }
 }

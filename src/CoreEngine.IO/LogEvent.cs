@@ -35,6 +35,7 @@ internal enum LogEvent
     MembershipWaiting = 2010,
     LayoutRefused = 2011,
     VoterDemoted = 2012,
+    FieldsUnchecked = 2013,
     FaultToleranceLost = 2020,
     ClockSkewed = 2021,
     MemberNotVoting = 2022,

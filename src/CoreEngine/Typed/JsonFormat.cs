@@ -1,9 +1,5 @@
 using System;
 using System.Buffers;
-using System.Collections.Generic;
-using System.Diagnostics.CodeAnalysis;
-using System.Linq;
-using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -36,7 +32,12 @@ internal sealed class JsonFormat<T> : IJsonFormat<T>
         _type = json.GetTypeInfo(typeof(T)) as JsonTypeInfo<T> ?? throw new ArgumentException(
             $"{json.GetType().Name} cannot serialize {typeof(T)}. Add a [JsonSerializable] attribute for that type.",
             nameof(json));
-        RequireNoSkippedFields(json, typeof(T), []);
+
+        // NativeAOT may drop the metadata of the property that stores a private field.
+        if (SkippedFields.FindLoss(json, typeof(T), checksPrivate: RuntimeFeature.IsDynamicCodeSupported) is { } loss)
+        {
+            throw new ArgumentException(loss, nameof(json));
+        }
     }
 
     public byte[] Shape => field ??= JsonContract.For(_type, JsonUse.Command).Shape.ToBytes();
@@ -55,64 +56,6 @@ internal sealed class JsonFormat<T> : IJsonFormat<T>
 
     public ISerializer<T> With(Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read) =>
         new Functions(write, read);
-
-    /// <summary>System.Text.Json skips fields silently, which would lose them from commands and snapshots.</summary>
-    private static void RequireNoSkippedFields(JsonSerializerContext json, Type? type, HashSet<Type> seen)
-    {
-        type = type is null ? null : Nullable.GetUnderlyingType(type) ?? type;
-        if (type is null || !seen.Add(type) || json.GetTypeInfo(type) is not { } contract)
-        {
-            return;
-        }
-
-        if (contract.Kind == JsonTypeInfoKind.Object && FindSkipped(type, json.Options.IncludeFields) is { } name)
-        {
-            throw new ArgumentException(
-                $"JSON would lose {type.Name}.{name}. Make it a public property, or an internal one with "
-                + "[JsonInclude], or mark it with [JsonIgnore]. For a type that you cannot change, add a "
-                + "JsonConverter. For tuples, set IncludeFields in [JsonSourceGenerationOptions].",
-                nameof(json));
-        }
-
-        foreach (Type? part in PartsOf(contract))
-        {
-            RequireNoSkippedFields(json, part, seen);
-        }
-    }
-
-    /// <remarks>A private field counts as stored if a serialized property has its name. NativeAOT may drop the metadata
-    /// of that property, so only public fields are checked there.</remarks>
-    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "trimming only makes the check find less")]
-    private static string? FindSkipped(Type type, bool includesFields)
-    {
-        const BindingFlags Own = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic
-            | BindingFlags.DeclaredOnly;
-        PropertyInfo[] properties = type.GetProperties(Own);
-        foreach (FieldInfo field in type.GetFields(Own))
-        {
-            bool isStored = field.IsPublic ? includesFields : !RuntimeFeature.IsDynamicCodeSupported || properties.Any(
-                property => JsonMember.Stores(field, property)
-                    && (property.GetMethod is { IsPublic: true } || IsMarked(property)));
-            if (!isStored && !IsMarked(field))
-            {
-                return JsonMember.NameOf(field);
-            }
-        }
-
-        return type.BaseType is { } parent ? FindSkipped(parent, includesFields) : null;
-    }
-
-    private static bool IsMarked(MemberInfo member) =>
-        member.IsDefined(typeof(JsonIncludeAttribute)) || member.IsDefined(typeof(JsonIgnoreAttribute));
-
-    private static IEnumerable<Type?> PartsOf(JsonTypeInfo contract) =>
-    [
-        contract.ElementType,
-        .. contract.Properties
-            .Where(static property => property is { Get: not null, CustomConverter: null })
-            .Select(static property => property.PropertyType),
-        .. (contract.PolymorphismOptions?.DerivedTypes ?? []).Select(static derived => derived.DerivedType),
-    ];
 
     private sealed class Functions(Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read)
         : ISerializer<T>

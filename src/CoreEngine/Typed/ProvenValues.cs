@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Text.Json;
 using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed;
@@ -88,7 +89,14 @@ internal static class ProvenValues
         void Write(object? value, IBufferWriter<byte> output)
         {
             JsonOutput.Write(output, value, contract.Writing);
-            if (Inspector.FindUnsigned(value, contract) is { } loss)
+            string? loss = Inspector.FindUnsigned(value, contract);
+            if (use == JsonUse.Command && contract.HasUnreadMembers)
+            {
+                byte[] written = JsonSerializer.SerializeToUtf8Bytes(value, contract.Writing);
+                loss ??= UnreadMembers.FindLoss(written, contract.Writing, contract);
+            }
+
+            if (loss is not null)
             {
                 throw new UnserializableException(loss);
             }

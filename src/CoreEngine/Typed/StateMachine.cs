@@ -91,10 +91,10 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     /// is not rolled back. Any other exception stops the group.</exception>
     protected abstract TReply Apply(TCommand command, CommandContext context);
 
-    private protected override void WarnOfUncheckedTypes()
+    private protected override void WarnOfUncheckedFields(Action<string> warn)
     {
-        base.WarnOfUncheckedTypes();
-        NativeAotWarning.Log(_states, LogWarning);
+        base.WarnOfUncheckedFields(warn);
+        NativeAotWarning.Log(_states, warn);
     }
 
     private ReadOnlySpan<byte> ApplyOne(scoped in CommittedEntry entry, bool isReplyWanted)

@@ -83,11 +83,12 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     CommandGate IReleasedMachine.Attach(Action<string> warn, Predicate<CommandContext> skips, int waitingMax)
     {
         (_warn, _skips, Rules, Current) = (warn, skips, default, null);
-        WarnOfUncheckedTypes();
         return Gate = new(CommandSerializer, Warn, waitingMax) { UpgradeReason = UpgradeReason };
     }
 
     void IReleasedMachine.VerifyRelease() => VerifyRelease();
+
+    void IReleasedMachine.WarnOfUncheckedFields(Action<string> warn) => WarnOfUncheckedFields(warn);
 
     void IReleasedMachine.Raise(in VersionRise rise) => Raise(rise);
 
@@ -104,10 +105,10 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     private protected virtual IComparableState? CaptureComparable() =>
         ((IStateMachine)this).Capture() as IComparableState;
 
-    private protected virtual void WarnOfUncheckedTypes()
+    private protected virtual void WarnOfUncheckedFields(Action<string> warn)
     {
-        NativeAotWarning.Log(CommandSerializer, LogWarning);
-        NativeAotWarning.Log(_replies, LogWarning);
+        NativeAotWarning.Log(CommandSerializer, warn);
+        NativeAotWarning.Log(_replies, warn);
     }
 
     private protected virtual void VerifyRelease()

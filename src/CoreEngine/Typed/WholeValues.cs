@@ -41,8 +41,8 @@ internal static class WholeValues<T>
             loss = $"{error.Message} Cause: {error.InnerException?.Message}";
         }
 
-        loss ??= ReadBack(json.WrittenSpan, type, contract);
         loss ??= UnreadMembers.FindLoss(json.WrittenSpan, type, contract);
+        loss ??= ReadBack(json.WrittenSpan, type, contract);
         if (loss is not null)
         {
             throw new ArgumentException(loss, nameof(value));

@@ -33,7 +33,6 @@ internal sealed class JsonMember
         if (!IsComputed)
         {
             FindStorage();
-            IsUnread = IsComputed && !RuntimeFeature.IsDynamicCodeSupported && HoldsValue(samples);
             HiddenField = property.AttributeProvider is PropertyInfo { GetMethod: { } getter } source
                 && !getter.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) ? NearestField(source) : null;
             IsPlain &= !MayTransform(samples);
@@ -57,11 +56,8 @@ internal sealed class JsonMember
 
     internal bool IsComputed { get; private set; }
 
-    /// <summary>It counts as computed only because NativeAOT hides its field.</summary>
-    internal bool IsUnread { get; }
-
-    /// <summary>The JSON of its value in one new instance, or null if that is unknown.</summary>
-    internal string? Sample { get; private set; }
+    /// <summary>An auto-property that counts as computed only because NativeAOT hides its field.</summary>
+    internal bool IsUnread { get; private set; }
 
     internal bool IsIgnoredAsReadOnly { get; }
 
@@ -154,7 +150,6 @@ internal sealed class JsonMember
 
         object? value = JsonContract.Attempt(() => Get(samples[0]));
         string? first = Render(value);
-        Sample = first;
         bool isConstant = first == Render(JsonContract.Attempt(() => Get(samples[1])));
         IsRandom = !isConstant && value is ValueType or string;
         HasInitializer = first != zero;
@@ -206,6 +201,11 @@ internal sealed class JsonMember
             // NativeAOT may have dropped the field's metadata.
             IsComputed = RuntimeFeature.IsDynamicCodeSupported || !typeof(ICollection).IsAssignableFrom(type);
             IsPlain = IsComputed;
+            if (IsComputed && !IsRandom && !RuntimeFeature.IsDynamicCodeSupported)
+            {
+                MethodInfo? getter = (Property.AttributeProvider as PropertyInfo)?.GetMethod;
+                IsUnread = getter?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true;
+            }
         }
         else if (Initial is not (null or "null")
             && JsonContract.Attempt(() => JsonSerializer.Deserialize(Initial, _options.GetTypeInfo(type))) is null)
@@ -217,25 +217,6 @@ internal sealed class JsonMember
             Set = settable is not null ? settable.SetValue : (owner, value) => field!.SetValue(
                 owner, value is null || field.FieldType.IsInstanceOfType(value) ? value : field.GetValue(owner));
         }
-    }
-
-    /// <summary>Whether the getter is generated, or returns an object that its owner keeps, or a view of one.</summary>
-    private bool HoldsValue(object[] samples)
-    {
-        MethodInfo? getter = (Property.AttributeProvider as PropertyInfo)?.GetMethod;
-        if (getter?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true)
-        {
-            return true;
-        }
-
-        object? ValueIn(int sample) => JsonContract.Attempt(() => Get?.Invoke(samples[sample]));
-        if (samples is [] || ValueIn(0) is not { } value)
-        {
-            return false;
-        }
-
-        bool isView = value.GetType().Namespace == "System.Collections.ObjectModel";
-        return isView || (value == ValueIn(0) && value != ValueIn(1));
     }
 
     /// <summary>An override may keep its value in a base class.</summary>

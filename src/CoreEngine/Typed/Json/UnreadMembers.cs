@@ -1,56 +1,100 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
 namespace CoreEngine.Typed.Json;
 
-/// <summary>Checks the get-only properties whose fields NativeAOT hides, which JSON writes and never reads. Reading
-/// them instead would replay the logs of earlier releases to another state.</summary>
-/// <remarks>A copy may order its items differently, and have a new ID or time. So a property counts as lost only if
-/// the copy is closer than the original to a new instance.</remarks>
+/// <summary>Checks the get-only auto-properties whose fields NativeAOT hides, which JSON writes and never reads.
+/// Reading them instead would replay the logs of earlier releases to another state.</summary>
 internal static class UnreadMembers
 {
+    private static readonly ConditionalWeakTable<JsonTypeInfo, JsonTypeInfo> TolerantWriters = [];
+
     /// <param name="type">What wrote the JSON.</param>
     internal static string? FindLoss(ReadOnlySpan<byte> json, JsonTypeInfo type, JsonContract contract)
     {
-        if (!contract.HasUnreadMembers)
+        if (!contract.HasUnreadMembers || FindLost(json.ToArray(), type, contract) is not { Property: var lost })
         {
             return null;
         }
 
-        return Compare(json.ToArray(), type, contract);
+        return $"{lost.DeclaringType.Name}.{lost.Name} would be lost, because NativeAOT cannot set a get-only "
+            + "property. Give it a setter. If the log has such commands, first take a snapshot at every replica.";
     }
 
-    private static string? Compare(byte[] json, JsonTypeInfo type, JsonContract contract)
+    private static JsonMember? FindLost(byte[] json, JsonTypeInfo type, JsonContract contract)
     {
-        byte[]? copy =
-            JsonContract.Attempt(() => JsonSerializer.SerializeToUtf8Bytes(contract.Read<object?>(json), type));
-        if (copy is null || json.AsSpan().SequenceEqual(copy))
+        if (Copy(json, type, contract) is not { } copy || json.AsSpan().SequenceEqual(copy))
         {
             return null;
         }
 
-        Dictionary<JsonMember, int> kept = CountChanges(copy, contract.Root);
-        foreach ((JsonMember member, int written) in CountChanges(json, contract.Root))
+        ILookup<Place, string> written = PartsOf(json, contract.Root);
+        ILookup<Place, string> read = PartsOf(copy, contract.Root);
+        if (contract.Use == JsonUse.Reply)
         {
-            if (written > kept.GetValueOrDefault(member))
+            // Another release may have written it, with other members and initializers.
+            return read.FirstOrDefault(parts => parts.All(IsEmpty) && !written[parts.Key].All(IsEmpty))?.Key.Member;
+        }
+
+        // Earlier releases accept an initializer that gives each copy its own ID or time.
+        ILookup<Place, string> readAgain = PartsOf(Copy(json, type, contract) ?? copy, contract.Root);
+        return written.Concat(read).Select(static parts => parts.Key)
+            .Where(place => AreSame(read[place], readAgain[place]) && !read[place].Any(MayBeTime))
+            .FirstOrDefault(place => !AreSame(written[place], read[place]))?.Member;
+    }
+
+    /// <summary>Returns null if the JSON cannot be read, which its real reader reports.</summary>
+    private static byte[]? Copy(byte[] json, JsonTypeInfo type, JsonContract contract)
+    {
+        byte[]? WriteWith(JsonTypeInfo writer) =>
+            JsonContract.Attempt(() => JsonSerializer.SerializeToUtf8Bytes(contract.Read<object?>(json), writer));
+        return WriteWith(type) ?? WriteWith(TolerantWriters.GetValue(type, Tolerant));
+    }
+
+    /// <summary>A computed property may throw because the copy has lost its input.</summary>
+    private static JsonTypeInfo Tolerant(JsonTypeInfo type)
+    {
+        var options = new JsonSerializerOptions(type.Options)
+        {
+            TypeInfoResolver = type.Options.TypeInfoResolver!.WithAddedModifier(CatchErrors),
+            RespectNullableAnnotations = false,
+        };
+        options.MakeReadOnly();
+        return options.GetTypeInfo(type.Type);
+
+        static void CatchErrors(JsonTypeInfo owner)
+        {
+            // A collection inside a recursive type would otherwise use the generated writer.
+            owner.OriginatingResolver = null;
+            foreach (JsonPropertyInfo property in owner.Properties)
             {
-                return $"{member.Property.DeclaringType.Name}.{member.Property.Name} would be lost, because NativeAOT "
-                    + "cannot set a get-only property. Give it a setter, or mark it with [JsonIgnore].";
+                if (property.Get is { } get)
+                {
+                    object? zero = JsonMember.DefaultOf(property.PropertyType);
+                    property.Get = instance => JsonContract.Attempt(() => get(instance)) ?? zero;
+                }
             }
         }
-
-        return null;
     }
 
-    private static Dictionary<JsonMember, int> CountChanges(byte[] json, Shape root) =>
-        Find(JsonElement.Parse(json, JsonTree.Deep), root)
-            .AggregateBy(static it => it.Member, 0, static (sum, it) => sum + Distance(it.Value, it.Member.Sample))
-            .ToDictionary();
+    private static bool AreSame(IEnumerable<string> left, IEnumerable<string> right) =>
+        left.Order(StringComparer.Ordinal).SequenceEqual(right.Order(StringComparer.Ordinal));
 
-    private static IEnumerable<(JsonMember Member, JsonElement Value)> Find(JsonElement value, Shape shape)
+    private static bool IsEmpty(string text) => JsonTree.IsEmpty(text)
+        || text is "\"0001-01-01T00:00:00\"" or "\"0001-01-01T00:00:00+00:00\"" or "\"0001-01-01\"" or "\"00:00:00\""
+            or "\"00000000-0000-0000-0000-000000000000\"";
+
+    /// <summary>Two copies cannot tell a coarse clock from a constant.</summary>
+    private static bool MayBeTime(string text) => !IsEmpty(text) && text.Count(char.IsAsciiDigit) >= 6;
+
+    private static ILookup<Place, string> PartsOf(byte[] json, Shape root) =>
+        Find(JsonElement.Parse(json, JsonTree.Deep), root).ToLookup(static it => it.Place, static it => it.Text);
+
+    private static IEnumerable<Part> Find(JsonElement value, Shape shape)
     {
         if (value.ValueKind == JsonValueKind.Array)
         {
@@ -66,7 +110,7 @@ internal static class UnreadMembers
         return value.EnumerateObject().SelectMany(property => Find(property, owner));
     }
 
-    private static IEnumerable<(JsonMember Member, JsonElement Value)> Find(JsonProperty property, Shape owner)
+    private static IEnumerable<Part> Find(JsonProperty property, Shape owner)
     {
         if (owner.Kind is Shape.List or Shape.Set)
         {
@@ -77,35 +121,31 @@ internal static class UnreadMembers
         ShapeMember? member = owner.Members.GetValueOrDefault(property.Name);
         if (member?.Source is { IsUnread: true } unread)
         {
-            return [(unread, property.Value)];
+            return Flatten(property.Value, new(unread, ""));
         }
 
         return Find(property.Value, owner.ValueOf(member));
     }
 
-    /// <summary>Counts the parts that only one of the two has.</summary>
-    private static int Distance(JsonElement value, string? sample)
+    private static IEnumerable<Part> Flatten(JsonElement value, Place place)
     {
-        var balance = PartsOf(value, "").CountBy(static part => part).ToDictionary();
-        foreach (string part in PartsOf(JsonElement.Parse(sample ?? "null", JsonTree.Deep), ""))
+        if (!JsonTree.IsComposite(value))
         {
-            balance[part] = balance.GetValueOrDefault(part) - 1;
+            return [new(place, value.GetRawText())];
         }
 
-        return balance.Values.Sum(int.Abs);
+        Part[] inner = value.ValueKind == JsonValueKind.Array
+            ? [.. value.EnumerateArray().SelectMany(item => Flatten(item, place.Enter("[]")))]
+            : [.. value.EnumerateObject().Where(static member => !member.NameEquals("$id"))
+                .SelectMany(member => Flatten(member.Value, place.Enter(member.Name)))];
+        return inner.Append(new(place, inner is [] ? "[]" : "[...]"));
     }
 
-    /// <summary>Lists every member, item and scalar that is not empty, by a path without positions.</summary>
-    private static IEnumerable<string> PartsOf(JsonElement value, string path)
+    /// <param name="Path">It has no positions, because a copy may order its items differently.</param>
+    private sealed record Place(JsonMember Member, string Path)
     {
-        static IEnumerable<string> At(JsonElement part, string place) => PartsOf(part, place).Append(place);
-        return value.ValueKind switch
-        {
-            JsonValueKind.Object => value.EnumerateObject().Where(static it => !it.NameEquals("$id"))
-                .SelectMany(member => At(member.Value, $"{path}.{member.Name}")),
-            JsonValueKind.Array => value.EnumerateArray().SelectMany(item => At(item, path + "[]")),
-            _ when JsonTree.IsEmpty(value.GetRawText()) => [],
-            _ => [$"{path}={value.GetRawText()}"],
-        };
+        internal Place Enter(string name) => new(Member, $"{Path}.{name}");
     }
+
+    private sealed record Part(Place Place, string Text);
 }

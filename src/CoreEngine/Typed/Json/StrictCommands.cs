@@ -149,6 +149,7 @@ internal sealed class StrictCommands<T> : ISerializer<T>
 internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> rules) : ISerializer<T>
 {
     private readonly bool _hasKeys = contract.Shape.Reachable().Keys.Any(part => part.Kind is Shape.Map or Shape.Set);
+    private readonly bool _mayOmitDefaults = RecursiveReplies.MayOmitDefaults(contract.Shape);
 
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
@@ -185,6 +186,11 @@ internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> ru
         if (UnreadMembers.FindLoss(bytes, contract.Writing, contract) is { } loss)
         {
             throw new UnserializableException(loss);
+        }
+
+        if (_mayOmitDefaults && RecursiveReplies.Read(bytes.ToArray(), contract) is T reply)
+        {
+            return reply;
         }
 
         return OmittedDefaults.ReadReply<T>(bytes, contract);

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using System.Text.Encodings.Web;
 using System.Text.Json.Serialization;
 using CoreEngine;
 using static JsonChecks;
@@ -10,6 +11,7 @@ using static JsonChecks;
 internal static class GetOnlyChecks
 {
     private static readonly bool IsNative = !RuntimeFeature.IsDynamicCodeSupported;
+    private static readonly ParcelJson Relaxed = new(new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
 
     public static async Task RunAsync()
     {
@@ -71,7 +73,8 @@ internal static class GetOnlyChecks
 
     private static void CheckStoredValue(string member)
     {
-        ISerializer<Parcel> values = Serializers.Whole(Serializers.Json<Parcel>(ParcelJson.Default));
+        ISerializer<Parcel> values = Serializers.Whole(Serializers.Json<Parcel>(Relaxed));
+        values.Serialize(new(), new ArrayBufferWriter<byte>());
         var bytes = new ArrayBufferWriter<byte>();
         try
         {
@@ -114,6 +117,8 @@ internal static class GetOnlyChecks
         public Box Size { get; } = new();
 
         public int Weight { get; }
+
+        public string Kind { get; } = "letter+gift";
 
         public IList<int> Stops { get; } = [];
 

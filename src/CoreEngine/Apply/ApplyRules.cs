@@ -13,6 +13,9 @@ internal readonly record struct ApplyRules(bool IsStrict, int Version, bool Need
     /// <summary>Replies can be proven, so equal dictionaries and sets must have equal bytes.</summary>
     internal bool SortsReplies { get; init; }
 
+    /// <summary>The group has no keys, so a reply's bytes may differ between releases.</summary>
+    internal bool HasUnsignedReplies { get; init; }
+
     /// <summary>A quorum must write the same snapshot.</summary>
     internal bool SignsSnapshots { get; init; }
 }

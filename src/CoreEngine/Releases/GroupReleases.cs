@@ -468,6 +468,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         {
             KeepsOldSql = _ledger.MayHaveOldEngine,
             SortsReplies = !_ledger.MayHaveOldEngine && _group.Options.Keys is not null,
+            HasUnsignedReplies = _group.Options.Keys is null,
             SignsSnapshots = _group.Options.Protocol.CertifiesSnapshots,
         };
         _applier.Sessions.IsStrict = _ledger.IsStrict;

@@ -1,6 +1,5 @@
 using System;
 using System.Buffers;
-using System.Text.Json;
 using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed;
@@ -92,7 +91,7 @@ internal static class ProvenValues
             string? loss = Inspector.FindUnsigned(value, contract);
             if (use == JsonUse.Command && contract.HasUnreadMembers)
             {
-                byte[] written = JsonSerializer.SerializeToUtf8Bytes(value, contract.Writing);
+                byte[] written = JsonOutput.ToBytes(value, contract.Writing);
                 loss ??= UnreadMembers.FindLoss(written, contract.Writing, contract);
             }
 

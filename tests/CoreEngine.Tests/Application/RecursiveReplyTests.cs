@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Collections.Generic;
 using System.Text;
 using System.Text.Json.Serialization;
+using System.Threading.Tasks;
 using CoreEngine.Typed;
 using Xunit;
 
@@ -41,10 +42,33 @@ public sealed partial class RecursiveReplyTests
         Assert.Equal(("new", "new"), (read.Label, read.Children![0].Label));
     }
 
+    [Fact]
+    public void A_member_of_only_the_leaves_keeps_its_initializer_if_none_has_it()
+    {
+        Node read = Replies<Node>().Deserialize("""{"Tries":1,"Label":"a","Children":[{"Leaf":{}}]}"""u8);
+
+        Assert.Equal((0, "kg"), (read.Children![0].Tries, read.Children[0].Leaf!.Unit));
+    }
+
+    [Fact]
+    public async Task A_group_without_keys_keeps_a_null_that_every_leaf_has()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        Group group = await cluster[1].OpenGroupAsync("trees", new Echo(), GroupOptions.Raft());
+        await group.WaitForLeadershipAsync();
+
+        CommandResult<Node> result =
+            await group.As<Echo>().ProposeAsync(new Node { Children = [new() { Leaf = new(null) }] });
+
+        Assert.Equal(new Leaf(null), result.Reply.Children![0].Leaf);
+    }
+
     private static ISerializer<T> Replies<T>() =>
         new JsonFormat<T>(TreeJson.Default).ForReplies(static () => new() { IsStrict = true, SortsReplies = true });
 
     internal sealed record Folder(Dictionary<string, Folder> Folders, int Quota = 5);
+
+    internal sealed record Leaf(string? Unit = "kg");
 
     internal sealed class Node
     {
@@ -53,6 +77,13 @@ public sealed partial class RecursiveReplyTests
         public string? Label { get; set; } = "new";
 
         public List<Node>? Children { get; set; }
+
+        public Leaf? Leaf { get; set; }
+    }
+
+    private sealed class Echo() : StateMachine<int, Node, Node>(0, TreeJson.Default)
+    {
+        protected override Node Apply(Node command, CommandContext context) => command;
     }
 
     [JsonSourceGenerationOptions(DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault)]

@@ -37,6 +37,27 @@ internal static class JsonOutput
         _writer = writer;
     }
 
+    /// <summary>Like all writes here, it ignores the context's encoder and indentation.</summary>
+    internal static byte[] ToBytes(object? value, JsonTypeInfo type)
+    {
+        var json = new ArrayBufferWriter<byte>();
+        Write(json, value, type);
+        return json.WrittenSpan.ToArray();
+    }
+
+    /// <summary>For a collection inside a recursive type, System.Text.Json otherwise uses the generated writer even if
+    /// the item's contract was changed.</summary>
+    internal static JsonTypeInfo WithoutGeneratedCode(JsonTypeInfo type, Action<JsonTypeInfo>? modify = null)
+    {
+        modify += static part => part.OriginatingResolver = null;
+        var options = new JsonSerializerOptions(type.Options)
+        {
+            TypeInfoResolver = type.Options.TypeInfoResolver!.WithAddedModifier(modify),
+        };
+        options.MakeReadOnly();
+        return options.GetTypeInfo(type.Type);
+    }
+
     /// <summary>Writes a value, and returns the first part of it that the JSON does not have, with the remedy.
     /// </summary>
     internal static string? WriteAndInspect<T>(

@@ -51,7 +51,7 @@ internal static class OmittedDefaults
 
     /// <summary>Undoing an initializer may run the application's setters. Such a copy is used only if it is exact.
     /// </summary>
-    internal static T ReadReply<T>(ReadOnlySpan<byte> json, JsonContract contract)
+    internal static T ReadReply<T>(ReadOnlySpan<byte> json, JsonTypeInfo type, JsonContract contract)
     {
         T reply = contract.Read<T>(json);
         if (!contract.MayReplaceDefaults || !contract.NeedsReadBack)
@@ -61,13 +61,13 @@ internal static class OmittedDefaults
 
         try
         {
-            if (JsonTree.IsExactCopy(json, reply, contract.Writing, contract.Shape))
+            if (JsonTree.IsExactCopy(json, reply, type, contract.Shape))
             {
                 return reply;
             }
 
             T cleared = contract.WithDefaults.Read<T>(json);
-            return JsonTree.IsExactCopy(json, cleared, contract.Writing, contract.Shape) ? cleared : reply;
+            return JsonTree.IsExactCopy(json, cleared, type, contract.Shape) ? cleared : reply;
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {

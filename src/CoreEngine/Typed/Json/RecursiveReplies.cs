@@ -1,85 +1,77 @@
-using System.Buffers;
 using System.Collections.Generic;
 using System.Linq;
-using System.Runtime.InteropServices;
-using System.Text.Json;
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
 
 namespace CoreEngine.Typed.Json;
 
-/// <summary>For a collection inside a recursive reply, System.Text.Json uses the generated writer, which omits nulls
-/// and zeros that an initializer would then replace.</summary>
-/// <remarks>The caller puts them back, because replicas must cache and sign the bytes of earlier releases.</remarks>
+/// <summary>The usual writer omits nulls and zeros inside a recursive reply, which an initializer would replace. Signed
+/// replies must keep those bytes, so their caller puts the values back.</summary>
 internal static class RecursiveReplies
 {
-    internal static bool MayOmitDefaults(Shape root)
+    private static readonly ConditionalWeakTable<JsonTypeInfo, JsonTypeInfo> Writers = [];
+
+    /// <summary>Returns a writer that omits no such value, or null if the usual one will do.</summary>
+    internal static JsonTypeInfo? WholeWriter(JsonContract contract)
     {
         static bool IsRecursive(Shape part) => part.IsCollection && part.Item.Reachable().ContainsKey(part);
-        Shape[] parts = [.. root.Reachable().Keys];
-        return parts.Any(static part => part.Members.Values.Any(MayBeReplaced)) && parts.Any(IsRecursive);
+        if (contract.Writing == contract.Original || !contract.Shape.Reachable().Keys.Any(IsRecursive))
+        {
+            return null;
+        }
+
+        return Writers.GetValue(contract.Writing, static type => JsonOutput.WithoutGeneratedCode(type));
     }
 
-    /// <summary>Returns null unless the result has the same JSON. Another release may lack a member altogether.
-    /// </summary>
+    /// <summary>Returns null if there is nothing to put back, or the application's code refuses it.</summary>
     internal static object? Read(byte[] json, JsonContract contract) => JsonContract.Attempt(() =>
     {
-        var filled = new ArrayBufferWriter<byte>();
-        JsonOutput.Write(
-            filled, JsonElement.Parse(json, JsonTree.Deep), (writer, root) => Fill(writer, root, contract.Shape));
-        object? reply = contract.Read<object?>(filled.WrittenSpan);
-        var again = new ArrayBufferWriter<byte>();
-        JsonOutput.Write(again, reply, contract.Writing);
+        var root = JsonNode.Parse(json, documentOptions: JsonTree.Deep);
+        Slot[] slots = [.. SlotsOf(root, contract.Shape)];
 
-        // Sets may be in another order, and the hash takes a missing member for null.
-        var exact = new JsonTree { IsExact = true };
-        bool isSame = again.WrittenCount == json.Length
-            && exact.Hash(json, contract.Shape) == exact.Hash(again.WrittenSpan, contract.Shape);
-        return isSame ? reply : null;
+        // A member that appears nowhere may be unknown to the release that wrote the reply.
+        HashSet<JsonMember> known = [.. slots.Where(static slot => slot.IsWritten).Select(static slot => slot.Member)];
+        Slot[] omitted = [.. slots.Where(slot => !slot.IsWritten && known.Contains(slot.Member))];
+        foreach ((JsonObject owner, JsonMember member) in omitted)
+        {
+            if (member.Render(JsonMember.DefaultOf(member.Property.PropertyType)) is { } zero)
+            {
+                owner[member.Property.Name] = JsonNode.Parse(zero);
+            }
+        }
+
+        return omitted is [] ? null : contract.Read<object?>(Encoding.UTF8.GetBytes(root!.ToJsonString()));
     });
+
+    private static IEnumerable<Slot> SlotsOf(JsonNode? json, Shape shape)
+    {
+        if (json is JsonArray items)
+        {
+            return items.SelectMany(item => SlotsOf(item, shape.Item));
+        }
+
+        if (json is not JsonObject owner || shape.Kind == Shape.Opaque)
+        {
+            return [];
+        }
+
+        if (shape.Discriminator is not "" && owner[shape.Discriminator] is { } name)
+        {
+            shape = shape.Cases.GetValueOrDefault(name.ToString()) ?? Shape.Any;
+        }
+
+        IEnumerable<Slot> own = shape.Members.Values.Where(MayBeReplaced).Select(it => new Slot(owner, it.Source!));
+        return own.Concat(
+            owner.SelectMany(part => SlotsOf(part.Value, shape.ValueOf(shape.Members.GetValueOrDefault(part.Key)))));
+    }
 
     private static bool MayBeReplaced(ShapeMember member) => member.Source
         is { IsOmittable: true, HasInitializer: true, IsComputed: false, IsIgnoredAsReadOnly: false, Get: not null };
 
-    private static void Fill(Utf8JsonWriter writer, JsonElement json, Shape shape)
+    private sealed record Slot(JsonObject Owner, JsonMember Member)
     {
-        if (json.ValueKind == JsonValueKind.Object && shape.Kind != Shape.Opaque)
-        {
-            FillMembers(writer, json, shape.CaseOf(json) ?? Shape.Any);
-        }
-        else if (json.ValueKind == JsonValueKind.Array && shape.IsCollection)
-        {
-            writer.WriteStartArray();
-            foreach (JsonElement item in json.EnumerateArray())
-            {
-                Fill(writer, item, shape.Item);
-            }
-
-            writer.WriteEndArray();
-        }
-        else
-        {
-            writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(json), skipInputValidation: true);
-        }
-    }
-
-    private static void FillMembers(Utf8JsonWriter writer, JsonElement json, Shape shape)
-    {
-        writer.WriteStartObject();
-        foreach (JsonProperty property in json.EnumerateObject())
-        {
-            writer.WritePropertyName(property.Name);
-            Fill(writer, property.Value, shape.ValueOf(shape.Members.GetValueOrDefault(property.Name)));
-        }
-
-        foreach ((string name, ShapeMember member) in shape.Members)
-        {
-            if (MayBeReplaced(member) && !json.TryGetProperty(name, out _)
-                && member.Source!.Render(JsonMember.DefaultOf(member.Source.Property.PropertyType)) is { } zero)
-            {
-                writer.WritePropertyName(name);
-                writer.WriteRawValue(zero);
-            }
-        }
-
-        writer.WriteEndObject();
+        internal bool IsWritten => Owner.ContainsKey(Member.Property.Name);
     }
 }

@@ -149,7 +149,9 @@ internal sealed class StrictCommands<T> : ISerializer<T>
 internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> rules) : ISerializer<T>
 {
     private readonly bool _hasKeys = contract.Shape.Reachable().Keys.Any(part => part.Kind is Shape.Map or Shape.Set);
-    private readonly bool _mayOmitDefaults = RecursiveReplies.MayOmitDefaults(contract.Shape);
+    private readonly JsonTypeInfo? _recursive = RecursiveReplies.WholeWriter(contract);
+
+    private JsonTypeInfo Writer => _recursive is not null && rules().HasUnsignedReplies ? _recursive : contract.Writing;
 
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
@@ -159,11 +161,12 @@ internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> ru
             return;
         }
 
+        JsonTypeInfo type = Writer;
         bool sorts = _hasKeys && rules().SortsReplies;
         ArrayBufferWriter<byte>? json = sorts || contract.NeedsReadBack ? new() : null;
-        string? loss = JsonOutput.WriteAndInspect(json ?? writer, value, contract.Writing, contract);
+        string? loss = JsonOutput.WriteAndInspect(json ?? writer, value, type, contract);
         loss ??= contract.NeedsReadBack
-            ? JsonOutput.ReadBack(value, json!.WrittenSpan, json.WrittenSpan, contract.Writing, contract)
+            ? JsonOutput.ReadBack(value, json!.WrittenSpan, json.WrittenSpan, type, contract)
             : null;
         if (sorts)
         {
@@ -183,16 +186,17 @@ internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> ru
     public T Deserialize(ReadOnlySpan<byte> bytes)
     {
         // The caller checks this, because the replicas must cache the same reply as earlier releases do.
-        if (UnreadMembers.FindLoss(bytes, contract.Writing, contract) is { } loss)
+        if (UnreadMembers.FindLoss(bytes, Writer, contract) is { } loss)
         {
             throw new UnserializableException(loss);
         }
 
-        if (_mayOmitDefaults && RecursiveReplies.Read(bytes.ToArray(), contract) is T reply)
+        bool mayLackDefaults = _recursive is not null && !rules().HasUnsignedReplies;
+        if (mayLackDefaults && RecursiveReplies.Read(bytes.ToArray(), contract) is T reply)
         {
             return reply;
         }
 
-        return OmittedDefaults.ReadReply<T>(bytes, contract);
+        return OmittedDefaults.ReadReply<T>(bytes, Writer, contract);
     }
 }

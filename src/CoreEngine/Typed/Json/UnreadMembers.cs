@@ -11,6 +11,9 @@ namespace CoreEngine.Typed.Json;
 /// Reading them instead would replay the logs of earlier releases to another state.</summary>
 internal static class UnreadMembers
 {
+    /// <summary>So many copies of a random bool hardly ever agree.</summary>
+    private const int CopiesMax = 24;
+
     private static readonly ConditionalWeakTable<JsonTypeInfo, JsonTypeInfo> TolerantWriters = [];
 
     /// <param name="type">What wrote the JSON.</param>
@@ -37,46 +40,41 @@ internal static class UnreadMembers
         if (contract.Use == JsonUse.Reply)
         {
             // Another release may have written it, with other members and initializers.
-            return read.FirstOrDefault(parts => parts.All(IsEmpty) && !written[parts.Key].All(IsEmpty))?.Key.Member;
+            return written.Select(static parts => parts.Key).Where(place => place.Path is "" || read.Contains(place))
+                .FirstOrDefault(place => read[place].All(IsEmpty) && !written[place].All(IsEmpty))?.Member;
         }
 
-        // Earlier releases accept an initializer that gives each copy its own ID or time.
-        ILookup<Place, string> readAgain = PartsOf(Copy(json, type, contract) ?? copy, contract.Root);
-        return written.Concat(read).Select(static parts => parts.Key)
-            .Where(place => AreSame(read[place], readAgain[place]) && !read[place].Any(MayBeTime))
-            .FirstOrDefault(place => !AreSame(written[place], read[place]))?.Member;
+        // Earlier releases accept an initializer that gives each copy its own time or random value.
+        List<Place> changed = [.. written.Concat(read).Select(static parts => parts.Key).Distinct()];
+        _ = changed.RemoveAll(place => AreSame(written[place], read[place]) || read[place].Any(MayBeTime));
+        for (int copies = 1; copies < CopiesMax && changed is not []; copies++)
+        {
+            ILookup<Place, string> again = PartsOf(Copy(json, type, contract) ?? copy, contract.Root);
+            _ = changed.RemoveAll(place => !AreSame(read[place], again[place]));
+        }
+
+        return changed.FirstOrDefault()?.Member;
     }
 
     /// <summary>Returns null if the JSON cannot be read, which its real reader reports.</summary>
     private static byte[]? Copy(byte[] json, JsonTypeInfo type, JsonContract contract)
     {
         byte[]? WriteWith(JsonTypeInfo writer) =>
-            JsonContract.Attempt(() => JsonSerializer.SerializeToUtf8Bytes(contract.Read<object?>(json), writer));
-        return WriteWith(type) ?? WriteWith(TolerantWriters.GetValue(type, Tolerant));
+            JsonContract.Attempt(() => JsonOutput.ToBytes(contract.Read<object?>(json), writer));
+        return WriteWith(type)
+            ?? WriteWith(TolerantWriters.GetValue(type, static it => JsonOutput.WithoutGeneratedCode(it, CatchErrors)));
     }
 
     /// <summary>A computed property may throw because the copy has lost its input.</summary>
-    private static JsonTypeInfo Tolerant(JsonTypeInfo type)
+    private static void CatchErrors(JsonTypeInfo owner)
     {
-        var options = new JsonSerializerOptions(type.Options)
+        foreach (JsonPropertyInfo property in owner.Properties)
         {
-            TypeInfoResolver = type.Options.TypeInfoResolver!.WithAddedModifier(CatchErrors),
-            RespectNullableAnnotations = false,
-        };
-        options.MakeReadOnly();
-        return options.GetTypeInfo(type.Type);
-
-        static void CatchErrors(JsonTypeInfo owner)
-        {
-            // A collection inside a recursive type would otherwise use the generated writer.
-            owner.OriginatingResolver = null;
-            foreach (JsonPropertyInfo property in owner.Properties)
+            if (property.Get is { } get)
             {
-                if (property.Get is { } get)
-                {
-                    object? zero = JsonMember.DefaultOf(property.PropertyType);
-                    property.Get = instance => JsonContract.Attempt(() => get(instance)) ?? zero;
-                }
+                object? zero = JsonMember.DefaultOf(property.PropertyType);
+                property.Get = instance => JsonContract.Attempt(() => get(instance)) ?? zero;
+                property.IsGetNullable |= zero is null;
             }
         }
     }
@@ -88,7 +86,7 @@ internal static class UnreadMembers
         || text is "\"0001-01-01T00:00:00\"" or "\"0001-01-01T00:00:00+00:00\"" or "\"0001-01-01\"" or "\"00:00:00\""
             or "\"00000000-0000-0000-0000-000000000000\"";
 
-    /// <summary>Two copies cannot tell a coarse clock from a constant.</summary>
+    /// <summary>Copies cannot tell a coarse clock from a constant.</summary>
     private static bool MayBeTime(string text) => !IsEmpty(text) && text.Count(char.IsAsciiDigit) >= 6;
 
     private static ILookup<Place, string> PartsOf(byte[] json, Shape root) =>

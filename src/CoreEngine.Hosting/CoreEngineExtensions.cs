@@ -5,6 +5,7 @@ using System.Reflection;
 using CoreEngine.Hosting.Admin;
 using CoreEngine.Hosting.Backups;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.IO;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.OutputCaching;
@@ -63,7 +64,7 @@ public static class CoreEngineExtensions
             .AddSingleton(static provider => new EngineService(provider))
             .AddHostedService(static provider => provider.GetRequiredService<EngineService>())
             .AddSingleton(static provider =>
-                new BackupService(provider, provider.GetService<TimeProvider>() ?? TimeProvider.System))
+                new BackupService(provider, provider.GetService<TimeProvider>() ?? Ambient.Time))
             .AddHostedService(static provider => provider.GetRequiredService<BackupService>())
             .AddScoped(static provider => new ConsistencyContext(provider.GetRequiredService<Engine>().Cluster))
             .AddSingleton<ConsistencyMiddleware.CacheGuard>(static _ => new())

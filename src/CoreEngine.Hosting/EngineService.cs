@@ -5,6 +5,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.IO;
 using CoreEngine.Peers;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Locks;
@@ -106,7 +107,10 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         }
     }
 
-    internal static Engine OpenEngine(HostSettings settings, ILoggerFactory loggers) => Task.Run(async () =>
+    internal static Engine OpenEngine(HostSettings settings, ILoggerFactory loggers) =>
+        Ambient.Block(Task.Run(() => OpenEngineAsync(settings, loggers)));
+
+    private static async Task<Engine> OpenEngineAsync(HostSettings settings, ILoggerFactory loggers)
     {
         EngineOptions options = settings.Engine with { LoggerFactory = settings.Engine.LoggerFactory ?? loggers };
         ILogger logger = loggers.CreateLogger(HostingLog.Category);
@@ -151,7 +155,7 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         LoneStart.RememberCluster(options);
         logger.JoinsInstead(options.Replica);
         return await Engine.OpenAsync(options with { Join = true }).ConfigureAwait(false);
-    }).GetAwaiter().GetResult();
+    }
 
     private static Task<Engine> OpenPilotedAsync(HostSettings settings, EngineOptions options, ILogger logger) =>
         new PilotedStart(options)

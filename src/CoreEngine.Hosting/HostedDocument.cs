@@ -1,8 +1,8 @@
 using System;
-using System.Diagnostics;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.IO;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -35,7 +35,7 @@ public sealed class HostedDocument
     private async Task<Document> OpenAsync(
         Engine engine, DocumentOptions options, ILogger logger, CancellationToken stopping)
     {
-        for (var waited = Stopwatch.StartNew(); ;)
+        for (long started = Ambient.Time.GetTimestamp(); ;)
         {
             try
             {
@@ -43,7 +43,7 @@ public sealed class HostedDocument
             }
             catch (EngineOpenException error) when (error.InnerException is TimeoutException)
             {
-                bool isLong = waited.Elapsed >= engine.Host.Options.PeerWarningAfter;
+                bool isLong = Ambient.Time.GetElapsedTime(started) >= engine.Host.Options.PeerWarningAfter;
                 logger.DocumentWaits(isLong ? LogLevel.Warning : LogLevel.Information, Name, error.Message);
             }
             catch (Exception error) when (error is EngineOpenException or ArgumentException)

@@ -2,6 +2,7 @@ using System;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.IO;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace CoreEngine.Hosting;
@@ -31,7 +32,7 @@ internal sealed class HostedGroup(Engine engine, Group group) : IAsyncDisposable
             Join = settings.Groups[name].Join || (settings.IsUnderTool && machine is IPersistentStateMachine),
             OpensDatabaseLazily = settings.IsUnderTool,
         };
-        return Task.Run(async () =>
+        return Ambient.Block(Task.Run(async () =>
         {
             var stored = await engine.ListGroupsAsync().ConfigureAwait(false);
             uint[] ids = [.. stored.Where(other => other.Name == name).Select(static other => other.Id)];
@@ -40,6 +41,6 @@ internal sealed class HostedGroup(Engine engine, Group group) : IAsyncDisposable
                 : throw new EngineOpenException(
                     $"Group '{name}' is stored with ID {ids[0]}, so ID {options.Group} would start an empty group. "
                     + $"Set {prefix}Group to {ids[0]}{HostSettings.HintOfNewOptions(options)}.");
-        }).GetAwaiter().GetResult();
+        }));
     }
 }

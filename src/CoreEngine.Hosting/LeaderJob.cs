@@ -1,8 +1,8 @@
 using System;
-using System.Diagnostics;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -54,11 +54,11 @@ internal sealed class LeaderJob(IServiceProvider services, Type service, string 
     }
 
     private static async Task PauseAsync(TimeSpan pause, CancellationToken token) =>
-        await Task.Delay(pause, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Ambient.Delay(pause, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     private static async Task<bool> EndsWithinAsync(Task run, TimeSpan timeout, CancellationToken token = default)
     {
-        await run.WaitAsync(timeout, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await run.WaitAsync(timeout, Ambient.Time, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return run.IsCompleted;
     }
 
@@ -67,7 +67,7 @@ internal sealed class LeaderJob(IServiceProvider services, Type service, string 
         using var term = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost, stopping);
         for (int failures = 1; !term.IsCancellationRequested; failures++)
         {
-            long started = Stopwatch.GetTimestamp();
+            long started = Ambient.Time.GetTimestamp();
 
             // A job that blocks its thread must not block its supervision.
             Task<Exception?> run = Task.Run(() => RunAsync(leadership, term.Token), CancellationToken.None);
@@ -86,7 +86,7 @@ internal sealed class LeaderJob(IServiceProvider services, Type service, string 
                 return;
             }
 
-            if (Stopwatch.GetElapsedTime(started) > PauseMax)
+            if (Ambient.Time.GetElapsedTime(started) > PauseMax)
             {
                 _pause = default;
             }

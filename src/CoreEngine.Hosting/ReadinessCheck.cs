@@ -7,6 +7,7 @@ using CoreEngine.Context;
 using CoreEngine.Histories;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.Hosting.Farm;
+using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 using CoreEngine.Shards;
 using Microsoft.Extensions.DependencyInjection;
@@ -61,7 +62,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
     private static async Task<Finding[]> ProbeAsync(Engine engine, CancellationToken cancellationToken)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        timeout.CancelAfter(ReadTimeoutOf(engine.Peers, engine.DiskLatency));
+        Ambient.CancelAfter(timeout, ReadTimeoutOf(engine.Peers, engine.DiskLatency));
 
         // Ask first: a history that a peer reports as formed then has the whole timeout to serve here too.
         uint[] up = [.. engine.Peers.Where(static peer => peer.IsReachable).Select(static peer => peer.Replica)];

@@ -3,6 +3,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.IO;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Sharding;
 using Microsoft.Extensions.DependencyInjection;
@@ -45,7 +46,7 @@ public static class ShardedStoreExtensions
             options = options with { InitialRanges = ranges, ReplicasPerGroup = null, MapReplicas = null };
         }
 
-        return Task.Run(() => ShardedStore.OpenAsync(engine, name, options)).GetAwaiter().GetResult();
+        return Ambient.Block(Task.Run(() => ShardedStore.OpenAsync(engine, name, options)));
     }
 
     /// <summary>A replica must host its groups even if nothing in it asks for the store.</summary>

@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Histories;
+using CoreEngine.IO;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Sharding;
 
@@ -51,7 +52,7 @@ internal sealed class StoreHistory(Engine engine, ShardedStore store) : IHistory
             }
 
             // The groups follow the map with a delay, as during a move.
-            await Task.Delay(RetryPause, timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Ambient.Delay(RetryPause, timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

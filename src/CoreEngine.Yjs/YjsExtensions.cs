@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Yjs.Rooms;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
@@ -22,7 +23,7 @@ public static class YjsExtensions
     private const int UserLengthMax = 1024;
 
     /// <summary>Keeps a burst of reads from filling the heap with copies that none of them can decode.</summary>
-    private static readonly SemaphoreSlim Reads = new(2);
+    private static readonly PerProcess<SemaphoreSlim> Reads = new(static () => new(2));
 
     /// <summary>Maps the WebSocket endpoint. Call it once, on every replica. It needs no <c>UseWebSockets</c>.
     /// </summary>
@@ -73,7 +74,7 @@ public static class YjsExtensions
 
         bool keeps = await RoomStore.KeepsDeletedAsync(document, false, cancellationToken).ConfigureAwait(false);
         var store = new RoomStore(document, keepsDeleted: keeps);
-        await Reads.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await Reads.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
             _ = await store.LoadAsync(default, cancellationToken).ConfigureAwait(false);
@@ -81,7 +82,7 @@ public static class YjsExtensions
         }
         finally
         {
-            _ = Reads.Release();
+            _ = Reads.Value.Release();
         }
     }
 

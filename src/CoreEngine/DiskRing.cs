@@ -30,6 +30,11 @@ internal static class DiskRingChoice
                 $"test mode ({WrappingCounters.Variable}): 32-bit counters start at {options.CounterStart}");
         }
 
+        if (Ambient.IsSimulated)
+        {
+            return Ambient.OpenRing(directory);
+        }
+
         if (options.UringFailure is { } reason)
         {
             options.Report(LogEvent.BackendFallback, FallbackMessage(directory, reason));

@@ -4,6 +4,7 @@ using System.Linq;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Recovery;
@@ -40,7 +41,7 @@ public sealed class InMemoryCluster : IAsyncDisposable
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(replicas);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(replicas, Limits.ReplicasMax);
-        var id = new ClusterId(1, (ulong)Random.Shared.NextInt64());
+        var id = new ClusterId(1, Ambient.NextRandom());
         var cluster = new InMemoryCluster();
         try
         {

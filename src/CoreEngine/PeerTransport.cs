@@ -32,6 +32,23 @@ internal sealed record OpenedTransport(ITransport Transport, Action Start, bool 
 /// <summary>Creates the transport that the application chose.</summary>
 internal static class PeerTransportChoice
 {
+    /// <param name="listener">Null in a simulation, whose network needs no backend.</param>
+    internal static OpenedTransport Open(
+        EngineOptions engine, UringIoRing? ring, TransportOptions options, TransportListener? listener)
+    {
+        if (listener is not null)
+        {
+            return engine.PeerTransport == PeerTransport.Fabric
+                ? OpenFabric(engine, options, listener.Acceptor)
+                : Open(engine.PeerTransport, ring, options, listener.Acceptor);
+        }
+
+#pragma warning disable CA2000 // The caller owns what is opened.
+        var simulated = new PipeTransport(options);
+#pragma warning restore CA2000
+        return new OpenedTransport(simulated, simulated.Start, IsFallback: false);
+    }
+
     /// <param name="ring">The shard's disk ring; null unless it is io_uring.</param>
     /// <param name="acceptor">The listener that all shards share.</param>
     /// <exception cref="EngineOpenException">io_uring is required but unavailable.</exception>

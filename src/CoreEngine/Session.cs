@@ -4,6 +4,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
@@ -46,7 +47,7 @@ public sealed class Session : IAsyncDisposable
     private readonly GroupRuntime _runtime;
     private readonly SequenceState[] _states = new SequenceState[Window];
     private readonly Lock _lock = new();
-    private readonly Timer? _keepAliveTimer;
+    private readonly ITimer? _keepAliveTimer;
     private readonly ulong _index;
     private ulong _next;
     private bool _expired;
@@ -66,7 +67,7 @@ public sealed class Session : IAsyncDisposable
             TimeSpan period = options.Timeout / 3;
 
             // The reference is weak so that a dropped handle is collected and its session expires.
-            _keepAliveTimer = new Timer(
+            _keepAliveTimer = Ambient.Time.CreateTimer(
                 static state => (((WeakReference)state!).Target as Session)?.KeepAlive(),
                 new WeakReference(this),
                 period,

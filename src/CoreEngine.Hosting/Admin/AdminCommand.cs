@@ -13,6 +13,7 @@ using CoreEngine.Crypto;
 using CoreEngine.Diagnostics;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.Hosting.Dashboard;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using Microsoft.AspNetCore.Http;
@@ -31,7 +32,7 @@ internal sealed class AdminCommand(
     private const int Unknown = StatusCodes.Status504GatewayTimeout;
     private const string Lines = "application/x-ndjson";
 
-    private static readonly SemaphoreSlim Rebuilding = new(1);
+    private static readonly PerProcess<SemaphoreSlim> Rebuilding = new(static () => new(1));
     private static readonly Lock Reloading = new();
 
     /// <summary>The engine must never wait for a slow client.</summary>
@@ -81,9 +82,12 @@ internal sealed class AdminCommand(
 
         Task<string> result = StartAsync(name, words);
         _ = result.ContinueWith(_ => _progress.Writer.TryComplete(), TaskScheduler.Default);
-        await foreach (string line in _progress.Reader.ReadAllAsync(CancellationToken.None).ConfigureAwait(false))
+        while (await Ambient.Adopt(_progress.Reader.WaitToReadAsync(CancellationToken.None)).ConfigureAwait(false))
         {
-            await WriteAsync(new() { ["progress"] = line }).ConfigureAwait(false);
+            if (_progress.Reader.TryRead(out string? line))
+            {
+                await WriteAsync(new() { ["progress"] = line }).ConfigureAwait(false);
+            }
         }
 
         await WriteAsync(new() { ["result"] = await result.ConfigureAwait(false) }).ConfigureAwait(false);
@@ -254,7 +258,7 @@ internal sealed class AdminCommand(
     private async Task<string> RebuildAsync(string[] name)
     {
         Task rebuilt;
-        await Rebuilding.WaitAsync(waiting).ConfigureAwait(false);
+        await Rebuilding.Value.WaitAsync(waiting).ConfigureAwait(false);
         try
         {
             Group group = Select(name)[0];
@@ -267,7 +271,7 @@ internal sealed class AdminCommand(
         }
         finally
         {
-            _ = Rebuilding.Release();
+            _ = Rebuilding.Value.Release();
         }
 
         await rebuilt.ConfigureAwait(false);
@@ -278,7 +282,8 @@ internal sealed class AdminCommand(
     private async Task<string> ForEachAsync(Group[] groups, Func<Group, Task<(bool, string)>> run)
     {
         ConcurrentQueue<string> refused = [];
-        await Parallel.ForEachAsync(groups, stopping, async (group, _) =>
+        var options = new ParallelOptions { CancellationToken = stopping, TaskScheduler = Ambient.ParallelScheduler };
+        await Parallel.ForEachAsync(groups, options, async (group, _) =>
         {
             (bool isDone, string text) = await run(group).ConfigureAwait(false);
             (isDone ? Report : (Action<string>)refused.Enqueue)($"{group.Name}: {text}");

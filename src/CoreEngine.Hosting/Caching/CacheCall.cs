@@ -1,7 +1,7 @@
 using System;
-using System.Diagnostics;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Hosting.Caching;
 
@@ -18,7 +18,7 @@ internal readonly record struct CacheCall(bool IsBlocking, CancellationToken Tok
 
     internal bool IsRead { get; init; }
 
-    internal TimeSpan Left => Timeout - Stopwatch.GetElapsedTime(Start);
+    internal TimeSpan Left => Timeout - Ambient.Time.GetElapsedTime(Start);
 
     internal bool IsLate => Left <= TimeSpan.Zero;
 
@@ -29,8 +29,8 @@ internal readonly record struct CacheCall(bool IsBlocking, CancellationToken Tok
     {
         int milliseconds = (int)Math.Ceiling(Math.Clamp(Left.TotalMilliseconds, 0, limit.TotalMilliseconds));
         return IsBlocking
-            ? Task.FromResult(Block(task, milliseconds))
-            : task.WaitAsync(TimeSpan.FromMilliseconds(milliseconds), Token);
+            ? Task.FromResult(Ambient.Wait(task, TimeSpan.FromMilliseconds(milliseconds)))
+            : task.WaitAsync(TimeSpan.FromMilliseconds(milliseconds), Ambient.Time, Token);
     }
 
     /// <summary>A proposal that was sent to a failed leader can stay undecided for longer than the timeout.</summary>
@@ -45,7 +45,5 @@ internal readonly record struct CacheCall(bool IsBlocking, CancellationToken Tok
     }
 
     internal Task Delay(TimeSpan time) =>
-        IsBlocking ? WaitAsync(new TaskCompletionSource().Task, time) : Task.Delay(time, Token);
-
-    private static bool Block(Task task, int milliseconds) => task.Wait(milliseconds);
+        IsBlocking ? WaitAsync(new TaskCompletionSource().Task, time) : Ambient.Delay(time, Token);
 }

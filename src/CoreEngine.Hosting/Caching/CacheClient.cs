@@ -2,12 +2,11 @@ using System;
 using System.Buffers;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.Linq;
-using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Threading;
 using Microsoft.Extensions.Hosting;
@@ -39,7 +38,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     /// <summary>Log time minus the local clock, which changes only if a receipt contradicts it.</summary>
     private long _skew;
 
-    private static long WallTime => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+    private static long WallTime => Ambient.UtcNow.ToUnixTimeMilliseconds();
 
     /// <summary>Estimates the timestamp that a command would get now.</summary>
     internal long LogTime => long.Max(WallTime + Volatile.Read(ref _skew), machine.ExtrapolatedTime);
@@ -184,7 +183,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     }
 
     private CacheCall Begin(CacheCall call) =>
-        call with { Start = Stopwatch.GetTimestamp(), Timeout = options.Timeout };
+        call with { Start = Ambient.Time.GetTimestamp(), Timeout = options.Timeout };
 
     /// <summary>Adds a key to a query that has not been sent yet, so that the read stays linearizable.</summary>
     private (CacheQuery Query, int Position) Join(CacheKey key)
@@ -401,7 +400,7 @@ internal sealed class CacheClient(Group group, CacheMachine machine, CacheOption
     {
         private ulong _sequence;
 
-        internal ulong Id { get; } = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+        internal ulong Id { get; } = Ambient.NextRandom();
 
         internal ulong Next() => ++_sequence;
 

@@ -5,6 +5,7 @@ using System.IO.Pipelines;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Proposals;
 
 namespace CoreEngine.Hosting.Caching;
@@ -39,7 +40,7 @@ internal sealed class CacheMachine(bool isHybrid = false) : IStateMachine, IDead
     internal long NextDeadline => Volatile.Read(ref _nextDeadline);
 
     /// <summary>The last command's log time, plus the time since it was applied here. Any thread.</summary>
-    internal long ExtrapolatedTime => Volatile.Read(ref _clockOffset) + Environment.TickCount64;
+    internal long ExtrapolatedTime => Volatile.Read(ref _clockOffset) + Ambient.TickCount;
 
     internal static long TimeOf(ulong stamp) => (long)(stamp >> 16);
 
@@ -113,7 +114,7 @@ internal sealed class CacheMachine(bool isHybrid = false) : IStateMachine, IDead
         Volatile.Write(ref _nextDeadline, Table.NextToExpire?.Deadline ?? CacheEntry.Never);
         if (hasAdvanced)
         {
-            Volatile.Write(ref _clockOffset, _now - Environment.TickCount64);
+            Volatile.Write(ref _clockOffset, _now - Ambient.TickCount);
         }
     }
 

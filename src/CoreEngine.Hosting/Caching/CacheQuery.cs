@@ -1,6 +1,7 @@
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Threading;
 
@@ -71,7 +72,7 @@ internal sealed class CacheQuery(CacheKey firstKey, int expectedKeys = 1)
         (ReadResult point, CacheHit[]? hits) = isBlocking ? Block() : await Query(level).ConfigureAwait(false);
         return new CacheAnswer(hits, point.Refusal, point.IsDegraded, time);
 
-        QueryResult<CacheHit[]> Block() => BlockingCall.Start(level, Query).GetAwaiter().GetResult();
+        QueryResult<CacheHit[]> Block() => Ambient.Block(BlockingCall.Start(level, Query));
 
         ValueTask<QueryResult<CacheHit[]>> Query(Read read) =>
             group.QueryAsync<CacheMachine, List<CacheKey>, CacheHit[]>(FindAll, _keys, read);

@@ -1,8 +1,8 @@
 using System;
-using System.Diagnostics;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Farm;
+using CoreEngine.IO;
 using Microsoft.Extensions.Caching.Memory;
 using Flags = Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
@@ -60,7 +60,7 @@ internal sealed class HybridStore(
             return false;
         }
 
-        long start = Stopwatch.GetTimestamp();
+        long start = Ambient.Time.GetTimestamp();
         for (Read level = _level; !_quorum.IsDown;)
         {
             ReadResult read = await group.ReadAsync(level, token).ConfigureAwait(false);
@@ -69,7 +69,7 @@ internal sealed class HybridStore(
                 return true;
             }
 
-            TimeSpan left = _level.Timeout!.Value - Stopwatch.GetElapsedTime(start);
+            TimeSpan left = _level.Timeout!.Value - Ambient.Time.GetElapsedTime(start);
             if (left <= RetryDelay || !read.Refusal.IsTransient)
             {
                 _quorum.Fail(Consequence, $"{read.Refusal}");
@@ -77,7 +77,7 @@ internal sealed class HybridStore(
             }
 
             level = level.Within(left);
-            await Task.Delay(RetryDelay, token).ConfigureAwait(false);
+            await Ambient.Delay(RetryDelay, token).ConfigureAwait(false);
         }
 
         // A weaker level or a fallback may be granted without a quorum.
@@ -135,7 +135,8 @@ internal sealed class HybridStore(
     {
         if (!_quorum.IsDown)
         {
-            await TrySetAsync().WaitAsync(FillWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await TrySetAsync().WaitAsync(FillWait, Ambient.Time)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         async Task TrySetAsync()

@@ -2,6 +2,7 @@ using System;
 using System.Buffers;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using Microsoft.Extensions.Caching.Distributed;
 
 namespace CoreEngine.Hosting.Caching;
@@ -15,7 +16,7 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
         client.ReadAsync(Checked(key), static value => value?.AsSpan().ToArray(), CacheCall.Async(token));
 
     public bool TryGet(string key, IBufferWriter<byte> destination) =>
-        CopyAsync(key, destination, CacheCall.Blocking).AsTask().GetAwaiter().GetResult();
+        Ambient.Block(CopyAsync(key, destination, CacheCall.Blocking).AsTask());
 
     public ValueTask<bool> TryGetAsync(
         string key, IBufferWriter<byte> destination, CancellationToken token = default) =>
@@ -72,10 +73,10 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
     private static long Milliseconds(TimeSpan? duration) => (long)Math.Ceiling(duration?.TotalMilliseconds ?? 0);
 
     private byte[]? Find(string key) =>
-        client.ReadAsync(Checked(key), static value => value, CacheCall.Blocking).GetAwaiter().GetResult();
+        Ambient.Block(client.ReadAsync(Checked(key), static value => value, CacheCall.Blocking));
 
     private void Write(CacheCommand command, ReadOnlySequence<byte> value) =>
-        client.WriteAsync(command, value, CacheCall.Blocking).GetAwaiter().GetResult();
+        Ambient.Block(client.WriteAsync(command, value, CacheCall.Blocking));
 
     private async ValueTask<bool> CopyAsync(string key, IBufferWriter<byte> destination, CacheCall call)
     {
@@ -93,7 +94,7 @@ internal sealed class ReplicatedCache(CacheClient client, CacheOptions settings)
     {
         ArgumentNullException.ThrowIfNull(options);
         CheckSize(value, settings);
-        if (options.AbsoluteExpiration is { } absolute && absolute <= DateTimeOffset.UtcNow)
+        if (options.AbsoluteExpiration is { } absolute && absolute <= Ambient.UtcNow)
         {
             throw new ArgumentOutOfRangeException(
                 nameof(options), absolute, "The absolute expiration value must be in the future.");

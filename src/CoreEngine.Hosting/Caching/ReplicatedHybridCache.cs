@@ -6,6 +6,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Farm;
+using CoreEngine.IO;
 using Microsoft.Extensions.Caching.Hybrid;
 using Flags = Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 
@@ -182,7 +183,8 @@ internal sealed class ReplicatedHybridCache(
             }
 
             Task earlier = run.Result.Task;
-            await earlier.WaitAsync(EarlierRunWait, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await earlier.WaitAsync(EarlierRunWait, Ambient.Time, token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             token.ThrowIfCancellationRequested();
         }
     }

@@ -5,6 +5,7 @@ using System.Reflection;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Crypto;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Recovery;
 using Microsoft.Extensions.Logging;
@@ -69,7 +70,7 @@ internal sealed class TestReplica(string? backup) : IDisposable
 
     internal EngineOptions Adapt(EngineOptions options)
     {
-        var cluster = new ClusterId(1, (ulong)Random.Shared.NextInt64());
+        var cluster = new ClusterId(1, Ambient.NextRandom());
         return options with
         {
             Replica = 1,

@@ -1,9 +1,9 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.Linq;
 using System.Threading;
 using CoreEngine.Context;
+using CoreEngine.IO;
 
 namespace CoreEngine.Hosting.Dashboard;
 
@@ -27,7 +27,7 @@ internal sealed class ChartHistory
     {
         ShardContext[] shards = [.. engine.Host.Shards.ToArray().Select(static shard => shard.Loop.Shard)];
         Array.ForEach(shards, shard => shard.Monitor!.Publisher.ProposalTimed += AddLatency);
-        var clock = Stopwatch.StartNew();
+        long started = Ambient.Time.GetTimestamp();
         var before = Totals();
         engine.Host.Housekeeping.Add(() =>
         {
@@ -41,7 +41,7 @@ internal sealed class ChartHistory
         });
 
         (double Time, long Applied, long Failed) Totals() => (
-            clock.Elapsed.TotalSeconds,
+            Ambient.Time.GetElapsedTime(started).TotalSeconds,
             shards.Sum(static shard => shard.Counters.Applied),
             shards.Sum(static shard => shard.Monitor!.Failures));
     }

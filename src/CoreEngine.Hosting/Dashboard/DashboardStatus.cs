@@ -7,6 +7,7 @@ using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
@@ -49,7 +50,7 @@ internal sealed record DashboardStatus(
         }
 
         ShardedStore[] stores = services.GetService<EngineService>()?.Stores ?? [];
-        using var timeout = new CancellationTokenSource(ShardTimeout);
+        using var timeout = new CancellationTokenSource(ShardTimeout, Ambient.Time);
         RecipeRow[] recipes = await Task.WhenAll(
             status.Groups.Rows.Select(row => RecipeRow.ReadAsync(row.Group, services, timeout.Token)))
             .ConfigureAwait(false);
@@ -121,7 +122,7 @@ internal sealed record DashboardStatus(
 
     private static async Task<MemberRow[]> MembersAsync(Group group)
     {
-        using var timeout = new CancellationTokenSource(ShardTimeout);
+        using var timeout = new CancellationTokenSource(ShardTimeout, Ambient.Time);
         IReadOnlyList<PeerStatus> peers;
         try
         {

@@ -1,13 +1,13 @@
 using System;
 using System.Collections.Generic;
 using System.Collections.Immutable;
-using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using System.Xml.Linq;
+using CoreEngine.IO;
 using CoreEngine.Threading;
 using Microsoft.AspNetCore.DataProtection.Infrastructure;
 using Microsoft.AspNetCore.DataProtection.Repositories;
@@ -39,7 +39,7 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
     /// <summary>Whether <see cref="Elements"/> may be used without a quorum.</summary>
     internal bool HasKeys => _hasReplayed && !Elements.IsEmpty;
 
-    /// <summary>The <see cref="Environment.TickCount64"/> at which this instance last tried to store a key.</summary>
+    /// <summary>The <see cref="Ambient.TickCount"/> at which this instance last tried to store a key.</summary>
     internal long? KeyOfferedAt { get; private set; }
 
     private ulong Applied => group.Group.Frontiers.Applied;
@@ -62,7 +62,7 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
         if (element.Name == "key")
         {
             RequireNotRevoked(element);
-            KeyOfferedAt = Environment.TickCount64;
+            KeyOfferedAt = Ambient.TickCount;
             if (OutageCause is { } cause)
             {
                 throw new IOException($"A new key needs a quorum of group '{group.Group.Name}'. {cause}");
@@ -106,7 +106,7 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
     }
 
     private ReadResult ReadAt(Read level) =>
-        Record(BlockingCall.Start(level, it => group.Group.ReadAsync(it)).GetAwaiter().GetResult());
+        Record(Ambient.Block(BlockingCall.Start(level, it => group.Group.ReadAsync(it))));
 
     private ReadResult Record(ReadResult read)
     {
@@ -132,7 +132,7 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
         while ((await group.Group.ReadAsync(Latest).ConfigureAwait(false)).Refusal.IsTransient)
         {
             _ = Record(await group.Group.ReadAsync(Replayed).ConfigureAwait(false));
-            await Task.Delay(RetryDelay).ConfigureAwait(false);
+            await Ambient.Delay(RetryDelay).ConfigureAwait(false);
         }
     }
 
@@ -152,11 +152,12 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
     private void Commit(KeyRingChange change)
     {
         string cause = "";
-        long start = Stopwatch.GetTimestamp();
-        for (TimeSpan left = WriteTimeout; left > TimeSpan.Zero; left = WriteTimeout - Stopwatch.GetElapsedTime(start))
+        long start = Ambient.Time.GetTimestamp();
+        TimeProvider time = Ambient.Time;
+        for (TimeSpan left = WriteTimeout; left > TimeSpan.Zero; left = WriteTimeout - time.GetElapsedTime(start))
         {
             Task<CommandResult<bool>> proposal = BlockingCall.Start(change, it => group.ProposeAsync(it));
-            if (!proposal.Wait(left))
+            if (!Ambient.Wait(proposal, left))
             {
                 break;
             }
@@ -170,7 +171,7 @@ internal sealed class KeyRepository(IGroup<KeyRingMachine> group) : IDeletableXm
             cause = result.Status == CommandStatus.Unknown || result.Receipt.Refusal.IsTransient
                 ? $" The last attempt ended with: {result.Error}"
                 : throw new IOException(result.Error);
-            Thread.Sleep(RetryDelay);
+            _ = Ambient.Wait(new TaskCompletionSource().Task, RetryDelay);
         }
 
         BeginOutage(Applied, $"The last change timed out.{cause}");

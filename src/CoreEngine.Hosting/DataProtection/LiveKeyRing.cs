@@ -4,6 +4,7 @@ using System.Collections.Immutable;
 using System.IO;
 using System.Linq;
 using System.Threading;
+using CoreEngine.IO;
 using Microsoft.AspNetCore.DataProtection.AuthenticatedEncryption;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.AspNetCore.DataProtection.KeyManagement.Internal;
@@ -41,7 +42,7 @@ internal sealed class LiveKeyRing(
         catch (IOException error)
         {
             // A rotation failed, which the provider has logged. The old keys still work.
-            providers.RetryAt = Environment.TickCount64 + FailurePauseMs;
+            providers.RetryAt = Ambient.TickCount + FailurePauseMs;
             return ExistingKeys(providers) ?? throw new IOException($"No key is usable. {error.Message}", error);
         }
     }
@@ -65,11 +66,11 @@ internal sealed class LiveKeyRing(
     /// answer each new key with another, and a cut-off instance would try in every request.</summary>
     private bool IsPaused(Providers providers)
     {
-        long now = Environment.TickCount64;
+        long now = Ambient.TickCount;
         return now < providers.RetryAt || (now - repository.KeyOfferedAt < KeyPauseMs
-            && KeysOf(providers).Find(static key => key.ActivationDate <= DateTimeOffset.UtcNow)
+            && KeysOf(providers).Find(static key => key.ActivationDate <= Ambient.UtcNow)
                 is { IsRevoked: false } current
-            && current.ExpirationDate > DateTimeOffset.UtcNow);
+            && current.ExpirationDate > Ambient.UtcNow);
     }
 
     /// <summary>In the order in which ASP.NET Core prefers them.</summary>

@@ -1,6 +1,7 @@
 using System;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 
 namespace CoreEngine.Hosting.Farm;
@@ -47,7 +48,7 @@ internal sealed class QuorumWatch(Engine engine, Group group, ServiceMonitor mon
     {
         while (IsDown && !group.Stopped.IsCompleted)
         {
-            await Task.Delay(ProbePause).ConfigureAwait(false);
+            await Ambient.Delay(ProbePause).ConfigureAwait(false);
             if ((await group.ReadAsync(Read.Linearizable).ConfigureAwait(false)).IsGranted)
             {
                 monitor.EndOutage();

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.Metrics;
 using System.Threading;
+using CoreEngine.IO;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
@@ -35,7 +36,7 @@ internal sealed class ServiceMonitor : IDisposable
 
     internal string? Problem => (_outage ?? RecentWarning) is { } text ? $"'{_name}' {text}" : null;
 
-    private string? RecentWarning => Environment.TickCount64 < Volatile.Read(ref _warnsUntilMs) ? _warning : null;
+    private string? RecentWarning => Ambient.TickCount < Volatile.Read(ref _warnsUntilMs) ? _warning : null;
 
     /// <returns>A function that resolves the monitor.</returns>
     internal static Func<IServiceProvider, ServiceMonitor> Register(IServiceCollection all, string name, string metric)
@@ -58,7 +59,7 @@ internal sealed class ServiceMonitor : IDisposable
     internal void Warn(string text, Exception? error = null, bool affectsHealth = true)
     {
         long until = Volatile.Read(ref _warnsUntilMs);
-        long now = Environment.TickCount64;
+        long now = Ambient.TickCount;
         if (now >= until && Interlocked.CompareExchange(ref _warnsUntilMs, now + WarningMs, until) == until)
         {
             _warning = null;

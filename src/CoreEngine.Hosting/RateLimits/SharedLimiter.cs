@@ -1,7 +1,6 @@
 using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Security.Cryptography;
@@ -11,6 +10,7 @@ using System.Threading.RateLimiting;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Caching;
 using CoreEngine.Hosting.Farm;
+using CoreEngine.IO;
 using CoreEngine.Model;
 
 namespace CoreEngine.Hosting.RateLimits;
@@ -35,7 +35,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
     private readonly BucketTable _localShare = new(capacity: 50_000);
 
     /// <summary>Log time minus <see cref="Uptime"/>, by the last receipt.</summary>
-    private long _offset = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - Uptime;
+    private long _offset = Ambient.UtcNow.ToUnixTimeMilliseconds() - Uptime;
     private long _granted;
     private long _rejected;
 
@@ -51,7 +51,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
         }
     }
 
-    private static long Uptime => (long)Stopwatch.GetElapsedTime(0).TotalMilliseconds;
+    private static long Uptime => (long)Ambient.Time.GetElapsedTime(0).TotalMilliseconds;
 
     private long LogTime => long.Max(_buckets.Machine.Now, Uptime + Volatile.Read(ref _offset));
 
@@ -137,7 +137,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
     {
         List<Request> batch = [];
         Dictionary<UInt128, Bucket> expected = [];
-        while (await _waiting.Reader.WaitToReadAsync().ConfigureAwait(false))
+        while (await Ambient.Adopt(_waiting.Reader.WaitToReadAsync()).ConfigureAwait(false))
         {
             try
             {
@@ -221,7 +221,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
     {
         Group group = _buckets.Group;
         byte[] command = _rule.Encode([.. batch.Select(static it => (it.Key, it.Permits))]);
-        var call = new CacheCall { Start = Stopwatch.GetTimestamp(), Timeout = _options.Timeout };
+        var call = new CacheCall { Start = Ambient.Time.GetTimestamp(), Timeout = _options.Timeout };
         while (batch.Count > 0 && !_quorum.IsDown)
         {
             byte[] reply = new byte[batch.Count * sizeof(long)];
@@ -246,7 +246,7 @@ internal sealed class SharedLimiter : PartitionedRateLimiter<string>
                 return true;
             }
 
-            await Task.Delay(RetryDelay).ConfigureAwait(false);
+            await Ambient.Delay(RetryDelay).ConfigureAwait(false);
             if (call.IsLate)
             {
                 _quorum.Fail(

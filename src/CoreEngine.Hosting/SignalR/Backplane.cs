@@ -7,6 +7,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Farm;
+using CoreEngine.IO;
 using Microsoft.Extensions.Hosting;
 
 namespace CoreEngine.Hosting.SignalR;
@@ -38,10 +39,10 @@ internal sealed class Backplane(Engine engine, ServiceMonitor monitor) : IHosted
     {
         get
         {
-            if (Environment.TickCount64 >= Volatile.Read(ref _peersExpireMs))
+            if (Ambient.TickCount >= Volatile.Read(ref _peersExpireMs))
             {
                 _peers = [.. Instances().Except([engine.Replica]).Select(OutboxOf)];
-                Volatile.Write(ref _peersExpireMs, Environment.TickCount64 + PeersKeptMs);
+                Volatile.Write(ref _peersExpireMs, Ambient.TickCount + PeersKeptMs);
             }
 
             return _peers;
@@ -57,7 +58,7 @@ internal sealed class Backplane(Engine engine, ServiceMonitor monitor) : IHosted
     /// <summary>Lets the messages about closed connections leave before the engine stops.</summary>
     public async Task StopAsync(CancellationToken cancellationToken) =>
         await Task.WhenAll(_outboxes.Values.Select(static it => it.Sending))
-            .WaitAsync(TimeSpan.FromSeconds(1), cancellationToken)
+            .WaitAsync(TimeSpan.FromSeconds(1), Ambient.Time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     internal PeerOutbox OutboxOf(uint peer) =>
@@ -90,7 +91,7 @@ internal sealed class Backplane(Engine engine, ServiceMonitor monitor) : IHosted
         byte[] bytes = envelope.Encode();
         Dictionary<Task<bool?>, PeerOutbox> asked = Peers.ToDictionary(peer => peer.AskAsync(bytes));
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(token);
-        timeout.CancelAfter(Timeout);
+        Ambient.CancelAfter(timeout, Timeout);
         try
         {
             await foreach (var reply in Task.WhenEach(asked.Keys).WithCancellation(timeout.Token).ConfigureAwait(false))

@@ -4,6 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.AspNetCore.SignalR.Protocol;
 using Microsoft.Extensions.Logging;
@@ -110,7 +111,7 @@ internal sealed class BackplaneHubManager<THub> : DefaultHubLifetimeManager<THub
             return base.InvokeConnectionAsync<T>(connectionId, methodName, args, cancellationToken);
         }
 
-        string id = $"{Guid.NewGuid():n}";
+        string id = $"{Ambient.NewGuid():n}";
         SerializedMessage[] payloads = Serialize(new(new InvocationMessage(id, methodName, args)));
         return _results.InvokeAsync<T>(connectionId, id, payloads, cancellationToken);
     }

@@ -4,6 +4,7 @@ using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Farm;
+using CoreEngine.IO;
 
 namespace CoreEngine.Hosting.SignalR;
 
@@ -58,7 +59,7 @@ internal sealed class PeerOutbox(uint peer, Func<ReadOnlyMemory<byte>, Task<Call
                 if (!_isSending)
                 {
                     _isSending = true;
-                    _calledAtMs = Environment.TickCount64;
+                    _calledAtMs = Ambient.TickCount;
                     Sending = Task.Run(SendAllAsync);
                 }
 
@@ -75,9 +76,11 @@ internal sealed class PeerOutbox(uint peer, Func<ReadOnlyMemory<byte>, Task<Call
     internal async Task PaceAsync()
     {
         while (Volatile.Read(ref _bytes) > QueueBytesMax / 2 && !_wasSlow
-            && _calledAtMs + PromptMs - Environment.TickCount64 is > 0 and var leftMs)
+            && _calledAtMs + PromptMs - Ambient.TickCount is > 0 and var leftMs)
         {
-            Task progress = _call.IsCompleted ? Task.Delay(1) : _call.WaitAsync(TimeSpan.FromMilliseconds(leftMs));
+            Task progress = _call.IsCompleted
+                ? Ambient.Delay(1)
+                : _call.WaitAsync(TimeSpan.FromMilliseconds(leftMs), Ambient.Time);
             await progress.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -86,11 +89,11 @@ internal sealed class PeerOutbox(uint peer, Func<ReadOnlyMemory<byte>, Task<Call
     {
         while (TryTakeBatch())
         {
-            _calledAtMs = Environment.TickCount64;
+            _calledAtMs = Ambient.TickCount;
             Task<CallResult> call = send(_batch.WrittenMemory);
             _call = call;
             CallResult result = await call.ConfigureAwait(false);
-            _wasSlow = Environment.TickCount64 - _calledAtMs > PromptMs;
+            _wasSlow = Ambient.TickCount - _calledAtMs > PromptMs;
             bool isDelivered = result.Reply.Length == _inFlight.Count;
             for (int i = 0; i < _inFlight.Count; i++)
             {

@@ -6,6 +6,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.AspNetCore.SignalR.Protocol;
 
@@ -119,7 +120,8 @@ internal sealed class RemoteResults(string hub, Backplane backplane, HubClients 
         // After a first denial, the result may still be on its way.
         for (int denials = 0; denials < 3;)
         {
-            await result.WaitAsync(PollInterval, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await result.WaitAsync(PollInterval, Ambient.Time, token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (result.IsCompleted)
             {
                 return;

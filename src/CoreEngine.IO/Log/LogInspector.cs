@@ -13,7 +13,7 @@ internal static class LogInspector
     /// <exception cref="IOException">The directory is missing.</exception>
     internal static LogVerdict Dump(string directory, TextWriter writer)
     {
-        using PortableIoRing ring = PortableIoRing.OpenReadOnly(directory);
+        using IIoRing ring = Ambient.OpenRing(directory, isReadOnly: true);
         return Dump(ring, writer);
     }
 

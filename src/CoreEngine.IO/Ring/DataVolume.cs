@@ -22,7 +22,7 @@ internal readonly record struct DataVolume(string? VolatileKind)
     internal static DataVolume Prepare(string directory)
     {
         RingDirectory.RequirePlatform();
-        if (!OperatingSystem.IsLinux())
+        if (!OperatingSystem.IsLinux() || Ambient.IsSimulated)
         {
             return default;
         }
@@ -59,6 +59,10 @@ internal readonly record struct DataVolume(string? VolatileKind)
     {
         RingDirectory.RequirePlatform();
         string path = PrivateFiles.CreateDirectory(directory).FullName;
+        if (Ambient.IsSimulated)
+        {
+            return;
+        }
 
         // Ancestors that already exist are included: the caller may have created them a moment ago.
         for (string? parent = Path.GetDirectoryName(path); parent is not null; parent = Path.GetDirectoryName(parent))

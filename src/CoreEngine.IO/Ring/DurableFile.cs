@@ -1,45 +1,104 @@
+using System;
 using System.IO;
+using System.Text;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Makes a file that was written with ordinary streams durable, and checks every step.</summary>
+/// <summary>Changes the small files of a directory through a ring, and checks every step. All members block.</summary>
 internal static class DurableFile
 {
-    /// <summary>Creates or replaces a small text file in one step. Blocks.</summary>
+    /// <summary>Creates or replaces a small text file in one step.</summary>
+    /// <exception cref="IOException">A step failed.</exception>
     internal static void Write(string directory, string name, string text)
     {
-        string temporary = Path.Combine(directory, name + ".new");
-        PrivateFiles.CreateIfMissing(temporary);
-        File.WriteAllText(temporary, text);
-        Publish(directory, name + ".new", name);
+        string temporary = name + ".new";
+        int pages = (Encoding.UTF8.GetByteCount(text) / AlignedSlab.Alignment) + 1;
+        using var buffer = new AlignedSlab(pages * AlignedSlab.Alignment);
+        int length = Encoding.UTF8.GetBytes(text, buffer.GetSpan());
+        using var steps = new Steps(directory, name);
+        steps.Delete(temporary);
+        int file = steps.Run(IoKind.Open, temporary, flags: IoFlags.Create);
+        if (length > 0)
+        {
+            steps.Write(file, buffer.Address, length);
+        }
+
+        steps.Publish(file, temporary);
     }
 
-    /// <summary>Moves a durable file to another directory, and fsyncs it and both directories. Blocks.</summary>
+    /// <summary>Deletes a file if it exists. It may return after a power loss.</summary>
+    internal static void Delete(string directory, string name)
+    {
+        if (File.Exists(Path.Combine(directory, name)))
+        {
+            using var steps = new Steps(directory, name);
+            steps.Delete(name);
+        }
+    }
+
+    /// <summary>Moves a durable file to another directory, and fsyncs it and both directories.</summary>
     internal static void Move(string name, string source, string target)
     {
         File.Move(Path.Combine(source, name), Path.Combine(target, name));
         Publish(target, name, name);
-        using PortableIoRing ring = PortableIoRing.Open(source);
-        if (new BlockingIo(ring).Run(new IoOp(IoKind.SyncDirectory, IoFlags.None, 0, 0, 0, 0)) is < 0 and var result)
-        {
-            throw new IOException($"Cannot write {source} ({Errno.Text(-result)}).");
-        }
+        using var steps = new Steps(source, name);
+        _ = steps.Run(IoKind.SyncDirectory, null);
     }
 
-    /// <summary>Fsyncs a closed file, renames it and fsyncs its directory. Blocks.</summary>
+    /// <summary>Fsyncs a closed file, renames it and fsyncs its directory.</summary>
     /// <exception cref="IOException">A step failed.</exception>
     internal static void Publish(string directory, string temporary, string name)
     {
-        using PortableIoRing ring = PortableIoRing.Open(directory);
-        var io = new BlockingIo(ring);
-        int file = Check(io.Run(new IoOp(IoKind.Open, IoFlags.None, 0, 0, 0, 0, temporary)));
-        int synced = io.Run(new IoOp(IoKind.Sync, IoFlags.None, file, 0, 0, 0));
-        _ = Check(int.Min(synced, io.Run(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0))));
-        _ = temporary == name ? 0 : Check(io.Run(new IoOp(IoKind.Rename, IoFlags.None, 0, 0, 0, 0, temporary, name)));
-        _ = Check(io.Run(new IoOp(IoKind.SyncDirectory, IoFlags.None, 0, 0, 0, 0)));
+        using var steps = new Steps(directory, name);
+        steps.Publish(steps.Run(IoKind.Open, temporary), temporary);
+    }
 
-        int Check(int result) => result >= 0
+    /// <summary>The operations on one file. Disposal closes the file if a step has failed.</summary>
+    private sealed class Steps : IDisposable
+    {
+        private readonly IIoRing _ring;
+        private readonly BlockingIo _io;
+        private readonly string _directory;
+        private readonly string _name;
+
+        internal Steps(string directory, string name)
+        {
+            (_directory, _name) = (directory, name);
+            _ring = Ambient.OpenRing(directory);
+            _io = new BlockingIo(_ring);
+        }
+
+        public void Dispose() => _ring.Dispose();
+
+        internal int Run(IoKind kind, string? path, IoFlags flags = IoFlags.None) =>
+            Check(_io.Run(new IoOp(kind, flags, 0, 0, 0, 0, path, kind == IoKind.Rename ? _name : null)));
+
+        internal void Delete(string path)
+        {
+            int result = _io.Run(new IoOp(IoKind.Delete, IoFlags.None, 0, 0, 0, 0, path));
+            _ = Check(result == -Errno.NoEntry ? 0 : result);
+        }
+
+        internal void Write(int file, nint buffer, int length)
+        {
+            int written = Check(_io.Run(new IoOp(IoKind.Write, IoFlags.None, file, 0, buffer, length)));
+            _ = Check(written == length ? 0 : -Errno.NoSpace);
+        }
+
+        internal void Publish(int file, string temporary)
+        {
+            _ = Check(_io.Run(new IoOp(IoKind.Sync, IoFlags.None, file, 0, 0, 0)));
+            _ = Check(_io.Run(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0)));
+            if (temporary != _name)
+            {
+                _ = Run(IoKind.Rename, temporary);
+            }
+
+            _ = Run(IoKind.SyncDirectory, null);
+        }
+
+        private int Check(int result) => result >= 0
             ? result
-            : throw new IOException($"Cannot write {Path.Combine(directory, name)} ({Errno.Text(-result)}).");
+            : throw new IOException($"Cannot write {Path.Combine(_directory, _name)} ({Errno.Text(-result)}).");
     }
 }

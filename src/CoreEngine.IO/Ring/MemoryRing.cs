@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Runtime.InteropServices;
-using System.Threading;
 
 namespace CoreEngine.IO.Ring;
 
@@ -12,11 +11,9 @@ namespace CoreEngine.IO.Ring;
 internal sealed class MemoryRing(Dictionary<string, MemoryStream> directory) : IIoRing
 {
     private readonly Dictionary<int, MemoryStream> _open = [];
-
-    /// <summary>Its monitor also guards <see cref="_isWoken"/>.</summary>
     private readonly Queue<IoEvent> _completed = new();
+    private readonly ISleeper _sleeper = Ambient.CreateSleeper();
     private int _lastFile;
-    private bool _isWoken;
 
     public string Description => "files in memory";
 
@@ -41,11 +38,7 @@ internal sealed class MemoryRing(Dictionary<string, MemoryStream> directory) : I
     {
         if (_completed.Count == 0 && timeoutNs > 0)
         {
-            lock (_completed)
-            {
-                _ = _isWoken || Monitor.Wait(_completed, (int)long.Clamp(timeoutNs / 1_000_000, 1, int.MaxValue));
-                _isWoken = false;
-            }
+            _sleeper.Sleep(timeoutNs);
         }
 
         int count = 0;
@@ -57,14 +50,7 @@ internal sealed class MemoryRing(Dictionary<string, MemoryStream> directory) : I
         return count;
     }
 
-    public void Wake()
-    {
-        lock (_completed)
-        {
-            _isWoken = true;
-            Monitor.Pulse(_completed);
-        }
-    }
+    public void Wake() => _sleeper.Wake();
 
     public void Dispose() => _open.Clear();
 

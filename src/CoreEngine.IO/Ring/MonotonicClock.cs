@@ -23,6 +23,11 @@ internal static class MonotonicClock
     /// <summary>Nanoseconds since an arbitrary origin; never decreases. Thread-safe.</summary>
     internal static long Now()
     {
+        if (Ambient.Simulation is { } simulation)
+        {
+            return simulation.MonotonicNs;
+        }
+
         if (!OperatingSystem.IsLinux() && !OperatingSystem.IsMacOS())
         {
             // On Windows this is QueryPerformanceCounter, which includes standby and hibernation.

@@ -13,7 +13,7 @@ internal static class SnapshotInspector
     /// <exception cref="IOException">The directory is missing.</exception>
     internal static IReadOnlyList<SnapshotVerdict> Verify(string directory)
     {
-        using PortableIoRing ring = PortableIoRing.OpenReadOnly(directory);
+        using IIoRing ring = Ambient.OpenRing(directory, isReadOnly: true);
         return Verify(ring);
     }
 

@@ -1,5 +1,4 @@
 using System;
-using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading;
@@ -15,6 +14,7 @@ namespace CoreEngine.IO.Transport;
 internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int generation, ulong seed)
 {
     private readonly Prng _random = new(seed);
+    private TimeSpan _pause = state.Options.BackoffMin;
     private HelloRefusal _lastRefusal;
 
     /// <summary>When the current series of refused handshakes began, or 0.</summary>
@@ -24,26 +24,93 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     private long _failingSince;
     private (LogEvent Kind, string? LookupProblem) _logged;
 
+    internal TransportState State => state;
+
+    internal PeerLink Link => link;
+
+    internal bool MayDial => !state.Stopping && link.MayDial(generation);
+
     internal void Run()
     {
-        TimeSpan pause = state.Options.BackoffMin;
-        while (!state.Stopping && link.MayDial(generation))
+        while (MayDial)
         {
-            long start = Stopwatch.GetTimestamp();
-            bool wasConnected = TryEachAddress(DialOnce);
-
-            // Only a lasting connection resets the backoff, or a peer that accepts and drops would be hammered.
-            bool lasted = wasConnected && Stopwatch.GetElapsedTime(start) >= state.Options.BackoffMax;
-            pause = lasted ? state.Options.BackoffMin : pause;
-
-            // An attempt that timed out has waited long enough already.
-            bool wasSlow = !wasConnected && Stopwatch.GetElapsedTime(start) >= state.Options.BackoffMax;
-            if (state.WaitStopping(Jittered(wasSlow ? state.Options.BackoffMin : pause)))
+            long start = Ambient.Time.GetTimestamp();
+            if (state.WaitStopping(PauseAfter(start, TryEachAddress(DialOnce))))
             {
                 return;
             }
+        }
+    }
 
-            pause = TimeSpan.FromTicks(long.Min(2 * pause.Ticks, state.Options.BackoffMax.Ticks));
+    /// <summary>The backoff after an attempt, or after the connection that it made has ended.</summary>
+    /// <param name="start">The timestamp at which the attempt began.</param>
+    internal TimeSpan PauseAfter(long start, bool wasConnected)
+    {
+        TransportOptions options = state.Options;
+        bool wasLong = Ambient.Time.GetElapsedTime(start) >= options.BackoffMax;
+
+        // Only a lasting connection resets the backoff, or a peer that accepts and drops would be hammered.
+        TimeSpan pause = wasLong && wasConnected ? options.BackoffMin : _pause;
+        _pause = TimeSpan.FromTicks(long.Min(2 * pause.Ticks, options.BackoffMax.Ticks));
+
+        // An attempt that timed out has waited long enough already.
+        return Jittered(wasLong ? options.BackoffMin : pause);
+    }
+
+    /// <param name="session">The session ID; null uses the link's.</param>
+    /// <param name="features">Feature bits to send in addition to the usual ones.</param>
+    internal Hello CreateHello(ulong? session = null, ulong features = 0) => new(
+        Hello.OwnVersionMin,
+        Hello.OwnVersionMax,
+        lane,
+        HelloRefusal.None,
+        state.Options.Replica,
+        link.Peer.Replica,
+        state.Options.Incarnation,
+        state.Options.Cluster,
+        Hello.FeaturesOf(state.Options) | features,
+        session ?? link.Session,
+        state.Options.Shard,
+        state.Options.Shards);
+
+    /// <summary>Validates the reply to a hello, and reports a refusal.</summary>
+    internal bool Accepts(in Hello reply, in Hello sent)
+    {
+        HelloRefusal refusal = reply.ValidateReply(state.Options, sent);
+        if (refusal != HelloRefusal.None)
+        {
+            Refuse(refusal, DetailOf(refusal, reply, FrameFault.None, null), reply.Verdict);
+        }
+
+        return refusal == HelloRefusal.None;
+    }
+
+    /// <summary>Makes a handshaken connection the link's lane. The caller releases it either way.</summary>
+    internal bool TryInstall(IConnection connection)
+    {
+        if (!link.TryInstall(connection, isDialed: true))
+        {
+            // Not the peer's fault: the other lane closed meanwhile, so this session has ended.
+            state.Counters.Count(HelloRefusal.Stale);
+            return false;
+        }
+
+        (_failingSince, _logged) = (0, default);
+        (_lastRefusal, _refusedSince) = (HelloRefusal.None, 0);
+        return true;
+    }
+
+    internal void Failed(Exception error)
+    {
+        _refusedSince = 0;
+        Interlocked.Increment(ref state.Counters.DialsFailed);
+        if (error is SocketException or ObjectDisposedException)
+        {
+            LogUnreachable(error.Message, isLookup: false);
+        }
+        else
+        {
+            state.LogFailure("connecting to a replica", error);
         }
     }
 
@@ -150,20 +217,6 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         }
     }
 
-    private void Failed(Exception error)
-    {
-        _refusedSince = 0;
-        Interlocked.Increment(ref state.Counters.DialsFailed);
-        if (error is SocketException or ObjectDisposedException)
-        {
-            LogUnreachable(error.Message, isLookup: false);
-        }
-        else
-        {
-            state.LogFailure("connecting to a replica", error);
-        }
-    }
-
     private bool RunConnection(SocketPort port)
     {
         if (!TryHandshake(port, null, 0, out Hello reply))
@@ -174,19 +227,14 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         bool moves = (reply.Features & Hello.CanMove) != 0;
         ConnectionIdentity identity = new(reply.Replica, lane, reply.Incarnation, reply.Session, moves);
         IConnection connection = state.Maker.Make(state, link, port, identity);
-        if (!link.TryInstall(connection, isDialed: true))
+        bool isInstalled = TryInstall(connection);
+        if (isInstalled)
         {
-            // Not the peer's fault: the other lane closed meanwhile, so this session has ended.
-            state.Counters.Count(HelloRefusal.Stale);
-            connection.Release();
-            return false;
+            connection.Run();
         }
 
-        (_failingSince, _logged) = (0, default);
-        (_lastRefusal, _refusedSince) = (HelloRefusal.None, 0);
-        connection.Run();
         connection.Release();
-        return true;
+        return isInstalled;
     }
 
     /// <summary>Performs the TLS handshake and exchanges hellos.</summary>
@@ -196,40 +244,27 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     {
         reply = default;
         TransportOptions options = state.Options;
-        long start = Stopwatch.GetTimestamp();
+        long start = Ambient.Time.GetTimestamp();
         if (!TryEncrypt(port))
         {
             return false;
         }
 
-        Hello sent = new(
-            Hello.OwnVersionMin,
-            Hello.OwnVersionMax,
-            lane,
-            HelloRefusal.None,
-            options.Replica,
-            link.Peer.Replica,
-            options.Incarnation,
-            options.Cluster,
-            Hello.FeaturesOf(options) | features,
-            session ?? link.Session,
-            options.Shard,
-            options.Shards);
+        Hello sent = CreateHello(session, features);
         HelloRefusal refusal = HelloRefusal.Closed;
         FrameFault fault = FrameFault.None;
         if (HelloExchange.TrySend(port, sent))
         {
             refusal = HelloExchange.Receive(
-                port, options.HandshakeTimeout - Stopwatch.GetElapsedTime(start), out reply, out fault);
+                port, options.HandshakeTimeout - Ambient.Time.GetElapsedTime(start), out reply, out fault);
         }
 
-        refusal = refusal == HelloRefusal.None ? reply.ValidateReply(options, sent) : refusal;
         if (refusal != HelloRefusal.None)
         {
             Refuse(refusal, DetailOf(refusal, reply, fault, port), reply.Verdict);
         }
 
-        return refusal == HelloRefusal.None;
+        return refusal == HelloRefusal.None && Accepts(reply, sent);
     }
 
     /// <summary>Performs the TLS handshake if credentials are configured.</summary>
@@ -254,7 +289,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         }
     }
 
-    private string DetailOf(HelloRefusal refusal, in Hello reply, FrameFault fault, SocketPort port) => refusal switch
+    private string DetailOf(HelloRefusal refusal, in Hello reply, FrameFault fault, SocketPort? port) => refusal switch
     {
         HelloRefusal.NotAHello => $" ({fault})",
         HelloRefusal.RefusedByPeer when reply.Verdict == HelloRefusal.ShardAbsent =>
@@ -266,8 +301,8 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
             + "all replicas with the same number)",
         HelloRefusal.SpeaksTls => " (configure TransportSecurity here as on the other replicas)",
         HelloRefusal.CredentialsRefused =>
-            $" ({port.Tls?.Failure}; the peer's log says why it rejects this replica's certificate)",
-        HelloRefusal.Closed when port.Tls is not null =>
+            $" ({port?.Tls?.Failure}; the peer's log says why it rejects this replica's certificate)",
+        HelloRefusal.Closed when port?.Tls is not null =>
             " (it may have refused this replica's certificate: its log says why)",
         _ => string.Empty,
     };
@@ -276,8 +311,8 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     {
         state.Counters.Count(refusal);
         HelloRefusal cause = refusal == HelloRefusal.RefusedByPeer ? verdict : refusal;
-        _refusedSince = _refusedSince == 0 ? Stopwatch.GetTimestamp() : _refusedSince;
-        bool persists = Stopwatch.GetElapsedTime(_refusedSince) >= state.Options.HandshakeTimeout;
+        _refusedSince = _refusedSince == 0 ? Ambient.Time.GetTimestamp() : _refusedSince;
+        bool persists = Ambient.Time.GetElapsedTime(_refusedSince) >= state.Options.HandshakeTimeout;
         if (cause == _lastRefusal || (cause.IsTransient() && !persists))
         {
             return;
@@ -293,8 +328,8 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     /// <summary>Logs an outage when it begins, and as a warning once it has lasted longer than a restart.</summary>
     private void LogUnreachable(string reason, bool isLookup)
     {
-        _failingSince = _failingSince == 0 ? Stopwatch.GetTimestamp() : _failingSince;
-        bool isLong = Stopwatch.GetElapsedTime(_failingSince) >= state.Options.WarningAfter;
+        _failingSince = _failingSince == 0 ? Ambient.Time.GetTimestamp() : _failingSince;
+        bool isLong = Ambient.Time.GetElapsedTime(_failingSince) >= state.Options.WarningAfter;
         LogEvent kind = !isLong ? LogEvent.ConnectFailed
             : link.HasBeenUp ? LogEvent.PeerDisconnected : LogEvent.PeerUnreachable;
         if (_logged != (kind, isLookup ? reason : null) && !state.Stopping)

@@ -114,7 +114,8 @@ internal sealed class InboundConnections(TransportState state, LinkTable links)
         hello.Shard,
         options.Shards);
 
-    private HelloRefusal Admit(in Hello hello, out PeerLink? link)
+    /// <summary>Validates a dialer's hello, and takes one of its link's connection slots.</summary>
+    internal HelloRefusal Admit(in Hello hello, out PeerLink? link)
     {
         link = null;
         HelloRefusal refusal = hello.ValidateRequest(state.Options);

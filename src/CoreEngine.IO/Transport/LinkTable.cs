@@ -1,5 +1,4 @@
 using System;
-using System.Diagnostics;
 using System.Threading;
 using CoreEngine.Model;
 
@@ -44,7 +43,7 @@ internal sealed class LinkTable(TransportState state)
             }
 
             // The high half identifies the dialing process, even if seeds repeat; the low half counts sessions.
-            ulong process = new Prng(_random.Next() ^ (ulong)Stopwatch.GetTimestamp()).Next();
+            ulong process = new Prng(_random.Next() ^ (ulong)Ambient.Time.GetTimestamp()).Next();
             ulong firstSession = (process & 0xFFFF_FFFF_0000_0000) | 1;
             var link = new PeerLink(state, peer, firstSession, isDialer) { IsNonMember = isNonMember };
             Volatile.Write(ref _links, [.. _links, link]);

@@ -1,5 +1,4 @@
 using System;
-using System.Diagnostics;
 using System.Threading;
 using CoreEngine.Model;
 
@@ -178,8 +177,8 @@ internal sealed class PeerLink(TransportState state, TransportPeer peer, ulong f
         {
             if (_isDialer && _lanes[0] is null && _lanes[1] is null)
             {
-                _peerDialedAt = _peerDialedAt == 0 ? Stopwatch.GetTimestamp() : _peerDialedAt;
-                if (Stopwatch.GetElapsedTime(_peerDialedAt) > _state.Options.BackoffMax)
+                _peerDialedAt = _peerDialedAt == 0 ? Ambient.Time.GetTimestamp() : _peerDialedAt;
+                if (Ambient.Time.GetElapsedTime(_peerDialedAt) > _state.Options.BackoffMax)
                 {
                     Volatile.Write(ref _isReversed, true);
                     Yield();

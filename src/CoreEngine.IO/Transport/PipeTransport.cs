@@ -27,6 +27,9 @@ internal sealed class PipeTransport : ITransport
     private readonly List<LinkLanes> _ended = [];
     private readonly Acceptor? _shared;
     private Acceptor? _acceptor;
+
+    /// <summary>Replaces the acceptor in a simulation.</summary>
+    private IDisposable? _listening;
     private bool _disposed;
     private int _controlStreak;
 
@@ -88,13 +91,7 @@ internal sealed class PipeTransport : ITransport
     {
         Invariant.Holds(_acceptor is null);
         Invariant.Holds(!_disposed);
-        _acceptor = _shared ?? new Acceptor(_state);
-        _acceptor.Open(new InboundConnections(_state, _links));
-        if (_shared is null)
-        {
-            _acceptor.Start();
-        }
-
+        Listen(new InboundConnections(_state, _links));
         _state.Options.Credentials?.Changed += _renewal.Request;
         _random = new Prng(unchecked(_state.Options.Seed + 1));
         foreach (PeerLink link in _links.All)
@@ -282,6 +279,7 @@ internal sealed class PipeTransport : ITransport
         _disposed = true;
         _state.Options.Credentials?.Changed -= _renewal.Request;
         _acceptor?.Close(_state.Options.Shard);
+        _listening?.Dispose();
         int left = _state.Stop(_state.Options.CloseTimeout, _shared is null ? _acceptor : null);
         if (left != 0)
         {
@@ -294,6 +292,22 @@ internal sealed class PipeTransport : ITransport
         ReleaseEnded();
         Array.ForEach(_links.All, static link => link.Release());
         _state.Dispose();
+    }
+
+    private void Listen(InboundConnections inbound)
+    {
+        if (Ambient.Network is { } network)
+        {
+            _listening = network.Listen(inbound);
+            return;
+        }
+
+        _acceptor = _shared ?? new Acceptor(_state);
+        _acceptor.Open(inbound);
+        if (_shared is null)
+        {
+            _acceptor.Start();
+        }
     }
 
     private void ReleaseEnded()
@@ -314,6 +328,12 @@ internal sealed class PipeTransport : ITransport
     private void StartDialer(PeerLink link, Lane lane, ulong seed)
     {
         Dialer dialer = new(_state, link, lane, link.DialerGeneration, seed);
+        if (Ambient.Network is { } network)
+        {
+            network.Dial(dialer);
+            return;
+        }
+
         _state.StartOrDeferThread($"coreengine-link-{link.Peer.Replica}-{lane}", dialer.Run);
     }
 

@@ -26,7 +26,7 @@ internal sealed class TransportState : IDisposable
     internal TransportState(TransportOptions options, IConnectionMaker? maker = null)
     {
         Options = options;
-        Throttled = new LogThrottle(Log, TimeProvider.System);
+        Throttled = new LogThrottle(Log, Ambient.Time);
         Maker = maker ?? PipeConnections.Instance;
         ClusterHash = FrameCodec.HashOf(options.Cluster);
         Memory = new ConnectionMemory(options);

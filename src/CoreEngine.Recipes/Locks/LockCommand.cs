@@ -1,6 +1,6 @@
 using System;
 using System.Buffers;
-using System.Security.Cryptography;
+using CoreEngine.IO;
 using CoreEngine.Recipes.Encoding;
 
 namespace CoreEngine.Recipes.Locks;
@@ -37,7 +37,7 @@ internal readonly record struct SessionKey(ulong Id, ulong Nonce)
 
     internal static SessionKey New(uint? replica)
     {
-        ulong random = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+        ulong random = Ambient.NextRandom();
         ulong id = replica <= ushort.MaxValue ? replica.Value : 0;
         return new(0, replica is null ? random : (Mark << 48) | (id << 32) | (random >> 32));
     }

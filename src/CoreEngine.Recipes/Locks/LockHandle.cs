@@ -2,6 +2,7 @@ using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using Medallion.Threading;
 
 namespace CoreEngine.Recipes.Locks;
@@ -23,6 +24,14 @@ public sealed class LockHandle : IDistributedSynchronizationHandle
 
         // Whoever keeps only the token still relies on the lock, so the token must keep the handle alive.
         _ = _lost.Token.UnsafeRegister(GC.KeepAlive, this);
+
+        // The collector does not follow a simulation's seed, so there an abandoned handle keeps its lock.
+        if (Ambient.IsSimulated)
+        {
+#pragma warning disable CA1816
+            GC.SuppressFinalize(this);
+#pragma warning restore CA1816
+        }
     }
 
     /// <summary>Releases an abandoned handle.</summary>
@@ -73,7 +82,7 @@ public sealed class LockHandle : IDistributedSynchronizationHandle
     public void Dispose()
     {
         GC.SuppressFinalize(this);
-        LockThread.Run(ReleaseAsync).Unwrap().GetAwaiter().GetResult();
+        Ambient.Block(LockThread.Run(ReleaseAsync).Unwrap());
     }
 
     /// <summary>Releases the lock. It completes when the release has committed or the lease is lost, and never throws.

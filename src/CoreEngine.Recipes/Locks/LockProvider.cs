@@ -5,6 +5,7 @@ using System.Linq;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using Medallion.Threading;
 
 namespace CoreEngine.Recipes.Locks;
@@ -108,7 +109,7 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
                     Detail: Local.Failed(list.Point.Refusal).Detail ?? $"Cannot list the locks: {list.Point.Refusal}"));
             }
 
-            await Task.Delay(LockRetries.Delay, cancellationToken).ConfigureAwait(false);
+            await Ambient.Delay(LockRetries.Delay, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -151,7 +152,7 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
     public async Task StopAsync(CancellationToken cancellationToken = default)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        timeout.CancelAfter(StopWaitMax);
+        Ambient.CancelAfter(timeout, StopWaitMax);
         await CloseAsync(timeout.Token).ConfigureAwait(false);
     }
 
@@ -229,7 +230,7 @@ public sealed class LockProvider : IDistributedLockProvider, IDistributedSemapho
     {
         ThrowIfStopped(cancellationToken);
         using var call = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _disposed.Token);
-        call.CancelAfter(LimitOf(TimeSpan.Zero));
+        Ambient.CancelAfter(call, LimitOf(TimeSpan.Zero));
         try
         {
             return (await _transport.DecideAsync(command, _options.Clock, call.Token).ConfigureAwait(false)).Reply;

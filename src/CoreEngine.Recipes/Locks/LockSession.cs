@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Recipes.Locks;
 
@@ -21,6 +22,7 @@ internal sealed class LockSession
     private readonly SessionKey _key;
     private readonly LockOptions _options;
     private readonly CancellationTokenSource _ended = new();
+    private readonly ISleeper _sleeper = Ambient.CreateSleeper();
 
     /// <summary>Keeps request IDs in the order of sending, because the table refuses an overtaken request.</summary>
     private readonly Lock _sendOrder = new();
@@ -47,7 +49,7 @@ internal sealed class LockSession
         (_transport, _key, _options, _idleSince) = (transport, key, options, openedAt);
         _lease = new HolderLease(options.LeaseDuration, openedAt);
         _renewAt = openedAt + _lease.RenewalInterval;
-        new Thread(Run) { IsBackground = true, Name = "CoreEngine lease" }.UnsafeStart();
+        Ambient.StartThread("CoreEngine lease", CheckAndSleep);
     }
 
     /// <summary>Reads the clock, and ends the session if its time is up.</summary>
@@ -154,11 +156,11 @@ internal sealed class LockSession
                 return;
             }
 
-            await Task.Delay(LockRetries.Delay, CancellationToken.None).ConfigureAwait(false);
+            await Ambient.Delay(LockRetries.Delay, CancellationToken.None).ConfigureAwait(false);
         }
 
         // If this fails, the session expires.
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(1));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(1), Ambient.Time);
         Task close =
             _transport.DecideAsync(new LockCommand(LockOperation.Close, _key), _options.Clock, timeout.Token).AsTask();
         await close.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -260,12 +262,15 @@ internal sealed class LockSession
         }
     }
 
-    private void Run()
+    private bool CheckAndSleep()
     {
-        while (Step() is { } wait)
+        if (Step() is not { } wait)
         {
-            Thread.Sleep(int.Clamp((int)wait.TotalMilliseconds, 1, CheckMsMax));
+            return false;
         }
+
+        _sleeper.Sleep(long.Clamp((long)wait.TotalMilliseconds, 1, CheckMsMax) * 1_000_000);
+        return true;
     }
 
     /// <returns>The time until the next step, or null if the session has ended.</returns>

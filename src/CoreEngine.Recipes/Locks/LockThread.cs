@@ -1,9 +1,9 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Recipes.Locks;
 
@@ -13,18 +13,22 @@ namespace CoreEngine.Recipes.Locks;
 /// with <see cref="IsCurrent"/> and taking its timers from <see cref="Time"/>. No application code runs here.</remarks>
 internal sealed class LockThread : TaskScheduler
 {
-    private static readonly LockThread Instance = new();
+    private static readonly PerProcess<LockThread> Shared = new(static () => new LockThread());
     private static readonly Timers OwnTime = new();
 
-    /// <summary>Work by due time. Each call has at most a few items. It is also the monitor.</summary>
+    private readonly ISleeper _sleeper = Ambient.CreateSleeper();
+
+    /// <summary>Work by due time. Each call has at most a few items. It is also the lock.</summary>
     private readonly SortedDictionary<(TimeSpan Due, long Id), Action> _work = [];
     private long _lastId;
 
-    private LockThread() => new Thread(Loop) { IsBackground = true, Name = "CoreEngine locks" }.UnsafeStart();
+    private LockThread() => Ambient.StartThread("CoreEngine locks", Step);
 
     internal static bool IsCurrent => Current is LockThread;
 
-    internal static TimeProvider Time => IsCurrent ? OwnTime : TimeProvider.System;
+    internal static TimeProvider Time => IsCurrent ? OwnTime : Ambient.Time;
+
+    private static LockThread Instance => Shared.Value;
 
     internal static Task<T> Run<T>(Func<T> work) =>
         Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.DenyChildAttach, Instance);
@@ -47,55 +51,50 @@ internal sealed class LockThread : TaskScheduler
     {
         lock (_work)
         {
-            (TimeSpan, long) key = (Stopwatch.GetElapsedTime(0) + delay, ++_lastId);
+            (TimeSpan, long) key = (Ambient.Time.GetElapsedTime(0) + delay, ++_lastId);
             _work.Add(key, action);
-            Monitor.Pulse(_work);
+            _sleeper.Wake();
             return key;
         }
     }
 
-    private void Loop()
+    private bool Step()
     {
-        while (true)
-        {
-            Take()();
-        }
-    }
-
-    private Action Take()
-    {
+        Action? action = null;
+        TimeSpan wait;
         lock (_work)
         {
-            while (true)
-            {
-                var first = _work.Keys.FirstOrDefault((Due: TimeSpan.MaxValue, Id: 0));
-                double waitMs = Math.Ceiling((first.Due - Stopwatch.GetElapsedTime(0)).TotalMilliseconds);
-                if (waitMs <= 0 && _work.Remove(first, out Action? action))
-                {
-                    return action;
-                }
-
-                _ = Monitor.Wait(_work, (int)double.Min(waitMs, int.MaxValue));
-            }
+            var first = _work.Keys.FirstOrDefault((Due: TimeSpan.MaxValue, Id: 0));
+            wait = first.Due - Ambient.Time.GetElapsedTime(0);
+            _ = wait <= TimeSpan.Zero && _work.Remove(first, out action);
         }
+
+        if (action is null)
+        {
+            _sleeper.Sleep(long.Min(wait.Ticks, TimeSpan.TicksPerDay) * TimeSpan.NanosecondsPerTick);
+        }
+
+        action?.Invoke();
+        return true;
     }
 
     /// <summary>Timers that fire once, for delays and token sources.</summary>
     private sealed class Timers : TimeProvider
     {
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            new Alarm(dueTime < TimeSpan.Zero ? default : Instance.Add(dueTime, () => Run(() => callback(state))));
+            new Alarm(
+                Instance, dueTime < TimeSpan.Zero ? default : Instance.Add(dueTime, () => Run(() => callback(state))));
     }
 
-    private sealed class Alarm((TimeSpan, long) key) : ITimer
+    private sealed class Alarm(LockThread owner, (TimeSpan, long) key) : ITimer
     {
         public bool Change(TimeSpan dueTime, TimeSpan period) => throw new NotSupportedException();
 
         public void Dispose()
         {
-            lock (Instance._work)
+            lock (owner._work)
             {
-                _ = Instance._work.Remove(key);
+                _ = owner._work.Remove(key);
             }
         }
 

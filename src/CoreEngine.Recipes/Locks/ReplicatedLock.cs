@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using Medallion.Threading;
 
 namespace CoreEngine.Recipes.Locks;
@@ -49,12 +50,12 @@ public sealed class ReplicatedLock : IDistributedLock, IDistributedSemaphore
     /// <inheritdoc cref="TryAcquireAsync"/>
     /// <remarks>It blocks the calling thread, and needs no pool thread.</remarks>
     public LockHandle? TryAcquire(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        LockThread.Run(() => TryAcquireAsync(timeout, cancellationToken).AsTask()).Unwrap().GetAwaiter().GetResult();
+        Ambient.Block(LockThread.Run(() => TryAcquireAsync(timeout, cancellationToken).AsTask()).Unwrap());
 
     /// <inheritdoc cref="AcquireAsync"/>
     /// <remarks>It blocks the calling thread, and needs no pool thread.</remarks>
     public LockHandle Acquire(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        LockThread.Run(() => AcquireAsync(timeout, cancellationToken).AsTask()).Unwrap().GetAwaiter().GetResult();
+        Ambient.Block(LockThread.Run(() => AcquireAsync(timeout, cancellationToken).AsTask()).Unwrap());
 
     IDistributedSynchronizationHandle? IDistributedLock.TryAcquire(
         TimeSpan timeout, CancellationToken cancellationToken) => TryAcquire(timeout, cancellationToken);

@@ -1,10 +1,10 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -22,10 +22,13 @@ internal sealed class DeliveryLoop(
     private readonly DispatcherEpoch _epoch = new(term, backlog.Read(static (_, history) => history.Rewinds));
     private readonly SinkDatabases _databases = new(backlog, options, term);
     private readonly DeliverySchedule _schedule =
-        new(backlog, options, sink.BatchSize, sink.Concurrency, sink.CallsMax, new((ulong)Stopwatch.GetTimestamp()));
+        new(backlog, options, sink.BatchSize, sink.Concurrency, sink.CallsMax, new((ulong)Ambient.Time.GetTimestamp()));
     private readonly SemaphoreSlim _wake = new(0);
     private readonly List<Call> _calls = [];
-    private readonly long _started = Stopwatch.GetTimestamp();
+    private readonly long _started = Ambient.Time.GetTimestamp();
+
+    /// <summary>Outlives a timeout, because the semaphore's own timer would not follow a simulation's clock.</summary>
+    private Task _woken = Task.CompletedTask;
 
     /// <summary>The reports that are being replicated.</summary>
     private (List<(string Key, DeliveryReport Report)> Reports, Task<bool> IsApplied)? _recording;
@@ -34,7 +37,7 @@ internal sealed class DeliveryLoop(
     private TimeSpan _nextReport;
     private int _checkedPins;
 
-    private TimeSpan Now => Stopwatch.GetElapsedTime(_started);
+    private TimeSpan Now => Ambient.Time.GetElapsedTime(_started);
 
     /// <summary>Returns when it is cancelled, when a later leader is found, or after a rewind.</summary>
     /// <param name="lost">Fires when this replica no longer leads.</param>
@@ -45,7 +48,7 @@ internal sealed class DeliveryLoop(
         using var recording = CancellationTokenSource.CreateLinkedTokenSource(lost);
         using CancellationTokenRegistration drain = stopping.Register(() =>
         {
-            running.CancelAfter(options.DrainTimeout);
+            Ambient.CancelAfter(running, options.DrainTimeout);
             Wake();
         });
         backlog.Watch(Wake);
@@ -70,14 +73,15 @@ internal sealed class DeliveryLoop(
                 }
 
                 StartRecording(recording.Token);
-                await ((Task)_wake.WaitAsync(Idle(drains), running.Token))
+                _woken = _woken.IsCompleted ? _wake.WaitAsync(CancellationToken.None) : _woken;
+                await _woken.WaitAsync(Idle(drains), Ambient.Time, running.Token)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             await running.CancelAsync().ConfigureAwait(false);
             await Task.WhenAll(_calls.Select(static call => call.Outcome)).ConfigureAwait(false);
             using CancellationTokenRegistration limit =
-                stopping.Register(() => recording.CancelAfter(options.DrainTimeout));
+                stopping.Register(() => Ambient.CancelAfter(recording, options.DrainTimeout));
             await FinishAsync(recording.Token).ConfigureAwait(false);
         }
         finally
@@ -297,7 +301,7 @@ internal sealed class DeliveryLoop(
                     return false;
                 }
 
-                await Task.Delay(options.Backoff(1), cancellationToken).ConfigureAwait(false);
+                await Ambient.Delay(options.Backoff(1), cancellationToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)

@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Encoding;
 
@@ -52,7 +53,7 @@ internal sealed record Parking(string Reason, bool IsRejected)
 /// <summary>An effect in the replicated state.</summary>
 internal sealed record StoredEffect(EffectPosition Position, Effect Effect)
 {
-    internal static long NowMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+    internal static long NowMs => Ambient.UtcNow.ToUnixTimeMilliseconds();
 
     internal Digest Hash { get; } = Effect.HashAt(Position);
 

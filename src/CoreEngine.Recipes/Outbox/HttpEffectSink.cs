@@ -7,6 +7,7 @@ using System.Net.Http;
 using System.Net.Http.Headers;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -123,7 +124,7 @@ public sealed class HttpEffectSink : IEffectSink
     {
         byte[] bytes = new byte[ExcerptBytesMax];
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(TimeSpan.FromSeconds(1));
+        Ambient.CancelAfter(limit, TimeSpan.FromSeconds(1));
         await ReadAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return string.Concat(System.Text.Encoding.UTF8.GetString(bytes).Select(Printable)).Trim();
 
@@ -145,7 +146,7 @@ public sealed class HttpEffectSink : IEffectSink
         string phrase = string.Concat((response.ReasonPhrase ?? "").Select(Printable));
         var result = new DeliveryResult(Classify(code), $"The endpoint returned {code} {phrase}.")
         {
-            RetryAfter = retry?.Delta ?? (retry?.Date - (response.Headers.Date ?? DateTimeOffset.UtcNow)) ?? default,
+            RetryAfter = retry?.Delta ?? (retry?.Date - (response.Headers.Date ?? Ambient.UtcNow)) ?? default,
 
             // A key's own address says little about the others, but they may share a server.
             Discount = HasKey ? 0.75 : 0,
@@ -163,7 +164,7 @@ public sealed class HttpEffectSink : IEffectSink
     /// <summary>If the table is full, only the key waits.</summary>
     private void Hold(Uri address, DeliveryResult result)
     {
-        long now = Environment.TickCount64;
+        long now = Ambient.TickCount;
         foreach (var expired in _holds.Where(hold => hold.Value.Until <= now))
         {
             _ = _holds.TryRemove(expired);
@@ -204,7 +205,7 @@ public sealed class HttpEffectSink : IEffectSink
     private async Task<DeliveryResult> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
         (HttpMethod method, Uri address) = (request.Method, request.RequestUri ?? _endpoint);
-        if (_holds.TryGetValue(address, out var hold) && hold.Until - Environment.TickCount64 is > 0 and long left)
+        if (_holds.TryGetValue(address, out var hold) && hold.Until - Ambient.TickCount is > 0 and long left)
         {
             var held = new DeliveryResult(DeliveryStatus.Unavailable, $"Waiting for Retry-After. {hold.Reason}");
             return held with { RetryAfter = TimeSpan.FromMilliseconds(left), Discount = 1 };

@@ -6,6 +6,7 @@ using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -213,7 +214,7 @@ public sealed class OutboxDispatcher : IAsyncDisposable
                 _events.Crashed(error);
             }
 
-            await Task.Delay(_options.Backoff(1), _stopping.Token)
+            await Ambient.Delay(_options.Backoff(1), _stopping.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -240,7 +241,7 @@ public sealed class OutboxDispatcher : IAsyncDisposable
                     }
 
                     // A faulted group runs again once it has been rebuilt, and a removed replica can be added again.
-                    await Task.Delay(TimeSpan.FromSeconds(1), _stopping.Token).ConfigureAwait(false);
+                    await Ambient.Delay(TimeSpan.FromSeconds(1), _stopping.Token).ConfigureAwait(false);
                 }
             }
         }

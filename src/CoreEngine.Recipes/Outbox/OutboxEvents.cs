@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.IO;
 using Microsoft.Extensions.Logging;
 
 namespace CoreEngine.Recipes.Outbox;
@@ -17,9 +18,9 @@ internal sealed class OutboxEvents(string group, ILogger? logger)
     internal void Failed(string reason, Exception? error = null)
     {
         _lastFailure = reason;
-        if (Environment.TickCount64 >= _quietUntil)
+        if (Ambient.TickCount >= _quietUntil)
         {
-            _quietUntil = Environment.TickCount64 + FailureIntervalMs;
+            _quietUntil = Ambient.TickCount + FailureIntervalMs;
             Log(LogLevel.Warning, new(5100, "DeliveryFailed"), $"cannot deliver. {reason}", error);
         }
     }

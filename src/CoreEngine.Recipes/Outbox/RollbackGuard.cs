@@ -4,6 +4,7 @@ using System.Data.Common;
 using System.Globalization;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -33,7 +34,7 @@ internal sealed class RollbackGuard(DbConnection connection, CancellationToken c
             return;
         }
 
-        (_marker, _hadAutocommit) = (Guid.NewGuid().ToString("N"), mode == 2);
+        (_marker, _hadAutocommit) = (Ambient.NewGuid().ToString("N"), mode == 2);
         command.CommandText = "SET autocommit = 0";
         _ = await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
         await new SinkTables(transaction, MarkerSource, cancellationToken)

@@ -4,6 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Recipes.Outbox;
 
@@ -55,8 +56,9 @@ internal sealed class SinkCaller
         var cancellation = new CancellationTokenSource();
         Task<DeliveryResult> call = _sink is HttpEffectSink { RunsApplicationCode: false }
             ? InvokeAsync(batch, cancellation.Token)
+            : Ambient.IsSimulated ? Task.Run(() => InvokeAsync(batch, cancellation.Token))
             : Start(new(() => InvokeAsync(batch, cancellation.Token)));
-        await EndOf(call.WaitAsync(_options.DeliveryTimeout, cancellationToken));
+        await EndOf(call.WaitAsync(_options.DeliveryTimeout, Ambient.Time, cancellationToken));
         if (call.IsCompleted)
         {
             return (await call.ConfigureAwait(false), null);
@@ -64,7 +66,7 @@ internal sealed class SinkCaller
 
         // The sink's cancellation callbacks may block or throw too.
         _ = cancellation.CancelAsync().ContinueWith(static task => task.Exception, TaskScheduler.Default);
-        await EndOf(call.WaitAsync(_options.Grace, CancellationToken.None));
+        await EndOf(call.WaitAsync(_options.Grace, Ambient.Time, CancellationToken.None));
         string late = $"The sink did not finish within {_options.DeliveryTimeout}";
         if (call.IsCompleted)
         {
@@ -87,7 +89,9 @@ internal sealed class SinkCaller
         {
             if (_starting.Count >= _idleThreads)
             {
+#pragma warning disable RS0030 // A simulation calls the sink on its own workers.
                 new Thread(Work) { IsBackground = true, Name = "Outbox sink" }.Start();
+#pragma warning restore RS0030
                 _idleThreads++;
             }
 
@@ -114,7 +118,9 @@ internal sealed class SinkCaller
             _idleThreads += returnedThreads;
             for (bool isWoken = true; isWoken && _starting.Count == 0;)
             {
+#pragma warning disable RS0030 // On a thread that no simulation starts.
                 isWoken = Monitor.Wait(_starting, TimeSpan.FromSeconds(5));
+#pragma warning restore RS0030
             }
 
             _idleThreads--;

@@ -7,6 +7,7 @@ using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Encoding;
 using CoreEngine.Recipes.Storage;
@@ -56,7 +57,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     internal bool IsUnformed => settings.MapReplicas.Contains(Replica) && Hosted.Count == 0
         && _groups.TryGetValue(settings.MapGroup, out var map) && map.Group.Members.Epoch == 0;
 
-    public TimeProvider Time => TimeProvider.System;
+    public TimeProvider Time => Ambient.Time;
 
     public bool LeadsMap => _groups.TryGetValue(settings.MapGroup, out var map) && map.Group.Status.Leader == Replica;
 
@@ -74,7 +75,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     public UInt128 NewId()
     {
         Span<byte> bytes = stackalloc byte[16];
-        Random.Shared.NextBytes(bytes);
+        Ambient.Random.NextBytes(bytes);
         return BinaryPrimitives.ReadUInt128LittleEndian(bytes);
     }
 
@@ -349,7 +350,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
             replica, _service, CallCodec.Encode(call), waits ? engine.ProposalTimeout : CallTimeout, cancellationToken);
         while (waits && !sent.IsCompleted)
         {
-            await ((Task)sent).WaitAsync(CallTimeout, CancellationToken.None)
+            await ((Task)sent).WaitAsync(CallTimeout, Ambient.Time, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!sent.IsCompleted && !engine.Peers.Any(peer => peer.Replica == replica && peer.IsReachable))
             {

@@ -1,5 +1,6 @@
 using System;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Storage;
 
@@ -41,7 +42,7 @@ internal sealed class HostedGroup(Group group, IStoreMachine machine)
             }
             else
             {
-                await Task.Delay(ProbeRetryMs).ConfigureAwait(false);
+                await Ambient.Delay(ProbeRetryMs).ConfigureAwait(false);
             }
         }
     }

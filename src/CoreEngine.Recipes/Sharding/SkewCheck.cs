@@ -1,5 +1,6 @@
 using System;
 using System.Linq;
+using CoreEngine.IO;
 
 namespace CoreEngine.Recipes.Sharding;
 
@@ -18,7 +19,7 @@ internal sealed class SkewCheck(Engine engine, TimeSpan maxError)
     {
         get
         {
-            long nowMs = Environment.TickCount64;
+            long nowMs = Ambient.TickCount;
             if (_last is not { } last || nowMs - last.AtMs > LifetimeMs)
             {
                 _last = last = new(nowMs, Describe());

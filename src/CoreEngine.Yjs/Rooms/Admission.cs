@@ -1,10 +1,10 @@
 using System;
-using System.Diagnostics;
 using System.Linq;
 using System.Net.WebSockets;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using Microsoft.AspNetCore.Http;
 
 namespace CoreEngine.Yjs.Rooms;
@@ -96,7 +96,7 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
     /// <summary>Serves a connection until it ends, or returns why it is rejected.</summary>
     private async Task<(int, string)?> AdmitAsync(HttpContext context, string name)
     {
-        long authorized = Stopwatch.GetTimestamp();
+        long authorized = Ambient.Time.GetTimestamp();
         int hash = HashOf(context.Request);
         YjsAccess access = await options.Authorize(context, name).ConfigureAwait(false);
         if (access is not (YjsAccess.ReadOnly or YjsAccess.ReadWrite))
@@ -127,7 +127,7 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
                 .ConfigureAwait(false);
             if (socket.CloseStatus is null && outbox.Closure!.Reason == CloseReason.ClientLeft)
             {
-                _broken[hash % BrokenSlots] = new(hash, Environment.TickCount64 + RenewalMs);
+                _broken[hash % BrokenSlots] = new(hash, Ambient.TickCount + RenewalMs);
             }
 
             server.Telemetry.Closed(name, outbox.Closure!.Reason, outbox.Closure.Message);
@@ -141,7 +141,7 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
 
     private async Task<(int, string)?> DenyAsync(HttpContext context, int hash, string detail)
     {
-        if (_broken[hash % BrokenSlots] is { } last && last.Hash == hash && Environment.TickCount64 < last.UntilMs)
+        if (_broken[hash % BrokenSlots] is { } last && last.Hash == hash && Ambient.TickCount < last.UntilMs)
         {
             return (403, detail);
         }
@@ -154,7 +154,7 @@ internal sealed class Admission(RoomServer server, YjsOptions options)
     private async Task<(int, string)?> CloseAsync(HttpContext context, CloseReason reason, string text)
     {
         using WebSocket socket = await AcceptAsync(context).ConfigureAwait(false);
-        using var timeout = new CancellationTokenSource(options.Timeouts.Close);
+        using var timeout = new CancellationTokenSource(options.Timeouts.Close, Ambient.Time);
         await socket.CloseAsync((WebSocketCloseStatus)reason, text, timeout.Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return null;

@@ -3,6 +3,7 @@ using System.Buffers;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
+using CoreEngine.IO;
 using CoreEngine.Yjs.Format;
 
 namespace CoreEngine.Yjs.Rooms;
@@ -71,7 +72,7 @@ internal sealed class Presence(Action<byte[]> broadcast, TimeSpan renewal)
     /// <summary>Removes the states of silent connections, and returns true if there were any.</summary>
     internal bool Expire()
     {
-        long oldest = Environment.TickCount64 - (long)renewal.TotalMilliseconds;
+        long oldest = Ambient.TickCount - (long)renewal.TotalMilliseconds;
         return Locked(() => Set([.. Removed(state => state.Owner is Connection && state.Time < oldest)]));
     }
 
@@ -157,6 +158,6 @@ internal sealed class Presence(Action<byte[]> broadcast, TimeSpan renewal)
     /// <summary>A removed state has no owner, and keeps its clock so that late echoes cannot bring it back.</summary>
     private sealed record State(long Client, long Clock, byte[] Json, object? Owner, object? Sender)
     {
-        internal long Time { get; } = Environment.TickCount64;
+        internal long Time { get; } = Ambient.TickCount;
     }
 }

@@ -1,8 +1,8 @@
 using System;
 using System.Collections.Immutable;
-using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Yjs.Rooms;
 
@@ -89,7 +89,7 @@ internal sealed class Room
     }
 
     /// <summary>Keeps the room loaded for a few seconds, even without a client.</summary>
-    internal void Linger() => Volatile.Write(ref _lingersUntilMs, Environment.TickCount64 + LingerMs);
+    internal void Linger() => Volatile.Write(ref _lingersUntilMs, Ambient.TickCount + LingerMs);
 
     internal void Close(CloseReason reason, string detail)
     {
@@ -127,7 +127,7 @@ internal sealed class Room
     {
         lock (_gate)
         {
-            if (_clients.IsEmpty && Environment.TickCount64 >= _lingersUntilMs)
+            if (_clients.IsEmpty && Ambient.TickCount >= _lingersUntilMs)
             {
                 _ = _closed.CancelAsync();
             }
@@ -140,8 +140,8 @@ internal sealed class Room
         {
             if (Server.Options.OnChange is { } onChange && update is not [0, 0])
             {
-                await onChange(new(Name, update, user)).AsTask().WaitAsync(Server.Options.Timeouts.Callback)
-                    .ConfigureAwait(false);
+                await onChange(new(Name, update, user)).AsTask()
+                    .WaitAsync(Server.Options.Timeouts.Callback, Ambient.Time).ConfigureAwait(false);
             }
         }
         catch (Exception error)
@@ -154,7 +154,8 @@ internal sealed class Room
     private async Task FollowAsync(Task previous)
     {
         // The room's last compaction may still run. It can wait for a replica that is down.
-        await previous.WaitAsync(Server.Options.Timeouts.Peer).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await previous.WaitAsync(Server.Options.Timeouts.Peer, Ambient.Time)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Server.LoadAsync(Store, _closed.Token).ConfigureAwait(false);
         if (Server.Options.Seed is not null)
         {
@@ -168,7 +169,7 @@ internal sealed class Room
     private async Task<byte[]?> CreateSeedAsync()
     {
         byte[]? seed = await Server.Options.Seed!(Name, _closed.Token).AsTask()
-            .WaitAsync(Server.Options.Timeouts.Callback).ConfigureAwait(false);
+            .WaitAsync(Server.Options.Timeouts.Callback, Ambient.Time).ConfigureAwait(false);
         return seed is null ? null : Server.CopyValid(seed);
     }
 
@@ -208,7 +209,7 @@ internal sealed class Room
         for (long tick = 1; !_closed.IsCancellationRequested; tick++)
         {
             // The period is random so that replicas seldom compact at the same time.
-            await Task.Delay(RandomNumberGenerator.GetInt32(2000, 3000), _closed.Token)
+            await Ambient.Delay(Ambient.Random.Next(2000, 3000), _closed.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             CloseIfUnused();
             Exchange.Tick();
@@ -255,7 +256,7 @@ internal sealed class Room
         {
             Server.Telemetry.CompactionFailed(Name, error.Message);
             Server.Sweeper.Add(Name);
-            await Task.Delay(TimeSpan.FromMinutes(1), _closed.Token).ConfigureAwait(false);
+            await Ambient.Delay(TimeSpan.FromMinutes(1), _closed.Token).ConfigureAwait(false);
         }
     }
 }

@@ -1,12 +1,12 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Runtime.CompilerServices;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Yjs.Format;
 using Microsoft.Extensions.DependencyInjection;
@@ -44,7 +44,7 @@ internal sealed class RoomServer : IDisposable
     private readonly Dictionary<string, Room> _rooms = [];
     private readonly IDisposable _handler;
     private readonly IDisposable _closeHandler;
-    private readonly long _startedMs = Environment.TickCount64;
+    private readonly long _startedMs = Ambient.TickCount;
 
     /// <summary>When connections were last closed, by the hash of their target. A collision costs a retry.</summary>
     private readonly long[] _revoked = new long[RevocationSlots];
@@ -301,14 +301,14 @@ internal sealed class RoomServer : IDisposable
     private async Task CatchUpAsync(Document document, CancellationToken token)
     {
         // A replica that has just started does not know yet which peers it can reach.
-        bool isStarting = Environment.TickCount64 - _startedMs < Options.Timeouts.CatchUp.TotalMilliseconds;
+        bool isStarting = Ambient.TickCount - _startedMs < Options.Timeouts.CatchUp.TotalMilliseconds;
         int members = document.Control.Members.Members.Count;
         int peers = int.Max(Engine.Peers.Count(static peer => peer.IsReachable), isStarting ? members / 2 : 0);
         if (int.Min(1 + peers, members) is > 1 and int replicas)
         {
             // Rooms work offline, so the local state is served if the peers take longer.
             Task reached = document.WaitAsync(DocumentRead.Quorum(replicas), token).AsTask();
-            await reached.WaitAsync(Options.Timeouts.CatchUp, token)
+            await reached.WaitAsync(Options.Timeouts.CatchUp, Ambient.Time, token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -319,7 +319,7 @@ internal sealed class RoomServer : IDisposable
         string target = Encoding.UTF8.GetString(request.Span);
         lock (_gate)
         {
-            _revoked[SlotOf(target)] = Stopwatch.GetTimestamp();
+            _revoked[SlotOf(target)] = Ambient.Time.GetTimestamp();
             List<SendQueue> clients = [.. _rooms.Values.SelectMany(room => room.Clients
                 .Where(client => client.Closure is null && TargetsOf(room.Name, client).Contains(target)))];
             clients.ForEach(static client => client.Close(new(CloseReason.Denied, "Access was revoked.")));

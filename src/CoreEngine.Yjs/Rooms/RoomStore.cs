@@ -8,6 +8,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Yjs.Format;
 using static CoreEngine.Yjs.Rooms.Outcomes;
@@ -65,7 +66,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
 
     internal Group Control => document.Control;
 
-    private static long Now => DateTimeOffset.UtcNow.ToUnixTimeSeconds();
+    private static long Now => Ambient.UtcNow.ToUnixTimeSeconds();
 
     private int MemberCount => Control.Members.Members.Count;
 
@@ -173,7 +174,7 @@ internal sealed class RoomStore(Document document, Action? onConflict = null, bo
         if (Read(_ => _entries.Count) == 0 && await create().ConfigureAwait(false) is { } seed)
         {
             // Equal seeds need different keys, because the loser removes its parts.
-            await WriteAsync(SeedKind + Hash(Guid.NewGuid().ToByteArray()), seed, copies: 1).ConfigureAwait(false);
+            await WriteAsync(SeedKind + Hash(Ambient.NewGuid().ToByteArray()), seed, copies: 1).ConfigureAwait(false);
         }
     }
 

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Concurrent;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Yjs.Rooms;
 
@@ -24,7 +25,7 @@ internal sealed class RoomSweeper(RoomServer server)
                 await PurgeAsync(room, stopping).ConfigureAwait(false);
             }
 
-            await Task.Delay(server.Options.Timeouts.Sweep, stopping).ConfigureAwait(false);
+            await Ambient.Delay(server.Options.Timeouts.Sweep, stopping).ConfigureAwait(false);
         }
     }
 

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Diagnostics.Metrics;
 using System.Globalization;
 using System.Threading;
+using CoreEngine.IO;
 using Microsoft.Extensions.Logging;
 
 namespace CoreEngine.Yjs.Rooms;
@@ -51,7 +52,7 @@ internal sealed partial class RoomTelemetry : IDisposable
     internal void PresenceDropped(string room)
     {
         _drops.Add(1, _replica);
-        long now = Environment.TickCount64;
+        long now = Ambient.TickCount;
         long due = Volatile.Read(ref _nextDropLog);
         if (now >= due && Interlocked.CompareExchange(ref _nextDropLog, now + DropLogIntervalMs, due) == due)
         {

@@ -5,6 +5,7 @@ using System.Net.WebSockets;
 using System.Threading;
 using System.Threading.Channels;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Yjs.Rooms;
 
@@ -68,7 +69,7 @@ internal sealed class SendQueue(int bytesMax, TimeSpan closeTimeout) : IDisposab
             {
                 Closure = closure;
                 _messages.Writer.Complete();
-                _abort.CancelAfter(closeTimeout);
+                Ambient.CancelAfter(_abort, closeTimeout);
             }
         }
     }

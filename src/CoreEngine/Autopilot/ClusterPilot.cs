@@ -45,7 +45,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
         {
             Task pause = _isIdle
                 ? housekeeping.UntilAsync(() => !IsIdle(MakePlan()), CancellationToken.None)
-                : Task.Delay(TimeSpan.FromTicks(IntentExchange.PeriodNs / 200));
+                : Ambient.Delay(TimeSpan.FromTicks(IntentExchange.PeriodNs / 200));
             await pause.ConfigureAwait(false);
             _isIdle = false;
             try

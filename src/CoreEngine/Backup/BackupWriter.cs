@@ -9,6 +9,8 @@ using System.Threading.Tasks;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Snapshots;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Backup;
 
@@ -72,7 +74,7 @@ internal sealed class BackupWriter(Stream target, BackupSummary info, Cancellati
 
     internal async Task AddStateAsync(ISnapshot view)
     {
-        var pipe = new Pipe(new PipeOptions(useSynchronizationContext: false));
+        var pipe = new WorkerScheduler(PoolWorkers.Current).CreatePipe(64 * 1024);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task writing = ProduceAsync(view, pipe.Writer, stop.Token);
         try

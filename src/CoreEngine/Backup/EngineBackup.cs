@@ -30,7 +30,7 @@ internal static class EngineBackup
         {
             Cluster = host.Cluster,
             Replica = host.Options.Replica,
-            CreatedAt = DateTimeOffset.FromUnixTimeMilliseconds(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()),
+            CreatedAt = DateTimeOffset.FromUnixTimeMilliseconds(Ambient.UtcNow.ToUnixTimeMilliseconds()),
             Shards = host.Options.Shards,
         };
         await catalog.AwaitOpeningsAsync(cancellationToken).ConfigureAwait(false);
@@ -43,6 +43,7 @@ internal static class EngineBackup
         var pace = new ParallelOptions
         {
             MaxDegreeOfParallelism = ConcurrentSnapshotsMax,
+            TaskScheduler = Ambient.ParallelScheduler,
             CancellationToken = cancellationToken,
         };
         await Parallel.ForEachAsync(groups, pace, (group, stop) => group.PrepareAsync(allowStale, stop))

@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Backup;
@@ -41,7 +42,7 @@ internal sealed class ViewReader(Stream view) : IDisposable
     {
         while (!isTooCostly())
         {
-            await Task.Delay(PollMs, _disposed.Token).ConfigureAwait(false);
+            await Ambient.Delay(PollMs, _disposed.Token).ConfigureAwait(false);
         }
 
         await _gate.WaitAsync(_disposed.Token).ConfigureAwait(false);

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Concurrent;
 using System.Threading;
+using CoreEngine.IO;
 using CoreEngine.IO.Pools;
 using CoreEngine.IO.Ring;
 
@@ -93,7 +94,7 @@ internal sealed class HeapBudget(long? configuredBytes)
     internal void RecordEviction() => Volatile.Write(ref _evictsUntilMs, NowMs + EvictionWarningMs);
 
     /// <summary>Whether a temporary allocation fits even if nothing is garbage.</summary>
-    internal bool SurelyFits(long bytes) => Fits(GC.GetTotalMemory(forceFullCollection: false), bytes);
+    internal bool SurelyFits(long bytes) => Fits(Ambient.HeapBytes, bytes);
 
     /// <summary>Whether a temporary allocation fits. It may exceed the budget, so that a full replica serves reads.
     /// </summary>
@@ -130,7 +131,7 @@ internal sealed class HeapBudget(long? configuredBytes)
     {
         lock (_gate)
         {
-            long used = GC.GetTotalMemory(forceFullCollection: false);
+            long used = Ambient.HeapBytes;
             _lowest = long.Min(_lowest, used);
             long needed = WithCopies(used);
             if (PercentOf(needed + Expected) >= AmplePercent)
@@ -183,18 +184,18 @@ internal sealed class HeapBudget(long? configuredBytes)
     private long MeasureLive(bool isShort)
     {
         long grown = _lowest + long.Max(Bytes / 16, MiB);
-        if (GC.GetTotalMemory(forceFullCollection: false) > grown)
+        if (Ambient.HeapBytes > grown)
         {
             // Most growth is young garbage, which is cheap to rule out.
             GC.Collect(1);
         }
 
-        long heap = GC.GetTotalMemory(forceFullCollection: false);
+        long heap = Ambient.HeapBytes;
         bool isOutdated = isShort && NowMs - _collectedMs > long.Max(1000, heap / CollectedBytesPerMs);
         if (heap > grown || isOutdated)
         {
             GC.Collect(2, GCCollectionMode.Forced, blocking: heap > grown && Bytes <= BlockingBytesMax);
-            (_lowest, _collectedMs) = (GC.GetTotalMemory(forceFullCollection: false), NowMs);
+            (_lowest, _collectedMs) = (Ambient.HeapBytes, NowMs);
         }
 
         return long.Min(heap, SurvivedBytes());

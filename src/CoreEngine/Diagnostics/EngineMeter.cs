@@ -303,7 +303,7 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
     private static long Since(long thenNs) => long.Max(0, MonotonicClock.Now() - thenNs) / 1_000_000;
 
     private static long AgeMs(ulong timestamp) =>
-        long.Max(0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - (long)HybridClock.MillisecondsOf(timestamp));
+        long.Max(0, Ambient.UtcNow.ToUnixTimeMilliseconds() - (long)HybridClock.MillisecondsOf(timestamp));
 
     private long Sum(Func<ProgressSample, CoreStatus, long> of)
     {

@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using CoreEngine.IO;
-using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Diagnostics;
 
@@ -13,9 +12,10 @@ internal sealed class HostLog : IDisposable
 {
     internal const int LinesMax = 16 * 1024;
 
-    private static readonly TimeSpan FlushTimeout = TimeSpan.FromSeconds(2);
+    private const int FlushTimeoutMs = 2000;
 
     private readonly List<Action<LogLine>> _sinks = [];
+    private readonly ISleeper _sleeper = Ambient.CreateSleeper();
 
     /// <summary>Also the lock. A line stays at the head while it is being delivered.</summary>
     private readonly Queue<LogLine> _lines = new();
@@ -37,8 +37,7 @@ internal sealed class HostLog : IDisposable
         _isClosed = _sinks.Count == 0;
         if (!_isClosed)
         {
-            // Without the caller's execution context, whose logging scopes and span would be attached to every line.
-            new Thread(Run) { IsBackground = true, Name = "coreengine-log" }.UnsafeStart();
+            Ambient.StartThread("coreengine-log", Step);
         }
     }
 
@@ -57,24 +56,13 @@ internal sealed class HostLog : IDisposable
             else if (!_isClosed)
             {
                 _lines.Enqueue(line);
-                Monitor.PulseAll(_lines);
+                _sleeper.Wake();
             }
         }
     }
 
     /// <summary>Waits until the queue is empty, for two seconds at most.</summary>
-    internal void Flush()
-    {
-        long start = MonotonicClock.Now();
-        lock (_lines)
-        {
-            for (TimeSpan left = FlushTimeout; _lines.Count > 0 && left > TimeSpan.Zero;)
-            {
-                _ = Monitor.Wait(_lines, left);
-                left = FlushTimeout - TimeSpan.FromTicks((MonotonicClock.Now() - start) / 100);
-            }
-        }
-    }
+    internal void Flush() => _ = Ambient.SpinUntil(() => Peek() is null, FlushTimeoutMs);
 
     /// <summary>Flushes, discards the rest and lets the thread end.</summary>
     public void Dispose()
@@ -84,7 +72,7 @@ internal sealed class HostLog : IDisposable
         {
             _isClosed = true;
             _lines.Clear();
-            Monitor.PulseAll(_lines);
+            _sleeper.Wake();
         }
     }
 
@@ -95,38 +83,44 @@ internal sealed class HostLog : IDisposable
 
     private static bool NeedsEscape(char c) => char.IsControl(c) || c is '\u2028' or '\u2029';
 
-    private void Run()
+    private bool Step()
     {
-        while (Peek() is { } line)
+        if (Peek() is { } line)
         {
-            LogLine escaped = line with { Message = Escape(line.Message) };
-            bool isDelivered = _sinks.Count(sink => TryDeliver(sink, escaped)) == _sinks.Count;
-            lock (_lines)
-            {
-                _ = _lines.TryDequeue(out _);
-                _dropped += isDelivered ? 0 : 1;
-                if (isDelivered && _dropped > 0 && _lines.Count < LinesMax / 2)
-                {
-                    string message = $"{_dropped} log lines were dropped because the log sink blocked or threw";
-                    Write(new LogLine(LogEvent.LogLinesDropped, message));
-                    _dropped = 0;
-                }
-
-                Monitor.PulseAll(_lines);
-            }
+            Deliver(line with { Message = Escape(line.Message) });
+            return true;
         }
+
+        if (Volatile.Read(ref _isClosed))
+        {
+            return false;
+        }
+
+        _sleeper.Sleep(-1);
+        return true;
     }
 
     private LogLine? Peek()
     {
         lock (_lines)
         {
-            while (_lines.Count == 0 && !_isClosed)
-            {
-                _ = Monitor.Wait(_lines);
-            }
+            return _lines.Count == 0 ? null : _lines.Peek();
+        }
+    }
 
-            return _isClosed ? null : _lines.Peek();
+    private void Deliver(LogLine line)
+    {
+        bool isDelivered = _sinks.Count(sink => TryDeliver(sink, line)) == _sinks.Count;
+        lock (_lines)
+        {
+            _ = _lines.TryDequeue(out _);
+            _dropped += isDelivered ? 0 : 1;
+            if (isDelivered && _dropped > 0 && _lines.Count < LinesMax / 2)
+            {
+                string message = $"{_dropped} log lines were dropped because the log sink blocked or threw";
+                Write(new LogLine(LogEvent.LogLinesDropped, message));
+                _dropped = 0;
+            }
         }
     }
 

@@ -170,7 +170,7 @@ internal sealed class DocumentOpening(
             catch (EngineOpenException) when (loop.Shard.Log.IsExhausted && control.Group.Fault is null)
             {
                 // The caller's timeout reports the full disk.
-                await Task.Delay(host.Options.Heartbeat).ConfigureAwait(false);
+                await Ambient.Delay(host.Options.Heartbeat).ConfigureAwait(false);
             }
         }
 
@@ -182,7 +182,7 @@ internal sealed class DocumentOpening(
                 throw CannotOpen(fault.Reason);
             }
 
-            await Task.Delay(host.Options.Heartbeat).ConfigureAwait(false);
+            await Ambient.Delay(host.Options.Heartbeat).ConfigureAwait(false);
         }
 
         var joined = new TaskCompletionSource<DocumentReplication>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -238,7 +238,7 @@ internal sealed class DocumentOpening(
         }
         else if (hasBegun)
         {
-            File.Delete(marker!);
+            DurableFile.Delete(host.Options.Directory, markerName);
         }
         else if (options.BeginsAnew && marker is not null)
         {

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
@@ -286,7 +287,8 @@ internal sealed class DocumentOpenings
         TimeSpan stalled = TimeSpan.Zero;
         while (stalled < options.OpenTimeout || options.OpenTimeout == Timeout.InfiniteTimeSpan)
         {
-            await work.WaitAsync(CheckPeriod, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await work.WaitAsync(CheckPeriod, Ambient.Time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (cancellationToken.IsCancellationRequested)
             {
                 // Disposing the linked source could otherwise unlink it before it is cancelled.

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Types;
 
@@ -45,7 +46,7 @@ internal static class NamedDocuments
                 throw CannotOpen(name, $"{receipt.Refusal}", receipt.Refusal.IsTransient);
             }
 
-            await Task.Delay(pause, cancellationToken).ConfigureAwait(false);
+            await Ambient.Delay(pause, cancellationToken).ConfigureAwait(false);
             waited += pause;
         }
     }

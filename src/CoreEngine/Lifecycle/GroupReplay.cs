@@ -5,6 +5,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
@@ -57,8 +58,11 @@ internal sealed class GroupReplay(
         _isRunning = true;
         var snapshots = recovery.Closed.Wanted.ToDictionary(static id => id, id => shard.Snapshots.Newest(id)?.Name);
         shard.Calls.Begin(log, "reading closed groups from disk", null);
-        _ = Task.Factory.StartNew(
-            () => Run(log, snapshots), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        Ambient.StartThread("coreengine-replay", () =>
+        {
+            Run(log, snapshots);
+            return false;
+        });
     }
 
     /// <param name="snapshots">The groups to read, each with the name of its snapshot file, if any.</param>

@@ -280,7 +280,7 @@ internal sealed class ReplicaStanding
         {
             if (text is null)
             {
-                File.Delete(path);
+                DurableFile.Delete(_options.Directory, file);
             }
             else
             {

@@ -77,7 +77,7 @@ internal sealed class RetirementFence
             {
                 if (Marker is { } marker)
                 {
-                    File.Delete(marker);
+                    DurableFile.Delete(_options.Directory, FileName);
                 }
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)

@@ -14,7 +14,7 @@ namespace CoreEngine.Loop;
 
 /// <summary>The event loop of a shard: one thread, one I/O ring, one log and any number of groups.</summary>
 /// <remarks>
-/// <see cref="Turn"/> never awaits or waits for I/O. The simulator calls it directly; in production a thread parks
+/// <see cref="Turn"/> never awaits or waits for I/O. The simulator calls it directly; in an engine a thread parks
 /// between turns. The fast path does not allocate in steady state, but cold paths do.
 /// A turn does take short locks that other threads share: when a group's frontiers move (FrontierWaiters), a batch goes
 /// to a worker (ApplicationCalls), a proposal queue grows or is released, or a message is logged, and on cold paths

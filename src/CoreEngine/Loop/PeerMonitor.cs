@@ -4,6 +4,7 @@ using System.Linq;
 using System.Runtime.InteropServices;
 using System.Text;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -106,7 +107,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         (Contact contact, long now) = (Find(replica) ?? _noContact, shard.FreshNow());
         bool isUp = contact.IsReachable(now);
         long ageNs = now - (isUp ? contact.UpNs : contact.ContactNs);
-        return new(replica, isUp, DateTimeOffset.UtcNow.AddTicks(-ageNs / 100))
+        return new(replica, isUp, Ambient.UtcNow.AddTicks(-ageNs / 100))
         {
             RoundTrip = isUp && shard.Paths.RoundTripNs(replica) is > 0 and var ns ? new TimeSpan(ns / 100) : null,
             DeliveryRate = isUp && shard.Paths.BytesPerSecond(replica) is > 0 and var rate ? rate : null,

@@ -28,9 +28,17 @@ internal sealed class ShardParking(EngineLoop loop)
         }
 
         timeout = isCalled ? 0 : timeout;
-        int count = loop.Shard.Ring.SubmitAndReap(events, timeout);
-        Volatile.Write(ref _parked, 0);
-        return count;
+        return loop.Shard.Ring.SubmitAndReap(events, timeout);
+    }
+
+    /// <summary>Before a turn: tells callers that the shard is awake. A simulated shard sleeps only after
+    /// <see cref="Park"/> has returned.</summary>
+    internal void Resume()
+    {
+        if (Volatile.Read(ref _parked) != 0)
+        {
+            Volatile.Write(ref _parked, 0);
+        }
     }
 
     /// <summary>Any thread: a proposal was queued.</summary>

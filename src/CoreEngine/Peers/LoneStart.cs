@@ -1,6 +1,7 @@
 using System;
 using System.IO;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Peers;
@@ -24,7 +25,7 @@ internal static class LoneStart
         long start = MonotonicClock.Now();
         while (!isRemembered && MustListen(peers, wait, new((MonotonicClock.Now() - start) / 100)))
         {
-            await Task.Delay(options.Heartbeat).ConfigureAwait(false);
+            await Ambient.Delay(options.Heartbeat).ConfigureAwait(false);
         }
 
         return isRemembered || peers.KnownBy != 0;
@@ -32,7 +33,7 @@ internal static class LoneStart
 
     internal static bool IsRemembered(EngineOptions options) => File.Exists(Path.Combine(options.Directory, JoinFile));
 
-    internal static void ForgetCluster(EngineOptions options) => File.Delete(Path.Combine(options.Directory, JoinFile));
+    internal static void ForgetCluster(EngineOptions options) => DurableFile.Delete(options.Directory, JoinFile);
 
     internal static void RememberCluster(EngineOptions options) =>
         DurableFile.Write(options.Directory, JoinFile, "This replica belongs to a cluster, and starts no new one.");

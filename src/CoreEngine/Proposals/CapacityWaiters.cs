@@ -2,6 +2,7 @@ using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
@@ -76,7 +77,7 @@ internal sealed class CapacityWaiters
                     return refusal;
                 }
 
-                await pulse.Task.WaitAsync(RecheckPeriod, cancellationToken)
+                await pulse.Task.WaitAsync(RecheckPeriod, Ambient.Time, cancellationToken)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }

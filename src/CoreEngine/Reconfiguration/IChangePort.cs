@@ -2,6 +2,7 @@ using System;
 using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 
 namespace CoreEngine.Reconfiguration;
@@ -35,9 +36,14 @@ internal sealed class ChangePort(IEngineHost host, CancellationToken cancellatio
             return true;
         }
 
+        if (Ambient.Network is { } network)
+        {
+            return network.IsListening(peer.EndPoint);
+        }
+
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         Task connecting = socket.ConnectAsync(peer.EndPoint, cancellationToken).AsTask();
-        await connecting.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await connecting.WaitAsync(timeout, Ambient.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return connecting.IsCompletedSuccessfully;
     }
 }

@@ -110,7 +110,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         for (; line.Outcome is null; line = await line.Next.Task.ConfigureAwait(false))
         {
             progress?.Report(line.Text);
-            await ((Task)line.Next.Task).WaitAsync(StallTimeout, cancellationToken)
+            await ((Task)line.Next.Task).WaitAsync(StallTimeout, Ambient.Time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellationToken.ThrowIfCancellationRequested();
             if (!line.Next.Task.IsCompleted)
@@ -141,7 +141,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
                     : new(Outcome.Unknown, $"Recovery has not finished: {obstacle}. Repeat it on this replica.");
             }
 
-            await Task.Delay(Pause, cancellationToken).ConfigureAwait(false);
+            await Ambient.Delay(Pause, cancellationToken).ConfigureAwait(false);
         }
 
         return new(Outcome.Refused, HotStuffRefusal);
@@ -208,7 +208,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
                 unchanged = 0;
             }
 
-            await Task.Delay(unchanged < QuickPasses ? Pause : 4 * Pause, running.Stop.Token)
+            await Ambient.Delay(unchanged < QuickPasses ? Pause : 4 * Pause, running.Stop.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -253,7 +253,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         }
         else if (host.Options.Memory is null)
         {
-            File.Delete(FilePath);
+            DurableFile.Delete(host.Options.Directory, FileName);
         }
     }
 

@@ -75,7 +75,7 @@ internal static class StateCheck
         bool hasHashed = false;
         for (int left = PollsMax; left > 0 && reported.Length < replicas.Length;)
         {
-            await Task.Delay(Period, cancellationToken).ConfigureAwait(false);
+            await Ambient.Delay(Period, cancellationToken).ConfigureAwait(false);
             if (group.Fault is not null || group.Runtime.Context.Pause is not null)
             {
                 return null;

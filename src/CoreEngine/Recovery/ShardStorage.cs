@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using System.Security.Cryptography;
 using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Pools;
@@ -87,7 +86,7 @@ internal sealed class ShardStorage : IDisposable
     }
 
     internal static LogIdentity NewIdentity(ClusterId cluster, uint replica) =>
-        new(cluster, replica, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)) | 1);
+        new(cluster, replica, Ambient.NextRandom() | 1);
 
     /// <summary>Creates the logs in a directory that the caller has locked.</summary>
     internal static void FormatLocked(
@@ -98,7 +97,7 @@ internal sealed class ShardStorage : IDisposable
             string home = DirectoryOf(directory, shard);
             _ = PrivateFiles.CreateDirectory(home);
             _ = DataVolume.Prepare(home);
-            using PortableIoRing ring = PortableIoRing.Open(home);
+            using IIoRing ring = Ambient.OpenRing(home);
             ulong seed = identity.Incarnation + (uint)shard;
             LogOptions options = OptionsOf(segmentBytes, shard, shards) with { Seed = seed, Features = features };
             LogOpenResult result = SegmentedLog.Format(ring, identity, options);
@@ -153,9 +152,9 @@ internal sealed class ShardStorage : IDisposable
         {
             Medium = volume.VolatileKind is null ? MediumClass.Power : MediumClass.Os,
             Uring = ring as UringIoRing,
-            OpenReader = () => PortableIoRing.OpenReadOnly(fullPath),
+            OpenReader = () => Ambient.OpenRing(fullPath, isReadOnly: true),
             FullPath = fullPath,
-            IsDiskFallback = options.DiskRing == DiskRing.Auto && ring is not UringIoRing,
+            IsDiskFallback = options.DiskRing == DiskRing.Auto && ring is PortableIoRing,
         };
         bool isOpen = false;
         try
@@ -205,7 +204,7 @@ internal sealed class ShardStorage : IDisposable
 
     private void Open(EngineOptions options, string home)
     {
-        ulong seed = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
+        ulong seed = Ambient.NextRandom();
         LogOptions logOptions = OptionsOf(options.SegmentBytes, Number, options.Shards);
         logOptions = logOptions with
         {

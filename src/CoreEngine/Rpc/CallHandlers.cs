@@ -5,6 +5,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Rpc;
@@ -73,7 +74,7 @@ internal sealed class CallHandlers
     private async Task<CallResult> RunAsync(Registration registration, uint caller, byte[] request, int timeoutMs)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_stopped.Token);
-        timeout.CancelAfter(timeoutMs);
+        Ambient.CancelAfter(timeout, TimeSpan.FromMilliseconds(timeoutMs));
         try
         {
             // Yielding keeps the application's reply and exception objects off the shard's thread too.

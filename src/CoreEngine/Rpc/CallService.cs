@@ -1,8 +1,8 @@
 using System;
 using System.Collections.Concurrent;
-using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -20,7 +20,7 @@ internal sealed class CallService(EngineLoop loop) : IShardService
     private readonly ConcurrentDictionary<uint, CallLink> _links = new();
 
     /// <summary>Starts at random, so that a reply to an earlier process matches no call.</summary>
-    private ulong _lastId = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+    private ulong _lastId = Ambient.NextRandom();
     private int _needsFlush;
     private int _keepsPeers;
 

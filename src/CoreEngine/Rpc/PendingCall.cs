@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 
 namespace CoreEngine.Rpc;
 
@@ -29,7 +30,7 @@ internal sealed class PendingCall
     {
         try
         {
-            return await _done.Task.WaitAsync(TimeSpan.FromMilliseconds(timeoutMs), cancellationToken)
+            return await _done.Task.WaitAsync(TimeSpan.FromMilliseconds(timeoutMs), Ambient.Time, cancellationToken)
                 .ConfigureAwait(false);
         }
         catch (TimeoutException)

@@ -17,6 +17,7 @@ internal static class CpuAffinity
         }
 
         IOException? refusal = null;
+#pragma warning disable RS0030 // Only a real thread can try its affinity, and it ends before this call does.
         var trial = new Thread(() =>
         {
             for (int shard = 0; shard < cores.Count && refusal is null; shard++)
@@ -26,6 +27,7 @@ internal static class CpuAffinity
         });
         trial.Start();
         trial.Join();
+#pragma warning restore RS0030
         if (refusal is not null)
         {
             throw refusal;

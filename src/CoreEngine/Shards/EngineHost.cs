@@ -4,7 +4,6 @@ using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Linq;
 using System.Net.Sockets;
-using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Autopilot;
@@ -59,7 +58,7 @@ internal sealed class EngineHost : IEngineHost
         _shards = shards;
         _placement = placement;
         Documents = new DocumentOpenings(this, placement);
-        _seed = options.Seed != 0 ? options.Seed : BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
+        _seed = options.Seed != 0 ? options.Seed : Ambient.NextRandom();
         _log = log;
         Changes = new ReplicaChanges(this, Documents);
         uint[] stored = [.. storages.SelectMany(static it => it.Recovery.StoredVoters).Distinct()];
@@ -302,18 +301,16 @@ internal sealed class EngineHost : IEngineHost
         }
 
         CredentialStore? credentials = OpenCredentials(options, storages[0], undo);
-        TransportListener listener = undo.Push(
-            new TransportListener(TransportOptionsOf(options, storages[0], credentials)));
+        TransportListener? listener = Ambient.Network is null
+            ? undo.Push(new TransportListener(TransportOptionsOf(options, storages[0], credentials)))
+            : null;
         var transports = new OpenedTransport[options.Shards];
         var shards = new EngineShard[options.Shards];
         for (int shard = 0; shard < shards.Length; shard++)
         {
             ShardStorage storage = storages[shard];
             TransportOptions transportOptions = TransportOptionsOf(options, storage, credentials);
-            transports[shard] = options.PeerTransport == PeerTransport.Fabric
-                ? PeerTransportChoice.OpenFabric(options, transportOptions, listener.Acceptor)
-                : PeerTransportChoice.Open(
-                    options.PeerTransport, storage.Uring, transportOptions, listener.Acceptor);
+            transports[shard] = PeerTransportChoice.Open(options, storage.Uring, transportOptions, listener);
             storage.IsNetworkFallback = transports[shard].IsFallback;
             ITransport transport = undo.Push(transports[shard].Transport);
             ITransport carrier = options.Taps?.Transport(transport) ?? transport;
@@ -321,7 +318,7 @@ internal sealed class EngineHost : IEngineHost
         }
 
         Array.ForEach(transports, static opened => opened.Start());
-        listener.Acceptor.Start();
+        listener?.Acceptor.Start();
         var host = new EngineHost(options, log, directoryLock, listener, credentials, storages, shards, placement);
         return host.Start(storages, undo);
     }
@@ -442,7 +439,7 @@ internal sealed class EngineHost : IEngineHost
             TrustedNetwork = options.TrustedNetwork,
             FabricProvider = options.FabricProviderInUse,
             Peers = [.. options.Peers.Select(static peer => new TransportPeer(peer.Replica, peer.EndPoint))],
-            Seed = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)),
+            Seed = Ambient.NextRandom(),
             Shard = (byte)storage.Number,
             Shards = (byte)options.Shards,
             Wake = storage.Ring.Wake,

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
-using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
@@ -23,26 +22,34 @@ using CoreEngine.Threading;
 namespace CoreEngine.Shards;
 
 /// <summary>
-/// Runs one shard in production: its thread, the opening of its groups, and its shutdown. Shards share only the
+/// Runs one shard: its thread, the opening of its groups, and its shutdown. Shards share only the
 /// listening port.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "the shard's thread ends the others when it ends")]
 internal sealed class EngineShard : IEngineShard
 {
     private readonly GroupOpenings _openings;
-    private readonly Thread _thread;
+    private readonly IdleSpin _spin;
     private readonly EngineMeter _meter;
     private readonly string? _directory;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _stopping;
+    private bool _isPinned;
+
+    /// <summary>The thread that is in a step, or null. In a simulation it runs other work between the steps.</summary>
+    private Thread? _thread;
+
+    /// <summary>When the previous turn began if it did work, or else 0. Monotonic nanoseconds.</summary>
+    private long _busySince;
+    private long _closeDeadline = long.MaxValue;
 
     /// <summary>Takes over an open log and a transport that has not started.</summary>
     internal EngineShard(EngineOptions options, ShardStorage storage, ITransport transport)
     {
         Number = storage.Number;
-        uint bootId = BitConverter.ToUInt32(RandomNumberGenerator.GetBytes(4));
+        uint bootId = unchecked((uint)Ambient.NextRandom());
         var setup = new LoopSetup(
-            options, bootId, storage.Ring, transport, storage.Log, PoolWorkers.Instance, storage.Recovery.Peers)
+            options, bootId, storage.Ring, transport, storage.Log, PoolWorkers.Current, storage.Recovery.Peers)
         {
             Recovery = storage.Recovery,
             Medium = storage.Medium,
@@ -64,7 +71,7 @@ internal sealed class EngineShard : IEngineShard
 
         _meter = new EngineMeter(Loop, Number, storage);
         Loop.Shard.SnapshotSpace = new(Loop.Shard);
-        _thread = new Thread(Run) { IsBackground = true, Name = $"coreengine-{options.Replica}-{Number}" };
+        _spin = new IdleSpin(Ambient.IsSimulated ? 0 : options.SpinFor.Ticks * 100);
     }
 
     public EngineLoop Loop { get; }
@@ -98,7 +105,7 @@ internal sealed class EngineShard : IEngineShard
 
     internal EngineMeter Meter => _meter;
 
-    internal void Start() => _thread.Start();
+    internal void Start() => Ambient.StartThread($"coreengine-{Loop.Shard.Replica}-{Number}", Step);
 
     /// <summary>Any thread.</summary>
     internal async ValueTask<Group> OpenGroupAsync(
@@ -173,12 +180,36 @@ internal sealed class EngineShard : IEngineShard
         ? new InvalidOperationException($"Shard {Number} of the engine has stopped: {fault.Reason}", fault.Cause)
         : new ObjectDisposedException(nameof(Engine));
 
-    private void Run()
+    /// <returns>False once the shard has shut down.</returns>
+    private bool Step()
+    {
+        _thread = Thread.CurrentThread;
+        bool continues = TryTurn();
+        if (!continues)
+        {
+            TearDown();
+            _stopped.SetResult();
+        }
+
+        _thread = null;
+        return continues;
+    }
+
+    private bool TryTurn()
     {
         try
         {
-            CpuAffinity.Pin(Loop.Shard.Options, Number);
-            TurnUntilStopped();
+            if (!_isPinned)
+            {
+                _isPinned = true;
+                CpuAffinity.Pin(Loop.Shard.Options, Number);
+            }
+
+            if (Loop.Fault is null && Turn())
+            {
+                return true;
+            }
+
             if (Loop.Fault is { } fault)
             {
                 string message = $"shard {Number} stopped: {fault.Reason}";
@@ -193,45 +224,43 @@ internal sealed class EngineShard : IEngineShard
             Loop.Shard.Options.Report(new LogLine(LogEvent.ShardFaulted, $"fault: {error}", Error: error));
         }
 
-        TearDown();
-        _stopped.SetResult();
+        return false;
     }
 
-    private void TurnUntilStopped()
+    /// <summary>Runs one turn, and parks if it found nothing to do.</summary>
+    /// <returns>False if the shard has closed.</returns>
+    private bool Turn()
     {
-        var spin = new IdleSpin(Loop.Shard.Options.SpinFor.Ticks * 100);
-        long closeDeadline = long.MaxValue;
-        LoopCounters counters = Loop.Shard.Counters;
-        long busySince = 0;
-        while (Loop.Fault is null)
-        {
-            // A turn that did work is followed by the next at once, so timing it needs no further clock reading.
-            long now = MonotonicClock.Now();
-            counters.BusyNs += busySince == 0 ? 0 : now - busySince;
-            long wall = long.Clamp((DateTime.UtcNow - DateTime.UnixEpoch).Ticks, 0, LogTime.WallNsMax / 100) * 100;
-            bool any = Loop.Turn(now, wall);
-            any |= !_stopping && _openings.Step();
-            if (_stopping)
-            {
-                closeDeadline = long.Min(closeDeadline, now + (Loop.Shard.Options.CloseTimeout.Ticks * 100));
-                if (Closing.IsDrained(Loop) || now >= closeDeadline)
-                {
-                    Closing.Seal(Loop);
-                    Guard(MarkIncludedSnapshots);
-                    return;
-                }
-            }
+        Loop.Parking.Resume();
 
-            busySince = any ? now : 0;
-            if (any)
+        // A turn that did work is followed by the next at once, so timing it needs no further clock reading.
+        long now = MonotonicClock.Now();
+        Loop.Shard.Counters.BusyNs += _busySince == 0 ? 0 : now - _busySince;
+        long wall = long.Clamp(Ambient.UtcNow.UtcTicks - DateTime.UnixEpoch.Ticks, 0, LogTime.WallNsMax / 100) * 100;
+        bool any = Loop.Turn(now, wall);
+        any |= !_stopping && _openings.Step();
+        if (_stopping)
+        {
+            _closeDeadline = long.Min(_closeDeadline, now + (Loop.Shard.Options.CloseTimeout.Ticks * 100));
+            if (Closing.IsDrained(Loop) || now >= _closeDeadline)
             {
-                spin.Worked(now);
-            }
-            else if (!spin.TrySpin(now))
-            {
-                Loop.Park();
+                Closing.Seal(Loop);
+                Guard(MarkIncludedSnapshots);
+                return false;
             }
         }
+
+        _busySince = any ? now : 0;
+        if (any)
+        {
+            _spin.Worked(now);
+        }
+        else if (!_spin.TrySpin(now))
+        {
+            Loop.Park();
+        }
+
+        return true;
     }
 
     private void MarkIncludedSnapshots()

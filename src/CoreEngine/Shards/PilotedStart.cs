@@ -5,6 +5,7 @@ using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Autopilot;
+using CoreEngine.IO;
 using CoreEngine.Peers;
 
 namespace CoreEngine.Shards;
@@ -82,7 +83,7 @@ internal sealed class PilotedStart(EngineOptions options)
         intents.Awaited = [.. others.Select(static it => it.Replica)];
         while ((step = StartPlan.Next(host, Wait)) == StartStep.Listen)
         {
-            await Task.Delay(host.Options.Heartbeat, CancellationToken.None).ConfigureAwait(false);
+            await Ambient.Delay(host.Options.Heartbeat, CancellationToken.None).ConfigureAwait(false);
         }
 
         host.Loop.Post(() => Array.ForEach(intents.Awaited, host.Loop.PeerConnections.LinkEnded));
@@ -177,14 +178,19 @@ internal sealed class PilotedStart(EngineOptions options)
     /// <summary>A replica waits for the caller's handshake, whereas a proxy without a target hangs up.</summary>
     private static async Task<bool> AnswersAsync(Peer peer, TimeSpan hangUpTimeout)
     {
+        if (Ambient.Network is { } network)
+        {
+            return network.IsListening(peer.EndPoint);
+        }
+
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        using var timeout = new CancellationTokenSource(ProbeTimeout);
+        using var timeout = new CancellationTokenSource(ProbeTimeout, Ambient.Time);
         bool isConnected = false;
         try
         {
             await socket.ConnectAsync(peer.EndPoint, timeout.Token).ConfigureAwait(false);
             isConnected = true;
-            timeout.CancelAfter(hangUpTimeout);
+            Ambient.CancelAfter(timeout, hangUpTimeout);
             return await socket.ReceiveAsync(new byte[1], timeout.Token).ConfigureAwait(false) > 0;
         }
         catch (Exception error) when (error is SocketException or OperationCanceledException)

@@ -2,6 +2,7 @@ using System;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Shards;
@@ -23,7 +24,7 @@ internal static class ShutdownWait
         int blockedPolls = 0;
         for (int latePolls = 0; latePolls <= EnginePollsMax;)
         {
-            await stopped.WaitAsync(Poll).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await stopped.WaitAsync(Poll, Ambient.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (stopped.IsCompleted)
             {
                 await stopped.ConfigureAwait(false);

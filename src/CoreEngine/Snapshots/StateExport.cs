@@ -6,6 +6,7 @@ using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Snapshots;
 
@@ -18,7 +19,7 @@ internal sealed class StateExport(GroupContext group, Applier applier) : IThread
     private readonly ulong _committed = group.Frontiers.Committed;
     private readonly TaskCompletionSource<Refusal> _captured = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Pipe _pipe =
-        new WorkerScheduler(group.Shard.Workers).CreatePipe(PauseBytes, PipeScheduler.ThreadPool);
+        new WorkerScheduler(group.Shard.Workers).CreatePipe(PauseBytes, new WorkerScheduler(PoolWorkers.Current));
     private ReadOnlyMemory<byte> _releases;
     private bool _hasBegun;
     private volatile bool _isDisposed;

@@ -5,6 +5,7 @@ using System.Globalization;
 using System.Linq;
 using System.Runtime.InteropServices;
 using System.Text;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using static CoreEngine.Sqlite.Sqlite3;
 
@@ -43,7 +44,7 @@ internal sealed unsafe class SqlFunctions : IDisposable
     private readonly List<GCHandle> _registrations = [];
     private readonly Dictionary<(string Name, int Count), nint> _statements = [];
     private readonly List<(nint Value, string? Text)> _arguments = [];
-    private readonly Prng _queryRandom = new(BitConverter.ToUInt64(Guid.NewGuid().ToByteArray(), 8));
+    private readonly Prng _queryRandom = new(Ambient.NextRandom());
     private (CommandContext Context, bool IsUtc, int Changes)? _command;
     private Prng? _commandRandom;
 

@@ -2,6 +2,7 @@ using System;
 using System.Data.Common;
 using System.Runtime.InteropServices;
 using System.Threading;
+using CoreEngine.IO;
 
 namespace CoreEngine.Sqlite;
 
@@ -16,7 +17,7 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
     /// <summary>The connection factory's threshold. Zero if the application runs the checkpoints itself.</summary>
     private readonly long _pages = writer.Column<long>("PRAGMA wal_autocheckpoint")[0];
     private readonly WalTruncation _truncation = new(writer);
-    private readonly object _gate = new();
+    private readonly Lock _gate = new();
     private int _readers;
     private bool _isPaused;
     private bool _isRunning;
@@ -56,7 +57,7 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
             {
                 if (!_isRunning)
                 {
-                    new Thread(Run) { IsBackground = true, Name = "coreengine-wal" }.UnsafeStart();
+                    Ambient.StartThread("coreengine-wal", Step);
                 }
 
                 (unused, _next, _isRunning) = (_next, reader, true);
@@ -77,44 +78,30 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
     }
 
     /// <summary>Blocks until no checkpoint is running or due, or until the token is cancelled.</summary>
-    internal void Wait(CancellationToken cancellationToken)
+    internal void Wait(CancellationToken cancellationToken) => _ = Ambient.SpinUntil(
+        () => !Volatile.Read(ref _isRunning) || cancellationToken.IsCancellationRequested, Timeout.Infinite);
+
+    private bool Step()
     {
-        using CancellationTokenRegistration waking = cancellationToken.Register(Wake);
-        lock (_gate)
+        if (TakeNext() is not { } reader)
         {
-            while (_isRunning && !cancellationToken.IsCancellationRequested)
+            return false;
+        }
+
+        try
+        {
+            using (reader)
             {
-                _ = Monitor.Wait(_gate);
+                Checkpoint(reader);
             }
         }
-    }
-
-    private void Wake()
-    {
-        lock (_gate)
+        catch (Exception)
         {
-            Monitor.PulseAll(_gate);
+            // As after an automatic checkpoint that fails: the WAL keeps the pages, and the next commit retries.
         }
-    }
 
-    private void Run()
-    {
-        while (TakeNext() is { } reader)
-        {
-            try
-            {
-                using (reader)
-                {
-                    Checkpoint(reader);
-                }
-            }
-            catch (Exception)
-            {
-                // As after an automatic checkpoint that fails: the WAL keeps the pages, and the next commit retries.
-            }
-
-            _ = Interlocked.Decrement(ref _readers);
-        }
+        _ = Interlocked.Decrement(ref _readers);
+        return true;
     }
 
     private DbConnection? TakeNext()
@@ -123,7 +110,6 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
         {
             DbConnection? next = _next;
             (_next, _isRunning) = (null, next is not null);
-            Monitor.PulseAll(_gate);
             return next;
         }
     }

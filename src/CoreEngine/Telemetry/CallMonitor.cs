@@ -16,7 +16,7 @@ internal sealed class CallMonitor(SamplePublisher publisher, SampleQueue queue, 
     private const int Codes = byte.MaxValue + 1;
 
     private readonly ulong _traceThreshold = (ulong)(traceRatio * (1UL << 32));
-    private readonly ulong _seed = (ulong)Random.Shared.NextInt64();
+    private readonly ulong _seed = NextRandom();
     private readonly long[] _refusals = new long[2 * Codes];
     private readonly Lock _gate = new();
 
@@ -78,7 +78,7 @@ internal sealed class CallMonitor(SamplePublisher publisher, SampleQueue queue, 
     internal void RefusedAtOnce(string group, in Receipt receipt)
     {
         Count(receipt);
-        if (publisher.IsTracing && IsTraced(Hash((ulong)Random.Shared.NextInt64())))
+        if (publisher.IsTracing && IsTraced(Hash(NextRandom())))
         {
             Add(group, Start(queue.ProposalRate, isTimed: false, isTraced: true), receipt);
         }
@@ -91,7 +91,7 @@ internal sealed class CallMonitor(SamplePublisher publisher, SampleQueue queue, 
             return default;
         }
 
-        (bool isTimed, bool isTraced) = Select(Operation.Read, queue.ReadRate, (ulong)Random.Shared.NextInt64());
+        (bool isTimed, bool isTraced) = Select(Operation.Read, queue.ReadRate, NextRandom());
         return isTimed || isTraced ? Start(queue.ReadRate, isTimed, isTraced) : default;
     }
 
@@ -169,4 +169,8 @@ internal sealed class CallMonitor(SamplePublisher publisher, SampleQueue queue, 
             Refusal = receipt.Refusal.Code,
             Index = receipt.Coordinate.Index,
         });
+
+#pragma warning disable RS0030 // Listeners are global. Their sampling must not draw from a simulation's seed.
+    private static ulong NextRandom() => (ulong)Random.Shared.NextInt64();
+#pragma warning restore RS0030
 }

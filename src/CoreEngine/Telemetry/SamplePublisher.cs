@@ -74,7 +74,7 @@ internal sealed class SamplePublisher(EngineOptions options, Meter meter, KeyVal
     private Activity? StartSpan(in Sample sample)
     {
         bool isRead = sample.Operation == Operation.Read;
-        DateTime start = DateTime.UtcNow.AddTicks((sample.Start.Ns - MonotonicClock.Now()) / 100);
+        DateTime start = Ambient.UtcNow.UtcDateTime.AddTicks((sample.Start.Ns - MonotonicClock.Now()) / 100);
         Activity? span = _source.StartActivity(
             isRead ? "coreengine.read" : "coreengine.propose",
             ActivityKind.Internal,

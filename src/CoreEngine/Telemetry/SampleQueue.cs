@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Threading;
+using CoreEngine.IO;
 
 namespace CoreEngine.Telemetry;
 
@@ -20,7 +21,7 @@ internal sealed class SampleQueue : IDisposable
 
     private readonly Lock _gate = new();
     private readonly Action<Sample> _publish;
-    private readonly Timer _timer;
+    private readonly ITimer _timer;
     private List<Sample> _filling = [];
     private List<Sample> _publishing = [];
     private volatile bool _isScheduled;
@@ -35,7 +36,8 @@ internal sealed class SampleQueue : IDisposable
         // The span that is current while the engine opens must not become the parent of later spans.
         using (ExecutionContext.SuppressFlow())
         {
-            _timer = new Timer(_ => PublishBatch(), null, Timeout.Infinite, Timeout.Infinite);
+            _timer = Ambient.Time.CreateTimer(
+                _ => PublishBatch(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         }
     }
 
@@ -78,7 +80,7 @@ internal sealed class SampleQueue : IDisposable
             Hurry();
         }
 
-        _ = SpinWait.SpinUntil(() => !_isScheduled, CloseTimeoutMs);
+        _ = Ambient.SpinUntil(() => !_isScheduled, CloseTimeoutMs);
         _timer.Dispose();
     }
 
@@ -86,7 +88,7 @@ internal sealed class SampleQueue : IDisposable
     {
         if (!_isScheduled)
         {
-            _isScheduled = _timer.Change(LongIntervalMs, Timeout.Infinite);
+            _isScheduled = TryFireIn(LongIntervalMs);
             _isIntervalLong = true;
         }
         else if (_filling.Count >= FewSamples)
@@ -100,9 +102,12 @@ internal sealed class SampleQueue : IDisposable
         if (_isIntervalLong)
         {
             _isIntervalLong = false;
-            _ = _timer.Change(IntervalMs, Timeout.Infinite);
+            _ = TryFireIn(IntervalMs);
         }
     }
+
+    private bool TryFireIn(int milliseconds) =>
+        _timer.Change(TimeSpan.FromMilliseconds(milliseconds), Timeout.InfiniteTimeSpan);
 
     private void PublishBatch()
     {
@@ -127,7 +132,7 @@ internal sealed class SampleQueue : IDisposable
         {
             _isPublishing = false;
             bool hasWork = _filling.Count > 0 || (!_isClosed && (ProposalRate.IsReduced || ReadRate.IsReduced));
-            _isScheduled = hasWork && _timer.Change(IntervalMs, Timeout.Infinite);
+            _isScheduled = hasWork && TryFireIn(IntervalMs);
         }
     }
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Threading;
+using CoreEngine.IO;
 
 namespace CoreEngine.Threading;
 
@@ -19,5 +20,5 @@ internal static class AwaitMisuse
     /// <summary>Resumes a second waiter at once, so that it gets its exception from GetResult. An exception from
     /// OnCompleted would be rethrown on the thread pool and end the process.</summary>
     internal static void Reject(Action<object?> continuation, object? state) =>
-        ThreadPool.QueueUserWorkItem(continuation, state, preferLocal: false);
+        ThreadPool.QueueUserWorkItem(continuation, state, preferLocal: Ambient.IsSimulated);
 }

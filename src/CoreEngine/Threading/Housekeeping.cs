@@ -2,6 +2,7 @@ using System;
 using System.Collections.Immutable;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Threading;
@@ -15,19 +16,17 @@ internal sealed class Housekeeping(Action<Exception> report)
     internal const int PeriodMs = 500;
 
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    /// <summary>Its word is 1 once the engine has stopped.</summary>
-    private readonly Futex _sleep = new();
+    private readonly ISleeper _sleeper = Ambient.CreateSleeper();
     private ImmutableArray<Action> _checks = [];
     private long _reportsAtNs;
+    private bool _hasSlept;
 
-    internal void Start() => new Thread(Run) { IsBackground = true, Name = "coreengine-watch" }.UnsafeStart();
+    internal void Start() => Ambient.StartThread("coreengine-watch", Step);
 
     internal void Stop()
     {
         _ = _stopped.TrySetResult();
-        Volatile.Write(ref _sleep.Word, 1);
-        _sleep.Wake(1);
+        _sleeper.Wake();
     }
 
     internal void Add(Action check) => ImmutableInterlocked.Update(ref _checks, all => all.Add(check));
@@ -58,28 +57,28 @@ internal sealed class Housekeeping(Action<Exception> report)
         }
     }
 
-    private void Run()
+    private bool Step()
     {
-        while (TrySleep())
+        if (_stopped.Task.IsCompleted)
         {
-            foreach (Action check in _checks)
+            return false;
+        }
+
+        foreach (Action check in _hasSlept ? _checks : [])
+        {
+            try
             {
-                try
-                {
-                    Run(check);
-                }
-                catch (OutOfMemoryException)
-                {
-                    // Not even the report fits. That must not end the process, and the next period tries again.
-                }
+                Run(check);
+            }
+            catch (OutOfMemoryException)
+            {
+                // Not even the report fits. That must not end the process, and the next period tries again.
             }
         }
-    }
 
-    private bool TrySleep()
-    {
-        _sleep.Wait(0, PeriodMs * 1_000_000L);
-        return !_stopped.Task.IsCompleted;
+        _hasSlept = true;
+        _sleeper.Sleep(PeriodMs * 1_000_000L);
+        return true;
     }
 
     private void Run(Action check)

@@ -1,5 +1,6 @@
 using System;
 using System.Threading;
+using CoreEngine.IO;
 
 namespace CoreEngine.Threading;
 
@@ -22,12 +23,14 @@ internal interface IWorkers
 /// <summary>The process's thread pool, and a few threads that all engines share.</summary>
 internal sealed class PoolWorkers : IWorkers
 {
-    internal static readonly PoolWorkers Instance = new();
-
     private const int ThreadsMax = 16;
+
+    private static readonly PoolWorkers Instance = new();
 
     private readonly ApplyThreads _apply = new(int.Clamp(Environment.ProcessorCount, 4, ThreadsMax));
     private int _threads;
+
+    internal static IWorkers Current => Ambient.IsSimulated ? SimulatedWorkers.Instance : Instance;
 
     public void Run(IThreadPoolWorkItem item) => ThreadPool.UnsafeQueueUserWorkItem(item, preferLocal: false);
 
@@ -56,11 +59,15 @@ internal sealed class PoolWorkers : IWorkers
         }
     }
 
-    internal static bool TryStartThread(string name, ThreadStart work)
+    internal static bool TryStartThread(string name, Action work)
     {
         try
         {
-            new Thread(work) { IsBackground = true, Name = name }.UnsafeStart();
+            Ambient.StartThread(name, () =>
+            {
+                work();
+                return false;
+            });
             return true;
         }
         catch (Exception error) when (error is OutOfMemoryException or ThreadStartException)
@@ -68,5 +75,13 @@ internal sealed class PoolWorkers : IWorkers
             // The process is at its limit of threads or file descriptors.
             return false;
         }
+    }
+
+    /// <summary>A simulation collects the work in its threads' local queues.</summary>
+    private sealed class SimulatedWorkers : IWorkers
+    {
+        internal static readonly SimulatedWorkers Instance = new();
+
+        public void Run(IThreadPoolWorkItem item) => ThreadPool.UnsafeQueueUserWorkItem(item, preferLocal: true);
     }
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Clients;
@@ -88,7 +89,7 @@ internal static class ChangeAdmission
     private static bool HasEntry(Document document, byte[] path, ReadOnlySpan<byte> element)
     {
         StateGate gate = document.Replication.Machine.Gate;
-        if (!SpinWait.SpinUntil(gate.TryEnterRead, GateWaitMs))
+        if (!Ambient.SpinUntil(gate.TryEnterRead, GateWaitMs))
         {
             return false;
         }

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Channels;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 
@@ -85,7 +86,7 @@ internal sealed class DocumentWatches(DocumentState state)
             ?? Add(new Watcher(path, scope, first, cancellationToken));
         try
         {
-            while (await watcher.Notices.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
+            while (await Ambient.Adopt(watcher.Notices.Reader.WaitToReadAsync(cancellationToken)).ConfigureAwait(false))
             {
                 if (watcher.Notices.Reader.TryRead(out DocumentNotice notice))
                 {

@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Protocol.Crdt.Control;
 
 namespace CoreEngine.Documents;
@@ -64,7 +65,7 @@ internal sealed class ControlGroup(Group group)
         Group control, uint document, OrderedChange change, Memory<byte> reply, CancellationToken cancellationToken)
     {
         // Deduplicate internal retries: a second copy would conflict with the first and be reported as stale.
-        var key = IdempotencyKey.Of(Guid.NewGuid(), TimeSpan.FromMinutes(1));
+        var key = IdempotencyKey.Of(Ambient.NewGuid(), TimeSpan.FromMinutes(1));
         return control.ProposeAsync(ControlCommand.Strict(document, change), key, reply, cancellationToken);
     }
 }

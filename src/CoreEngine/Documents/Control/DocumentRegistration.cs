@@ -2,6 +2,7 @@ using System;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Control;
@@ -59,7 +60,7 @@ internal static class DocumentRegistration
                 }
             }
 
-            await Task.Delay(control.Runtime.EngineOptions.Heartbeat, cancellationToken).ConfigureAwait(false);
+            await Ambient.Delay(control.Runtime.EngineOptions.Heartbeat, cancellationToken).ConfigureAwait(false);
         }
 
         return $"the control group stopped: {control.Fault.Reason}";

@@ -67,7 +67,7 @@ internal static class Retirement
                 return;
             }
 
-            await Task.Delay(host.Options.Heartbeat / 4).ConfigureAwait(false);
+            await Ambient.Delay(host.Options.Heartbeat / 4).ConfigureAwait(false);
         }
     }
 }

@@ -3,9 +3,9 @@ using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using System.Security.Cryptography;
 using System.Text;
 using CoreEngine.Documents;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Clients;
@@ -75,7 +75,7 @@ public sealed class LocalDocument
     public IReadOnlyList<Refusal> RefusedChanges => _client.Refused.ConvertAll(static one => new Refusal(one.Code));
 
     /// <summary>The clock that timestamps changes. The default is the system clock.</summary>
-    public TimeProvider Clock { get; set; } = TimeProvider.System;
+    public TimeProvider Clock { get; set; } = Ambient.Time;
 
     /// <summary>Reads the document, including its pending changes.</summary>
     public DocumentView View => new(_client.State, null);
@@ -234,7 +234,7 @@ public sealed class LocalDocument
     public void DiscardPending() => _client.Discard(NewWriter());
 
     private static ulong NewWriter() =>
-        ulong.Max(1, BinaryPrimitives.ReadUInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(ulong))));
+        ulong.Max(1, Ambient.NextRandom());
 
     private bool HasOrderedOperation(ReadOnlySpan<byte> operations)
     {

@@ -1,8 +1,8 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
-using System.Security.Cryptography;
 using System.Text;
+using CoreEngine.IO;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Sequences;
 using CoreEngine.Protocol.Crdt.Types;
@@ -23,7 +23,7 @@ public readonly record struct ItemId(long Value)
     public static ItemId New()
     {
         Span<byte> random = stackalloc byte[sizeof(long)];
-        RandomNumberGenerator.Fill(random);
+        Ambient.FillRandom(random);
         return new(long.Max(BitConverter.ToInt64(random) & long.MaxValue, SequenceEntries.Trash + 1));
     }
 

@@ -1,9 +1,9 @@
 using System;
-using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Documents;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Model.Guarantees;
 using CoreEngine.Protocol.Crdt;
@@ -38,7 +38,7 @@ public readonly record struct DocumentText : IDocumentObject, IHasHandle
     /// <summary>Opens an editor with its own copy of the text. It holds no resources in the document.</summary>
     public ValueTask<Reading<TextEditor>> OpenAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        OpenAsAsync(BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), read, cancellationToken);
+        OpenAsAsync(Ambient.NextRandom(), read, cancellationToken);
 
     /// <summary>Replaces the edits that all members have with a snapshot, which drops deleted content and changes
     /// no later merge. Flushes do this automatically when it pays off.</summary>

@@ -8,6 +8,7 @@ using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
@@ -320,7 +321,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         }
     }
 
-    private bool TryAwaitImages() => SpinWait.SpinUntil(() => Volatile.Read(ref _images) == 0, SnapshotWaitMs);
+    private bool TryAwaitImages() => Ambient.SpinUntil(() => Volatile.Read(ref _images) == 0, SnapshotWaitMs);
 
     private void ReleaseViews()
     {

@@ -395,7 +395,7 @@ internal sealed class DocumentReplication : ISyncPort
         {
             while (_log.Applier.IsRunning)
             {
-                await Task.Delay(1, cancellationToken).ConfigureAwait(false);
+                await Ambient.Delay(1, cancellationToken).ConfigureAwait(false);
             }
 
             Run();

@@ -12,7 +12,7 @@ namespace CoreEngine.Hosting.Tests;
 /// <summary>Liveness asks for a restart only if that can help. Otherwise the replica says what does.</summary>
 public sealed class FaultRemedyTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData("bug", HealthStatus.Degraded)]
     [InlineData("no column", HealthStatus.Degraded)]
     [InlineData("no assembly", HealthStatus.Degraded)]
@@ -29,7 +29,7 @@ public sealed class FaultRemedyTests
         Assert.Equal(expected, (await ThrowAsync(cluster, "b", "bug")).Status);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_fault_names_the_configuration_keys_and_the_command()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Thrower>("a"));
@@ -39,7 +39,7 @@ public sealed class FaultRemedyTests
             (await ThrowAsync(cluster, "a", "bug")).Description);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_skipped_command_stays_skipped_without_the_setting_and_without_a_snapshot()
     {
         string[] tokens = [];
@@ -61,7 +61,7 @@ public sealed class FaultRemedyTests
         Assert.Empty(Directory.GetFiles(cluster.DirectoryOf(1), "snap-*"));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_wiped_replica_with_Peers_names_the_command_in_its_health_and_its_log()
     {

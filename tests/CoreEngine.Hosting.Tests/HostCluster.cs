@@ -3,10 +3,12 @@ using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using System.Net.Http;
+using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Cluster;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -15,11 +17,11 @@ using Xunit;
 
 namespace CoreEngine.Hosting.Tests;
 
-/// <summary>Generic hosts in this process, with real directories and loopback connections.</summary>
+/// <summary>Generic hosts in this process, with real directories, in real or virtual time.</summary>
 internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAsyncDisposable
 {
     private readonly ConcurrentDictionary<int, IHost> _hosts = [];
-    private readonly int _ports = FreePorts.Below(size);
+    private readonly int _ports = Ports.Below(size);
 
     internal string Root { get; } = Directory.CreateTempSubdirectory("coreengine-hosting-").FullName;
 
@@ -31,7 +33,7 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
     /// <summary>Keys below the CoreEngine section, for hosts that start later.</summary>
     internal Dictionary<string, string?> Settings { get; } = new()
     {
-        ["Cluster"] = Guid.NewGuid().ToString(),
+        ["Cluster"] = Ambient.NewGuid().ToString(),
         ["FormatIfEmpty"] = "true",
         ["LoneStartWait"] = size == 1 ? "0" : null,
         ["SegmentBytes"] = "1048576",
@@ -58,7 +60,7 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
     internal static async Task<CommandResult<TReply>> CommitAsync<TCommand, TReply>(
         IGroup<TypedStateMachine<TCommand, TReply>> group, TCommand command)
     {
-        var key = IdempotencyKey.Of(Guid.NewGuid(), TimeSpan.FromHours(1));
+        var key = IdempotencyKey.Of(Ambient.NewGuid(), TimeSpan.FromHours(1));
         CommandResult<TReply> result = default;
         await Polling.UntilAsync(async () =>
             (result = await group.ProposeAsync(command, key)).Receipt.Outcome == Model.Outcome.Committed);
@@ -123,6 +125,11 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
         return host.StartAsync();
     }
 
+    /// <summary>Disposes a host whose start has failed.</summary>
+    internal Task DiscardAsync(int replica) => _hosts.TryRemove(replica, out IHost? host)
+        ? ((IAsyncDisposable)host).DisposeAsync().AsTask()
+        : Task.CompletedTask;
+
     /// <summary>Starts the replicas that are not running, and waits until all are ready.</summary>
     internal async Task StartAllAsync()
     {
@@ -146,9 +153,17 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
 
     internal Uri UrlOf(int replica) => new(((WebApplication)_hosts[replica]).Urls.Single());
 
+    /// <summary>A client for relative addresses, which needs no socket in a simulation.</summary>
+    internal HttpClient CreateClient(int replica) =>
+        this[replica].GetRequiredService<IServer>() is InProcessServer server
+        ? new(server, disposeHandler: false) { BaseAddress = new("http://host"), Timeout = Timeout.InfiniteTimeSpan }
+        : new(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = UrlOf(replica) };
+
     private WebApplication Build(WebApplicationBuilder builder)
     {
-        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        _ = Ambient.IsSimulated
+            ? builder.WebHost.UseServer(new InProcessServer())
+            : builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
         builder.Services.AddRouting();
         WebApplication app = builder.Build();
         Map!(app);

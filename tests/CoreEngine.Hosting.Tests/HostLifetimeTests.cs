@@ -10,7 +10,7 @@ namespace CoreEngine.Hosting.Tests;
 
 public class HostLifetimeTests
 {
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_lone_replica_starts_and_is_live_but_becomes_ready_only_with_its_peers()
     {
@@ -31,7 +31,7 @@ public class HostLifetimeTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_wiped_replica_is_formatted_but_does_not_complete_a_quorum()
     {
@@ -54,7 +54,7 @@ public class HostLifetimeTests
         Assert.Equal(2, (await HostCluster.CommitAsync(cluster.Group<Tally>(3), new Add("a"))).Reply.Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Stopping_the_leader_hands_over_without_an_election_timeout()
     {
@@ -78,7 +78,7 @@ public class HostLifetimeTests
         Assert.Equal(1, (await HostCluster.CommitAsync(cluster.Group<Tally>(2), new Add("a"))).Reply.Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Groups_of_one_type_are_keyed_and_fault_separately()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("a").AddGroup<Tally>("b"));
@@ -90,7 +90,7 @@ public class HostLifetimeTests
         Assert.Null(cluster[1].GetRequiredKeyedService<Group>("b").Fault);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Startup_never_begins_an_empty_replica_or_group_by_accident()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("tally"));
@@ -113,7 +113,7 @@ public class HostLifetimeTests
         await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_state_machine_that_needs_its_own_group_is_reported()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Circular>("loop"));
@@ -121,7 +121,7 @@ public class HostLifetimeTests
         Assert.Matches("its own group", error.Message);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_backup_is_restored_only_into_an_unformatted_directory()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("tally"));
@@ -144,7 +144,7 @@ public class HostLifetimeTests
         }
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("missing")]
     [InlineData("unmounted/missing")]
     public async Task A_missing_backup_stops_the_start_and_names_the_setting(string path)
@@ -156,7 +156,7 @@ public class HostLifetimeTests
         Assert.False(Directory.Exists(cluster.DirectoryOf(1)));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Configuration_alone_runs_typed_machines_on_HotStuff()
     {

@@ -7,7 +7,7 @@ namespace CoreEngine.Hosting.Tests;
 
 public class HostingLogTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task RestoreFrom_on_a_formatted_directory_logs_a_warning()
     {
         using var log = new WarningLog();

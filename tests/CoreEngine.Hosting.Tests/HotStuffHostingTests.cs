@@ -13,7 +13,7 @@ namespace CoreEngine.Hosting.Tests;
 
 public sealed class HotStuffHostingTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_validator_from_code_joins_the_configured_options()
     {
         await using var cluster = new HostCluster(1, static add => add.AddGroup<Tally>("a").ConfigureHotStuff(
@@ -26,7 +26,7 @@ public sealed class HotStuffHostingTests
         Assert.Equal(RefusalCode.InvalidCommand, result.Receipt.Refusal.Code);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task HotStuff_options_for_a_Raft_or_unknown_group_stop_the_start()
     {
         await using var raft =
@@ -38,7 +38,7 @@ public sealed class HotStuffHostingTests
         await Assert.ThrowsAsync<ArgumentException>(() => unknown.StartAsync(1));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_callback_that_discards_the_stored_ID_is_named()
     {
         GroupOptions? replacement = null;
@@ -52,7 +52,7 @@ public sealed class HotStuffHostingTests
         Assert.Matches("callback returns new GroupOptions.*ConfigureHotStuff", error.Message);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Advertise_draws_a_warning_only_if_the_user_set_it(bool isSet)
@@ -66,7 +66,7 @@ public sealed class HotStuffHostingTests
         Assert.Equal(isSet, cluster.Log.Any(static it => it.Contains("Advertise has no", StringComparison.Ordinal)));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_lost_directory_is_told_to_get_a_new_key()
     {
         await using var cluster = new HostCluster(1, static add => add.AddGroup<Tally>("a"));

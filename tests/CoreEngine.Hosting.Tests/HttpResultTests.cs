@@ -25,7 +25,7 @@ public sealed class HttpResultTests
     public void A_key_is_kept_for_at_least_its_retention() =>
         Assert.Equal(2u, IdempotencyKey.Of("1", TimeSpan.FromMilliseconds(1100)).RetentionSeconds);
 
-    [Fact]
+    [SimulatedFact]
     public async Task Each_outcome_has_its_status()
     {
         await using var cluster = await InMemoryCluster.StartAsync(1, it => it with { ProposalTimeout = Minute });
@@ -94,7 +94,7 @@ public sealed class HttpResultTests
         Assert.Equal((CommandStatus.Unknown, status), (result.Status, StatusOf(result.ToHttpResult())));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_problem_goes_through_the_applications_service()
     {
         var refused = new QueryResult<int>(new() { Refusal = new(RefusalCode.QueueFull) }, 0);

@@ -31,7 +31,7 @@ public class KeyRingTests
             Enumerable.Range(1, 3).Select(id => Task.Run(() => Protect(cluster[id]))));
         AllRead(cluster, cookies);
 
-        Keys(cluster[1]).RevokeAllKeys(DateTimeOffset.UtcNow);
+        Keys(cluster[1]).RevokeAllKeys(Ambient.UtcNow);
         Assert.Throws<CryptographicException>(() => Unprotect(cluster[1], cookies[0]));
         string fresh = Protect(cluster[1]);
         AllRead(cluster, fresh);
@@ -51,7 +51,7 @@ public class KeyRingTests
         await cluster.StartAllAsync();
         string revoked = Protect(cluster[1]);
         Assert.True((await cluster.Group<KeyRingMachine>().Group.SnapshotAsync()).IsTaken);
-        Keys(cluster[1]).RevokeAllKeys(DateTimeOffset.UtcNow);
+        Keys(cluster[1]).RevokeAllKeys(Ambient.UtcNow);
         string fresh = Protect(cluster[1]);
 
         await cluster.StopAsync(1);
@@ -75,10 +75,10 @@ public class KeyRingTests
         Assert.Contains("needs a quorum of group 'keys'", early.InnerException!.Message, StringComparison.Ordinal);
 
         await cluster.StartAllAsync();
-        IKey old = Keys(cluster[2]).CreateNewKey(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        IKey old = Keys(cluster[2]).CreateNewKey(Ambient.UtcNow, Ambient.UtcNow.AddDays(1));
         string revoked = Protect(cluster[2]);
         Keys(cluster[2]).RevokeKey(old.KeyId);
-        _ = Keys(cluster[2]).CreateNewKey(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        _ = Keys(cluster[2]).CreateNewKey(Ambient.UtcNow, Ambient.UtcNow.AddDays(1));
         string cookie = Protect(cluster[2]);
         AllRead(cluster, cookie);
         Group group = cluster[1].GetRequiredService<Group>();
@@ -99,7 +99,7 @@ public class KeyRingTests
 
         await cluster.StartAllAsync();
         AllRead(cluster, cookie, alone);
-        Assert.Contains(Keys(cluster[2]).GetAllKeys(), static key => key.ActivationDate > DateTimeOffset.UtcNow);
+        Assert.Contains(Keys(cluster[2]).GetAllKeys(), static key => key.ActivationDate > Ambient.UtcNow);
     }
 
     [Fact]
@@ -140,7 +140,7 @@ public class KeyRingTests
         await UntilAsync(async () =>
         {
             ulong before = group.Status.Frontiers.Applied;
-            await Task.Delay(TimeSpan.FromSeconds(4));
+            await Ambient.Delay(TimeSpan.FromSeconds(4));
             return group.Status.Frontiers.Applied == before;
         });
 
@@ -150,7 +150,7 @@ public class KeyRingTests
         Assert.Equal("ada", Unprotect(cluster[1], cookie));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Limits_are_named_and_a_repeated_or_revoked_key_is_not_stored()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddDataProtectionKeys());
@@ -170,13 +170,13 @@ public class KeyRingTests
         Assert.Equal("ada", Unprotect(cluster[1], cookie));
 
         Assert.True(repository.DeleteElements(static all => all.Last().DeletionOrder = all.First().DeletionOrder = 0));
-        Keys(cluster[1]).RevokeAllKeys(DateTimeOffset.UtcNow.AddDays(1));
+        Keys(cluster[1]).RevokeAllKeys(Ambient.UtcNow.AddDays(1));
         Exception revoked = Assert.Throws<CryptographicException>(() => Protect(cluster[1]));
         Assert.Contains("Retry after", revoked.InnerException!.Message, StringComparison.Ordinal);
         Assert.Empty(Keys(cluster[1]).GetAllKeys());
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(null)]
     [InlineData("shop")]
     public async Task The_application_name_is_the_groups_unless_it_is_set(string? name)
@@ -225,7 +225,7 @@ public class KeyRingTests
             1, engine => engine.AddDataProtectionKeys().Services.AddSingleton<ILoggerProvider>(log));
         await cluster.StartAllAsync();
         _ = Protect(cluster[1]);
-        (IKeyManager keys, DateTimeOffset now) = (Keys(cluster[1]), DateTimeOffset.UtcNow);
+        (IKeyManager keys, DateTimeOffset now) = (Keys(cluster[1]), Ambient.UtcNow);
         keys.RevokeKey(keys.GetAllKeys().Single().KeyId);
         _ = hasExpiredKey ? keys.CreateNewKey(now.AddYears(-2), now.AddYears(-1)) : null;
 
@@ -246,7 +246,7 @@ public class KeyRingTests
         await UntilAsync(() => (leader = (int)cluster.Group<KeyRingMachine>().Group.Status.Leader) != 0);
         int follower = 1 + (leader % 3);
         using SemaphoreSlim released = await HoldAsync(cluster, follower);
-        Keys(cluster[leader]).RevokeAllKeys(DateTimeOffset.UtcNow);
+        Keys(cluster[leader]).RevokeAllKeys(Ambient.UtcNow);
         string cookie = Protect(cluster[leader]);
 
         var errors = new Exception?[24];
@@ -271,7 +271,7 @@ public class KeyRingTests
         if (hadKey)
         {
             _ = Protect(cluster[1]);
-            Keys(cluster[1]).RevokeAllKeys(DateTimeOffset.UtcNow);
+            Keys(cluster[1]).RevokeAllKeys(Ambient.UtcNow);
             await cluster.StopAsync(2);
         }
 
@@ -347,7 +347,7 @@ public class KeyRingTests
     {
         using var key = RSA.Create(2048);
         return new CertificateRequest("CN=keys", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)
-            .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
+            .CreateSelfSigned(Ambient.UtcNow.AddDays(-1), Ambient.UtcNow.AddDays(1));
     }
 
     /// <summary>Counts and holds the callers that need more than the local keys.</summary>

@@ -11,7 +11,7 @@ namespace CoreEngine.Hosting.Tests;
 
 public sealed class LeaderServiceTests
 {
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_service_runs_again_after_an_error_and_finishes_before_the_handover()
     {
@@ -29,7 +29,7 @@ public sealed class LeaderServiceTests
         Assert.All(runs.GroupBy(run => run.Token), same => Assert.Single(same.DistinctBy(run => run.Replica)));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_service_outlives_the_removal_of_its_replica()
     {
@@ -49,7 +49,7 @@ public sealed class LeaderServiceTests
         Assert.False(host.ApplicationStopping.IsCancellationRequested);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_unknown_group_stops_the_start()
     {
         await using var cluster = new HostCluster(
@@ -57,7 +57,7 @@ public sealed class LeaderServiceTests
         Assert.Matches("typo.*Job", (await Assert.ThrowsAnyAsync<Exception>(cluster.StartAllAsync)).Message);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_service_that_fails_on_two_replicas_moves_on_to_the_third()
     {
@@ -69,7 +69,7 @@ public sealed class LeaderServiceTests
         await cluster.StartAllAsync();
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_replica_whose_service_ignores_its_cancellation_says_so_and_does_not_keep_the_lead()
     {

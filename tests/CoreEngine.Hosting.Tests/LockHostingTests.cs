@@ -10,7 +10,7 @@ namespace CoreEngine.Hosting.Tests;
 
 public class LockHostingTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task One_line_provides_locks_whose_tokens_rise_across_a_restart()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddLocks());
@@ -31,7 +31,7 @@ public class LockHostingTests
         Assert.True(next.FencingToken > first.FencingToken);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_lock_that_is_still_held_is_freed_before_the_engine_closes()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddLocks());
@@ -45,7 +45,7 @@ public class LockHostingTests
         Assert.True(held.HandleLostToken.IsCancellationRequested);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_dead_holder_expires_although_nobody_resolves_the_provider()
     {
@@ -66,7 +66,7 @@ public class LockHostingTests
         Assert.False(held.IsHeld);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_earlier_provider_stays_registered_and_two_groups_need_a_key()
     {
         await using var one = new HostCluster(1, static engine =>

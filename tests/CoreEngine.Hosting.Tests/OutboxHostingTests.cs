@@ -18,7 +18,7 @@ namespace CoreEngine.Hosting.Tests;
 
 public class OutboxHostingTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_hosted_outbox_delivers_with_proofs_and_continues_after_a_restart()
     {
         GroupOptions signed = GroupOptions.Raft(Ed25519Keys.Generate(1)[0]);
@@ -48,7 +48,7 @@ public class OutboxHostingTests
         Assert.Equal("1,2,3,4", await select.ExecuteScalarAsync());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_SQL_handler_gets_a_scope_per_effect_and_the_sink_gets_its_options()
     {
         string? file = null;
@@ -114,7 +114,7 @@ public class OutboxHostingTests
 
     /// <summary>The first outbox's drain ends at once, and only its cancellation lets the second one's call end.
     /// </summary>
-    [Fact]
+    [SimulatedFact]
     public async Task The_host_drains_all_outboxes_at_once()
     {
         var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -136,7 +136,7 @@ public class OutboxHostingTests
         }
 
         await UntilAsync(() => first.IsCalled && second.IsCalled);
-        await cluster.StopAsync(1).WaitAsync(TimeSpan.FromMinutes(2));
+        await cluster.StopAsync(1).Within(TimeSpan.FromMinutes(2));
         Assert.True(cancelled.Task.IsCompleted);
     }
 

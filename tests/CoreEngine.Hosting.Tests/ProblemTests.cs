@@ -18,7 +18,7 @@ public sealed class ProblemTests
 {
     private const string Cause = "the ledger cannot be saved";
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Failing_snapshots_show_with_their_cause_until_one_succeeds(bool failsInCapture)
@@ -48,7 +48,7 @@ public sealed class ProblemTests
         Assert.Equal(HealthStatus.Healthy, (await cluster.CheckAsync(1, "live")).Status);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_paused_replica_is_alive_but_not_ready_and_says_why()
     {
         int version = 1;
@@ -73,7 +73,7 @@ public sealed class ProblemTests
         Assert.Equal(problem, group.ExplainProgress().Statement);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_service_without_commands_is_backed_up_and_restored_twice()
     {
         await using var cluster = new HostCluster(1, static engine =>

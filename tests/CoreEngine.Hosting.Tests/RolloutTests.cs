@@ -61,7 +61,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
         Assert.Empty(_log.Lines);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Replicas_are_ready_throughout_a_release_that_drops_and_the_data_stays_until_it_is_deleted()
     {
@@ -117,7 +117,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
         Assert.Empty(_log.Lines);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Starts_and_restarts_log_no_warning_but_a_peer_that_stays_down_does()
     {
@@ -142,7 +142,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
         await UntilAsync(() => _log.Events.Contains("PeerDisconnected"));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("Join", "false", "PeerUnreachable")]
     [InlineData("Cluster", "another", "ConnectionRejected")]
     public async Task An_absent_or_misconfigured_peer_is_a_warning(string key, string value, string warning)
@@ -172,7 +172,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_store_without_a_quorum_is_not_ready()
     {
@@ -184,7 +184,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
         Assert.Contains("store@map: ", health.Description, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Calls_to_a_store_that_has_not_formed_name_the_missing_replica()
     {
@@ -198,7 +198,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
             $"{(await cluster.Store(1).PutAsync("a", [1])).Refusal}".Contains(Cause, StringComparison.Ordinal));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_store_that_the_release_adds_cannot_be_deleted()
     {
         _hasExtras = true;

@@ -2,7 +2,6 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Sharding;
@@ -15,7 +14,7 @@ namespace CoreEngine.Hosting.Tests;
 
 public sealed class ShardedStoreHostingTests
 {
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Keys_move_to_a_machine_that_was_added_later_and_never_asks_for_the_store()
     {
@@ -25,7 +24,7 @@ public sealed class ShardedStoreHostingTests
         Assert.Equal(Outcome.Committed, (await Store().PutAsync("a", "1"u8)).Outcome);
 
         await cluster.StopAsync(1);
-        cluster.Settings["Peers:2"] = $"127.0.0.1:{FreePorts.Below(1) + 1}";
+        cluster.Settings["Peers:2"] = $"127.0.0.1:{Ports.Below(1) + 1}";
         await cluster.StartAsync(1);
         cluster.Settings["Join"] = "true";
         await cluster.StartAsync(2);
@@ -38,7 +37,7 @@ public sealed class ShardedStoreHostingTests
         ShardedStore Store() => cluster[1].GetRequiredService<ShardedStore>();
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_range_that_lost_all_replicas_is_named_by_readiness_and_by_a_refused_backup()
     {
@@ -66,14 +65,14 @@ public sealed class ShardedStoreHostingTests
         Assert.Contains("Range ['h', end): ", refused.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_name_can_be_added_once()
     {
         await using var cluster = new HostCluster(1, static builder => builder.AddShardedStore().AddShardedStore());
         _ = await Assert.ThrowsAsync<ArgumentException>(() => cluster.StartAsync(1));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Typed_values_are_shared_by_the_store_its_transactions_and_snapshots()
     {
         var options = new ShardedStoreOptions { Timeout = TimeSpan.FromMinutes(1) };

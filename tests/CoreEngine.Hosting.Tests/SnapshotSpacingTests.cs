@@ -10,7 +10,7 @@ namespace CoreEngine.Hosting.Tests;
 
 public sealed class SnapshotSpacingTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_large_state_is_not_written_again_for_a_little_log()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddDistributedCache());

@@ -12,7 +12,7 @@ namespace CoreEngine.Hosting.Tests;
 
 public class SqliteMachineTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task Rejections_roll_back_and_a_restart_resumes_without_applying_again()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<SqlRunner>("sql"));
@@ -49,7 +49,7 @@ public class SqliteMachineTests
         Assert.Equal("1|4|5", sql.Machine.Run("SELECT n FROM t"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_snapshot_restores_every_kind_of_table_and_value_as_of_its_capture()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<SqlRunner>("sql"));
@@ -87,7 +87,7 @@ public class SqliteMachineTests
         await Assert.ThrowsAsync<InvalidOperationException>(async () => await machine.OpenAsync(default));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_migration_runs_on_all_replicas_and_a_rebuilt_one_gets_the_same_rows()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<SqlNotes>("sql"));
@@ -108,7 +108,7 @@ public class SqliteMachineTests
             async () => await cluster.Group<SqlNotes>(3).QueryAsync(static notes => notes.Run("DELETE FROM notes")));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_release_with_an_edited_schema_does_not_start()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<SqlNotes>("sql"));

@@ -11,7 +11,7 @@ namespace CoreEngine.Hosting.Tests;
 
 public class TypedMachineTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task Bad_commands_fail_only_their_call_and_state_survives_snapshot_and_replay()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("tally"));
@@ -19,7 +19,7 @@ public class TypedMachineTests
         IGroup<Tally> tally = cluster.Group<Tally>();
         var key = IdempotencyKey.Of("first"u8, TimeSpan.FromHours(1));
         Total first = (await tally.ProposeAsync(new Add("a", 2), key)).Reply;
-        Assert.InRange(first.Time, DateTimeOffset.UtcNow.AddHours(-1), DateTimeOffset.UtcNow.AddHours(1));
+        Assert.InRange(first.Time, Ambient.UtcNow.AddHours(-1), Ambient.UtcNow.AddHours(1));
         CommandResult<Total> rejected = await tally.ProposeAsync(new Add("ä", -1));
         Assert.Equal((CommandStatus.Rejected, "ä cannot shrink"), (rejected.Status, rejected.Error));
         Assert.Throws<InvalidOperationException>(() => rejected.Reply);
@@ -43,7 +43,7 @@ public class TypedMachineTests
         Assert.Equal((3, 1), (await tally.QueryAsync(static machine => (machine.State["a"], machine.Calls))).Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Each_caller_gets_its_own_reply_of_any_size_even_if_it_awaits_late()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("tally"));
@@ -74,7 +74,7 @@ public class TypedMachineTests
         Assert.Equal(16, (await tally.ProposeAsync(new Add("a"), session)).Reply.Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Cancelling_or_misusing_a_call_does_not_affect_other_calls()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Sum>("a").AddGroup<Tally>("b"));
@@ -118,7 +118,7 @@ public class TypedMachineTests
         }));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task State_that_JSON_would_lose_is_refused()
     {
         Assert.Matches("JsonSerializable", Assert.Throws<ArgumentException>(() => new Holder<decimal>()).Message);
@@ -144,7 +144,7 @@ public class TypedMachineTests
         Assert.Contains(cluster.Log, static line => line.Contains("ReadOnlyState.Undo", StringComparison.Ordinal));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_replica_that_alone_rejects_a_command_stops()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("tally"));

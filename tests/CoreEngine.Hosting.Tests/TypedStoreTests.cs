@@ -12,7 +12,7 @@ namespace CoreEngine.Hosting.Tests;
 /// <summary>Stores values that plain System.Text.Json would change silently.</summary>
 public sealed partial class TypedStoreTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_value_is_carried_whole_or_refused(bool isWrapped)

@@ -6,7 +6,7 @@ using System.Linq;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Cluster;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using Xunit;
 
@@ -19,7 +19,7 @@ public class DiskCluster(IReadOnlyList<uint> replicas) : IAsyncDisposable
 {
     public static readonly ClusterId DefaultId = new(0xC0DE, 0x1);
 
-    private readonly CancellationTokenSource _timeout = new(TimeSpan.FromMinutes(2));
+    private readonly CancellationTokenSource _timeout = Polling.CancelledAfter(TimeSpan.FromMinutes(2));
     private readonly ConcurrentDictionary<uint, IPEndPoint> _addresses = [];
     private readonly ConcurrentDictionary<uint, Engine> _engines = [];
     private readonly ConcurrentDictionary<uint, Group> _groups = [];
@@ -44,7 +44,7 @@ public class DiskCluster(IReadOnlyList<uint> replicas) : IAsyncDisposable
     /// <summary>Is canceled two minutes after the cluster's creation, or by its disposal.</summary>
     public CancellationToken Timeout => _timeout.Token;
 
-    public IPEndPoint Address(uint replica) => _addresses.GetOrAdd(replica, static _ => FreePorts.Addresses(1)[0]);
+    public IPEndPoint Address(uint replica) => _addresses.GetOrAdd(replica, static _ => Ports.NextAddress());
 
     public string Directory(uint replica) => Root.Sub($"r{replica}");
 
@@ -107,7 +107,7 @@ public class DiskCluster(IReadOnlyList<uint> replicas) : IAsyncDisposable
         {
             BeforeRetry();
             Assert.False(_timeout.IsCancellationRequested, $"{result}; {Describe()}");
-            await Task.Delay(10);
+            await Ambient.Delay(10);
         }
 
         return result;

@@ -16,7 +16,7 @@ public sealed class BackupTests
 {
     private static readonly IdempotencyKey Key = new(1, 7, TimeSpan.FromHours(1));
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Restore_IntoMoreReplicas_KeepsStateSessionsAndKeys_AndServesALaterMember()
     {
@@ -59,7 +59,7 @@ public sealed class BackupTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Documents_BackedUpUnderLoad_RestoreToAConsistentStateThatKeepsWorking()
     {
@@ -103,7 +103,7 @@ public sealed class BackupTests
             (await after[1].StatusAsync()).Stable.Contains($"{actor}:", StringComparison.Ordinal));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task HotStuff_NeedsANewClusterId_ThenVotesProvesAndServesAnEmptyMember()
     {
         await using var cluster = new SignedCluster { Options = QuickClose };
@@ -111,7 +111,7 @@ public sealed class BackupTests
         await cluster.CommitAsync(cluster[1], 1);
         byte[] backup = await TakeAsync(cluster.Engine(2));
         ulong before = HistoryTerms.IdOf(HistoryTerms.FirstTerm(
-            (DateTime.UtcNow - DateTime.UnixEpoch).Ticks * 100, 0, 0));
+            (Ambient.UtcNow.UtcDateTime - DateTime.UnixEpoch).Ticks * 100, 0, 0));
         await cluster.CommitAsync(cluster[1], 2);
         EngineOptions[] all = [.. new uint[] { 1, 2, 3 }.Select(id => cluster[id].Runtime.EngineOptions)];
         await cluster.StopAsync(1, 2, 3);
@@ -136,7 +136,7 @@ public sealed class BackupTests
         await cluster.AssertAppliedAsync([1, 3], 1, 2, 3, 4);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false, false)]
     [InlineData(true, false)]
     [InlineData(true, true)]
@@ -175,7 +175,7 @@ public sealed class BackupTests
         await next.AssertAppliedAsync([1, 2, 3], 1, 2, 3, 4);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task InvalidOrForeignBackups_AreRefusedBeforeAnythingIsWritten()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);

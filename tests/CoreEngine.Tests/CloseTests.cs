@@ -23,20 +23,20 @@ public sealed class CloseTests
             .Select(i => group.ProposeAsync(RecordingMachine.Command((ulong)i)).AsTask())];
         Task first = engine.DisposeAsync().AsTask();
         Task second = engine.DisposeAsync().AsTask();
-        Receipt[] receipts = await Task.WhenAll(pending).WaitAsync(Cluster.Patience);
+        Receipt[] receipts = await Task.WhenAll(pending).Within(Cluster.Patience);
         Assert.All(receipts, static receipt => Assert.True(
             receipt.Outcome == Outcome.Committed || receipt.Refusal.Code == RefusalCode.Closing, receipt.ToString()));
         await first;
         await second;
 
-        Receipt late = await group.ProposeAsync(RecordingMachine.Command(1)).AsTask().WaitAsync(Cluster.Patience);
+        Receipt late = await group.ProposeAsync(RecordingMachine.Command(1)).AsTask().Within(Cluster.Patience);
         Assert.Equal(new Refusal(RefusalCode.Closing), late.Refusal);
         Assert.False(group.TryPropose(RecordingMachine.Command(1), out _, out Refusal refusal));
         Assert.Equal(RefusalCode.Closing, refusal.Code);
-        ReadResult read = await group.ReadAsync(Read.Local).AsTask().WaitAsync(Cluster.Patience);
+        ReadResult read = await group.ReadAsync(Read.Local).AsTask().Within(Cluster.Patience);
         Assert.Equal(RefusalCode.Closing, read.Refusal.Code);
         await Assert.ThrowsAsync<InvalidOperationException>(
-            () => group.WaitAsync(Frontier.Applied, ulong.MaxValue).WaitAsync(Cluster.Patience));
+            () => group.WaitAsync(Frontier.Applied, ulong.MaxValue).Within(Cluster.Patience));
         EngineOpenException error = await Assert.ThrowsAsync<EngineOpenException>(
             () => engine.OpenGroupAsync(
                 "late", new RecordingMachine(), GroupOptions.Raft() with { Group = 9 }).AsTask());
@@ -63,33 +63,33 @@ public sealed class CloseTests
             },
         });
         Group group = cluster.Group(1);
-        await group.WaitAsync(Frontier.Applied, 1).WaitAsync(Cluster.Patience);
+        await group.WaitAsync(Frontier.Applied, 1).Within(Cluster.Patience);
         Task<Receipt> pending = group.ProposeAsync(RecordingMachine.Command(1)).AsTask();
         Assert.True(entered.Wait(Cluster.Patience));
         Task<ReadResult> read = group.ReadAsync(Read.Linearizable).AsTask();
         Task disposal = cluster.Engine(1).DisposeAsync().AsTask();
-        Assert.Equal(Outcome.Unknown, (await pending.WaitAsync(Cluster.Patience)).Outcome);
+        Assert.Equal(Outcome.Unknown, (await pending.Within(Cluster.Patience)).Outcome);
 
         // The machine is still in a call: the end waits for it, so that the host may tear its machine down afterwards.
         Assert.False(disposal.IsCompleted);
         gate.Set();
-        await disposal.WaitAsync(Cluster.Patience);
-        ReadResult point = await read.WaitAsync(Cluster.Patience);
+        await disposal.Within(Cluster.Patience);
+        ReadResult point = await read.Within(Cluster.Patience);
         Assert.True(point.IsGranted || point.Refusal.Code == RefusalCode.Closing, point.ToString());
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task The_last_replica_to_end_does_not_wait_for_those_that_ended_before()
     {
         await using Cluster cluster = await Cluster.OpenAsync(
             3, options => options with { CloseTimeout = TimeSpan.FromHours(1) });
         await cluster.LeaderAsync();
-        await cluster.StopAsync(3).WaitAsync(Cluster.Patience);
-        await cluster.StopAsync(2).WaitAsync(Cluster.Patience);
+        await cluster.StopAsync(3).Within(Cluster.Patience);
+        await cluster.StopAsync(2).Within(Cluster.Patience);
         Task<Receipt> pending = cluster.Group(1).ProposeAsync(RecordingMachine.Command(1)).AsTask();
-        await cluster.StopAsync(1).WaitAsync(Cluster.Patience);
-        Receipt receipt = await pending.WaitAsync(Cluster.Patience);
+        await cluster.StopAsync(1).Within(Cluster.Patience);
+        Receipt receipt = await pending.Within(Cluster.Patience);
         Assert.True(receipt.Outcome is Outcome.Unknown or Outcome.Refused, receipt.ToString());
     }
 
@@ -109,8 +109,8 @@ public sealed class CloseTests
                 Before = _ => engine.DisposeAsync().AsTask().GetAwaiter().GetResult(),
             },
             GroupOptions.Raft() with { Group = 2 });
-        await second.WaitAsync(Frontier.Applied, 1).WaitAsync(Cluster.Patience);
-        Receipt receipt = await second.ProposeAsync(RecordingMachine.Command(1)).AsTask().WaitAsync(Cluster.Patience);
+        await second.WaitAsync(Frontier.Applied, 1).Within(Cluster.Patience);
+        Receipt receipt = await second.ProposeAsync(RecordingMachine.Command(1)).AsTask().Within(Cluster.Patience);
         Assert.Equal(Outcome.Unknown, receipt.Outcome);
         Assert.IsType<InvalidOperationException>(second.Fault!.Cause);
         await cluster.LeaderAsync();
@@ -135,14 +135,14 @@ public sealed class CloseTests
             },
         });
         Group group = cluster.Group(1);
-        await group.WaitAsync(Frontier.Applied, 1).WaitAsync(Cluster.Patience);
+        await group.WaitAsync(Frontier.Applied, 1).Within(Cluster.Patience);
         using var last = new ManualResetEventSlim(false);
         Task[] hosts = [.. Enumerable.Range(0, 10).Select(Host)];
         Assert.True(entered.Wait(Cluster.Patience));
         Task disposal = cluster.Engine(1).DisposeAsync().AsTask();
         gate.Set();
-        await disposal.WaitAsync(Cluster.Patience);
-        await Task.WhenAll(hosts).WaitAsync(Cluster.Patience);
+        await disposal.Within(Cluster.Patience);
+        await Task.WhenAll(hosts).Within(Cluster.Patience);
 
         async Task Host(int place)
         {

@@ -12,7 +12,7 @@ namespace CoreEngine.Tests;
 
 public sealed class ClusterTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task Any_replica_takes_proposals_and_linearizable_reads_and_all_machines_agree()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -65,15 +65,15 @@ public sealed class ClusterTests
         }
 
         var watch = Stopwatch.StartNew();
-        Receipt receipt = await group.ProposeAsync(RecordingMachine.Command(1)).AsTask().WaitAsync(Cluster.Patience);
+        Receipt receipt = await group.ProposeAsync(RecordingMachine.Command(1)).AsTask().Within(Cluster.Patience);
         Assert.Equal(RefusalCode.NoLeader, receipt.Refusal.Code);
         Assert.True(watch.Elapsed >= 2 * TimeSpan.FromMilliseconds(600), $"after {watch.Elapsed} already");
-        ReadResult read = await group.ReadAsync(Read.Linearizable).AsTask().WaitAsync(Cluster.Patience);
+        ReadResult read = await group.ReadAsync(Read.Linearizable).AsTask().Within(Cluster.Patience);
         Assert.False(read.IsGranted);
         Assert.Null(group.Fault);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_replica_that_missed_more_than_memory_holds_catches_up_by_log_and_replays_it_when_reopened()
     {
@@ -103,13 +103,13 @@ public sealed class ClusterTests
         }
 
         await cluster.StartAsync(away);
-        await cluster.Group(away).WaitAsync(Frontier.Applied, last).WaitAsync(Cluster.Patience);
+        await cluster.Group(away).WaitAsync(Frontier.Applied, last).Within(Cluster.Patience);
         await AssertEqualDigests(cluster, last);
 
         // Its own log is longer than its memory now: a fresh machine is fed through the window.
         await cluster.StopAsync(away);
         await cluster.StartAsync(away);
-        await cluster.Group(away).WaitAsync(Frontier.Applied, last).WaitAsync(Cluster.Patience);
+        await cluster.Group(away).WaitAsync(Frontier.Applied, last).Within(Cluster.Patience);
         await AssertEqualDigests(cluster, last);
     }
 
@@ -125,7 +125,7 @@ public sealed class ClusterTests
         ulong[] digests = new ulong[3];
         for (uint replica = 1; replica <= 3; replica++)
         {
-            await cluster.Group(replica).WaitAsync(Frontier.Applied, last).WaitAsync(Cluster.Patience);
+            await cluster.Group(replica).WaitAsync(Frontier.Applied, last).Within(Cluster.Patience);
             QueryResult<ulong> digest = await cluster.Group(replica).QueryAsync<RecordingMachine, int, ulong>(
                 static (machine, _) => machine.StateDigest, 0, Read.Local);
             digests[replica - 1] = digest.Value;

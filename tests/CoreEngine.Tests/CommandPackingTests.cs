@@ -16,7 +16,7 @@ namespace CoreEngine.Tests;
 
 public sealed class CommandPackingTests
 {
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Large_commands_are_stored_compressed_and_machines_see_them_as_proposed()
     {
@@ -50,7 +50,7 @@ public sealed class CommandPackingTests
         await SameStates(cluster, last);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(2, true, 0)]
     [InlineData(3, false, 0)]
     [InlineData(3, true, PackedHead.Codec)]
@@ -69,7 +69,7 @@ public sealed class CommandPackingTests
         Assert.Equal(0, HeaderOf(cluster, 1, receipt.Coordinate.Index).Codec);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Compression_pauses_after_incompressible_commands_and_resumes()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -87,7 +87,7 @@ public sealed class CommandPackingTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_compressed_command_that_comes_back_from_a_leader_which_gives_way_is_still_the_same()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -197,7 +197,7 @@ public sealed class CommandPackingTests
     {
         for (uint replica = 1; replica <= 3; replica++)
         {
-            await cluster.Group(replica).WaitAsync(Frontier.Applied, index).WaitAsync(Cluster.Patience);
+            await cluster.Group(replica).WaitAsync(Frontier.Applied, index).Within(Cluster.Patience);
         }
 
         Assert.Equal(cluster.Machine(1).StateDigest, cluster.Machine(2).StateDigest);

@@ -3,7 +3,6 @@
 // this process, on loopback and real disks.
 using System.Collections.Generic;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
 using CoreEngine.Model;
@@ -19,10 +18,10 @@ public sealed class ControlGroupTests
 {
     private const uint Carts = 5;
 
-    [Fact]
+    [SimulatedFact]
     public async Task It_founds_itself_gives_numbers_once_and_survives_restarts_and_snapshots()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3, static options => options with { Shards = 2 });
         ControlGroup[] controls = await ControlsAsync(cluster);
         Assert.Same(controls[0], await cluster.Engine(1).Host.Documents.ControlAsync(patience.Token));
@@ -52,10 +51,10 @@ public sealed class ControlGroupTests
         await cluster.CommitAsync(1);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Every_replica_hears_of_cuts_and_strict_operations_and_of_a_member_that_left()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         ControlGroup[] controls = await ControlsAsync(cluster);
         ushort[] actors = new ushort[3];

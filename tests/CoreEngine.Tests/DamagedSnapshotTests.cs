@@ -21,7 +21,7 @@ public sealed class DamagedSnapshotTests
         Snapshots = new SnapshotOptions { KeptLogBytes = 0 },
     };
 
-    [Fact]
+    [SimulatedFact]
     public async Task With_peers_it_is_fetched_and_the_state_is_the_same()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, group: Options);
@@ -42,7 +42,7 @@ public sealed class DamagedSnapshotTests
         Assert.Equal(1, cluster.Runtime(2).Snapshots.Installed);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Alone_the_opening_is_refused_and_says_what_is_lost()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1, group: Options);
@@ -56,7 +56,7 @@ public sealed class DamagedSnapshotTests
         Assert.Contains("snapshot", refused.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task While_the_log_holds_everything_a_damaged_snapshot_costs_nothing()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1, group: Options);

@@ -92,7 +92,7 @@ public sealed class DiskUseTests : IDisposable
         Assert.InRange(engine.Host.Loop.Shard.Log.Relocation.BytesCopied, 0, 8 * MiB);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_member_that_is_down_pins_nothing_and_catches_up()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, group: Busy);
@@ -137,7 +137,7 @@ public sealed class DiskUseTests : IDisposable
         for (int attempt = 0; attempt < 10; attempt++)
         {
             // The reclaimer, which also asks for snapshots, backs off with time.
-            await Task.Delay(500);
+            await Ambient.Delay(500);
             Assert.Equal(RefusalCode.SnapshotFailed, (await group.SnapshotAsync()).Refusal.Code);
         }
 
@@ -366,7 +366,7 @@ public sealed class DiskUseTests : IDisposable
             while (!await TryWriteAsync(group, bytes))
             {
                 Assert.True(watch.Elapsed < Cluster.Patience, string.Join('\n', _log.TakeLast(10)));
-                await Task.Delay(10);
+                await Ambient.Delay(10);
             }
         }
     }
@@ -397,7 +397,7 @@ public sealed class DiskUseTests : IDisposable
     {
         var expected = _acknowledged.Where(write => write.Key.Group == group.Number).ToList();
         await group.WaitAsync(Frontier.Applied, expected.Max(static write => write.Key.Index))
-            .WaitAsync(Cluster.Patience);
+            .Within(Cluster.Patience);
         Dictionary<ulong, ulong> heads = [];
         for (var watch = Stopwatch.StartNew(); heads.Count == 0 && watch.Elapsed < Cluster.Patience;)
         {

@@ -38,12 +38,12 @@ public sealed class EarlyAnswerTests
             }
 
             return taken;
-        }))).WaitAsync(TimeSpan.FromMinutes(2));
+        }))).Within(TimeSpan.FromMinutes(2));
         Assert.Equal(Callers * proposals, places.SelectMany(static taken => taken).Distinct().Count());
     }
 
     /// <summary>Tickets at these levels, polled once and then awaited: each has an entry of its own.</summary>
-    [Theory]
+    [SimulatedTheory]
     [InlineData(Durability.LocalDurable, 500)]
     [InlineData(Durability.Memory, 5_000)]
     public async Task Tickets_are_answered_once_at_the_level_of_their_group(Durability level, int rounds)
@@ -65,7 +65,7 @@ public sealed class EarlyAnswerTests
                 Receipt receipt = default;
                 if (!leader.TryTake(tickets[i], default, out receipt))
                 {
-                    receipt = await leader.TakeAsync(tickets[i]).AsTask().WaitAsync(TimeSpan.FromMinutes(1));
+                    receipt = await leader.TakeAsync(tickets[i]).AsTask().Within(TimeSpan.FromMinutes(1));
                 }
 
                 Assert.True(receipt.Outcome is Outcome.Acknowledged or Outcome.Committed, receipt.ToString());

@@ -11,7 +11,7 @@ namespace CoreEngine.Tests;
 
 public sealed class ExtremeValueTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_cluster_commits_across_the_wrap_of_its_counters()
     {
         await using Cluster cluster = await Cluster.OpenAsync(
@@ -24,7 +24,7 @@ public sealed class ExtremeValueTests
         Assert.All(new uint[] { 1, 2, 3 }, replica => Assert.Null(cluster.Engine(replica).Fault));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_largest_durations_and_sizes_are_usable()
     {
         TimeSpan longest = TimeSpan.MaxValue;
@@ -66,7 +66,7 @@ public sealed class ExtremeValueTests
         Assert.Null(engine.Fault);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_session_ends_at_its_last_sequence_and_the_group_restarts()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -84,7 +84,7 @@ public sealed class ExtremeValueTests
         _ = await cluster.LeaderAsync();
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Oversized_membership_changes_are_refused_at_leader_and_follower()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2);

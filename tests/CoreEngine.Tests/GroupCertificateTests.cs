@@ -15,7 +15,7 @@ namespace CoreEngine.Tests;
 /// <summary>The contents of the certificates that a group returns.</summary>
 public sealed class GroupCertificateTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task Each_leader_shows_its_own_election_and_the_log_tells_why_the_last_one_ended()
     {
         ConcurrentQueue<string> log = new();
@@ -37,7 +37,7 @@ public sealed class GroupCertificateTests
         Assert.Contains(log, static line => line.Contains("last heard from leader ", StringComparison.Ordinal));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_snapshot_shows_how_far_the_log_is_trimmed_under_the_groups_contract()
     {
         await using var cluster = await InMemoryCluster.StartAsync(1);

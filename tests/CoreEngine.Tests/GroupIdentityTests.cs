@@ -1,7 +1,6 @@
 // Goal: replicas that disagree on a group exchange nothing, say why, and work once the mistake is corrected.
 // Method: real engines on loopback.
 using System;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Tests.Support;
@@ -11,7 +10,7 @@ namespace CoreEngine.Tests;
 
 public sealed class GroupIdentityTests
 {
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData("us\ners", 2u, false, false, @"ID 2 is group 'orders' here but group 'us\ners' on replica 2")]
     [InlineData("orders", 3u, false, false, "has ID 2 here but ID 3 on replica 2")]
@@ -34,11 +33,11 @@ public sealed class GroupIdentityTests
             await cluster.StopAsync(2);
             await cluster.StartAsync(2);
             Group corrected = await cluster.Engine(2).OpenGroupAsync("orders", new RecordingMachine(), right);
-            await corrected.WaitAsync(Frontier.Applied, 1).WaitAsync(Cluster.Patience);
+            await corrected.WaitAsync(Frontier.Applied, 1).Within(Cluster.Patience);
         }
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_learner_with_another_name_receives_neither_entries_nor_a_snapshot(bool isTrimmed)
@@ -69,16 +68,16 @@ public sealed class GroupIdentityTests
 
         await cluster.StartAsync(2);
         Receipt receipt = await cluster.CommitAsync(1);
-        await cluster.Group(2).WaitAsync(Frontier.Applied, receipt.Coordinate.Index).WaitAsync(Cluster.Patience);
+        await cluster.Group(2).WaitAsync(Frontier.Applied, receipt.Coordinate.Index).Within(Cluster.Patience);
     }
 
     private static async Task UntilExplainedAsync(Group group, string expected)
     {
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
+        using var timeout = CancelledAfter(Cluster.Patience);
         while (!group.ExplainProgress().Statement.Contains(expected, StringComparison.Ordinal))
         {
             Assert.False(timeout.IsCancellationRequested, group.ExplainProgress().ToString());
-            await Task.Delay(10);
+            await Ambient.Delay(10);
         }
     }
 }

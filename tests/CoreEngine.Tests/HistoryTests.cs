@@ -14,7 +14,7 @@ namespace CoreEngine.Tests;
 /// <summary>What left one history of a group is never taken for a part of another.</summary>
 public sealed class HistoryTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task Each_restore_and_format_begins_a_later_history_that_restarts_keep()
     {
         await using var replica = new Replica();
@@ -37,7 +37,7 @@ public sealed class HistoryTests
         });
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_lost_token_is_refused_at_once_whether_its_index_is_ahead_kept_or_trimmed()
     {
         await using var replica = new Replica();
@@ -58,7 +58,7 @@ public sealed class HistoryTests
     }
 
     /// <summary>Another consumer keeps the trimmed entries in memory, so the feed could serve them.</summary>
-    [Fact]
+    [SimulatedFact]
     public async Task A_trimmed_coordinate_of_another_history_resumes_with_a_snapshot()
     {
         await using var replica = new Replica();
@@ -79,7 +79,7 @@ public sealed class HistoryTests
         Assert.Equal(await Projection.LiveAsync(replica.Group), consumer.Lines);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Forced_recovery_begins_a_history()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);

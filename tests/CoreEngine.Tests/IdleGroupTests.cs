@@ -91,7 +91,7 @@ public sealed class IdleGroupTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_group_that_stops_at_rest_is_led_elsewhere_though_its_node_lives_on()
     {
         await using Cluster cluster = await Cluster.OpenAsync(
@@ -182,7 +182,7 @@ public sealed class IdleGroupTests
     /// <summary>A missed heartbeat wakes idle groups, which then hold buffers. Such a sample does not count.</summary>
     private static async Task<long> BytesAtRestAsync(Group[] groups)
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         while (true)
         {
             await RestAsync(groups);

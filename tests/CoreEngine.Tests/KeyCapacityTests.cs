@@ -14,7 +14,7 @@ namespace CoreEngine.Tests;
 
 public class KeyCapacityTests
 {
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public Task Replicas_with_different_settings_agree_on_the_capacity() => FillAsync(20_000, 32_768);
 
@@ -22,7 +22,7 @@ public class KeyCapacityTests
     [Trait("Category", "Long")]
     public Task A_million_keys_and_their_replies_survive_a_snapshot_transfer() => FillAsync(1_000_000, 1_048_576);
 
-    [Fact]
+    [SimulatedFact]
     public async Task Smallest_capacity_applies_while_a_member_lacks_the_feature_level()
     {
         await using Cluster cluster = await Cluster.OpenAsync(
@@ -34,7 +34,7 @@ public class KeyCapacityTests
         Assert.Equal(new Refusal(RefusalCode.SessionsFull, Limits.IdempotencyKeysMax), full.Refusal);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Default_capacity_takes_a_first_burst_that_outruns_the_feature_level()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -119,7 +119,7 @@ public class KeyCapacityTests
         await AwaitScaleAsync(cluster, 8);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Largest_capacity_raises_the_level_and_survives_a_restart()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1, group: new() { MaxIdempotencyKeys = 16_000_000 });
@@ -132,7 +132,7 @@ public class KeyCapacityTests
         Assert.Equal(16_777_216 - 10_000, cluster.Runtime(1).Sessions.Keys!.Free);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Nearly_full_table_is_a_problem_until_its_keys_expire_even_in_an_idle_group()
     {
@@ -153,7 +153,7 @@ public class KeyCapacityTests
         Assert.Equal(16_000, cluster.Runtime(1).Sessions.Keys!.Count);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task HotStuff_uses_the_capacity_and_ignores_a_replica_with_another_one()
     {
         await using var cluster = new SignedCluster
@@ -168,7 +168,7 @@ public class KeyCapacityTests
         Assert.Equal(0UL, cluster[4].Frontiers.Applied);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Typed_HotStuff_group_outgrows_the_smallest_table_by_default_and_certifies_its_snapshot()
     {
         await using var cluster = new SignedCluster { Machine = static () => new KeyedSum() };
@@ -252,14 +252,14 @@ public class KeyCapacityTests
         var key = new IdempotencyKey(1, (ulong)id, TimeSpan.FromDays(1));
         byte[] command = [.. BitConverter.GetBytes(~id), .. new byte[60]];
         byte[] reply = new byte[command.Length];
-        long deadline = Environment.TickCount64 + (3 * (long)Cluster.Patience.TotalMilliseconds);
+        long deadline = Ambient.TickCount + (3 * (long)Cluster.Patience.TotalMilliseconds);
         Receipt receipt;
         while ((receipt = await group.ProposeAsync(command, key, reply))
             is { Outcome: not Outcome.Committed, Refusal.Code: not RefusalCode.SessionsFull })
         {
             Assert.Null(group.Fault);
-            Assert.True(Environment.TickCount64 < deadline, receipt.ToString());
-            await Task.Delay(50);
+            Assert.True(Ambient.TickCount < deadline, receipt.ToString());
+            await Ambient.Delay(50);
         }
 
         Assert.True(receipt.Outcome != Outcome.Committed || reply.AsSpan().SequenceEqual(command));

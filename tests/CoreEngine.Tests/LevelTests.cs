@@ -10,7 +10,7 @@ namespace CoreEngine.Tests;
 
 public sealed class LevelTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task Raft_S57_an_older_build_refuses_a_group_that_has_gone_on_and_names_both_levels()
     {
         await using Cluster cluster = await Cluster.OpenAsync(
@@ -39,11 +39,11 @@ public sealed class LevelTests
 
         cluster.Options = static options => options;
         await cluster.StartAsync(1);
-        await cluster.Group(1).WaitAsync(Frontier.Applied, written + 2).WaitAsync(Cluster.Patience);
+        await cluster.Group(1).WaitAsync(Frontier.Applied, written + 2).Within(Cluster.Patience);
         Assert.Equal(7UL, cluster.Machine(1).Heads[written]);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_level_that_this_build_does_not_speak_is_refused_by_name()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);

@@ -20,20 +20,20 @@ public sealed class LocalGroupTests
         Snapshots = new SnapshotOptions { KeptLogBytes = 0 },
     };
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task It_is_led_at_once_and_after_a_restart_too_though_its_peers_are_away(bool joins)
     {
         await using Cluster cluster = await Cluster.OpenAsync(1, options => Patient(options, joins), group: Local);
-        await cluster.CommitAsync(1).WaitAsync(Cluster.Patience);
+        await cluster.CommitAsync(1).Within(Cluster.Patience);
         await cluster.StopAsync(1);
         await cluster.StartAsync(1);
-        await cluster.CommitAsync(2).WaitAsync(Cluster.Patience);
+        await cluster.CommitAsync(2).Within(Cluster.Patience);
         Assert.Equal([1UL, 2UL], HeadsOf(cluster, 1));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Under_one_number_every_replica_has_its_own()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, group: Local);
@@ -50,7 +50,7 @@ public sealed class LocalGroupTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_group_with_other_members_is_not_opened_as_a_local_one()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -62,7 +62,7 @@ public sealed class LocalGroupTests
         Assert.False(refused.IsCorruption);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_damaged_one_is_refused_by_type_and_can_begin_anew(bool isSnapshot)
@@ -78,19 +78,19 @@ public sealed class LocalGroupTests
         await cluster.Engine(1).DisposeAsync();
         cluster.GroupOptions = Local with { DiscardsState = true };
         await cluster.StartAsync(1);
-        await cluster.CommitAsync(77).WaitAsync(Cluster.Patience);
+        await cluster.CommitAsync(77).Within(Cluster.Patience);
         Assert.Equal([77UL], HeadsOf(cluster, 1));
 
         // It stays so: nothing of the time before comes back, neither from the log nor from a snapshot.
         cluster.GroupOptions = Local;
         await cluster.StopAsync(1);
         await cluster.StartAsync(1);
-        await cluster.CommitAsync(78).WaitAsync(Cluster.Patience);
+        await cluster.CommitAsync(78).Within(Cluster.Patience);
         Assert.True((await cluster.Group(1).SnapshotAsync()).IsTaken);
         await cluster.StopAsync(1);
         await cluster.StartAsync(1);
         Assert.True(cluster.Group(1).Runtime.Context.WasDiscarded);
-        await cluster.CommitAsync(79).WaitAsync(Cluster.Patience);
+        await cluster.CommitAsync(79).Within(Cluster.Patience);
         Assert.Equal([77UL, 78UL, 79UL], HeadsOf(cluster, 1));
     }
 

@@ -15,13 +15,13 @@ public sealed class ManyOpeningsTests
 {
     private const int Groups = 2_000;
 
-    [Fact]
+    [SimulatedFact]
     public async Task Two_thousand_groups_open_at_once_and_are_known_after_a_restart()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
         Task<Group>[] openings = [.. Enumerable.Range(2, Groups)
             .Select(number => OpenAsync(cluster, number, NameOf(number)))];
-        Group[] groups = await Task.WhenAll(openings).WaitAsync(Cluster.Patience);
+        Group[] groups = await Task.WhenAll(openings).Within(Cluster.Patience);
         Assert.Equal(Enumerable.Range(2, Groups).Select(NameOf), groups.Select(static group => group.Name));
         foreach (Group group in new[] { groups[0], groups[Groups / 2], groups[^1] })
         {
@@ -32,7 +32,7 @@ public sealed class ManyOpeningsTests
         await cluster.StartAsync(1);
         EngineOpenException[] refusals = await Task.WhenAll(Enumerable.Range(2, Groups)
             .Select(number => Assert.ThrowsAsync<EngineOpenException>(() => OpenAsync(cluster, number, "another"))))
-            .WaitAsync(Cluster.Patience);
+            .Within(Cluster.Patience);
         Assert.All(
             refusals.Zip(groups),
             static pair => Assert.Contains(
@@ -40,7 +40,7 @@ public sealed class ManyOpeningsTests
         await CommitAsync(await OpenAsync(cluster, Groups, NameOf(Groups)));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_opening_that_is_given_up_before_its_turn_leaves_nothing_behind()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -59,7 +59,7 @@ public sealed class ManyOpeningsTests
 
     private static async Task CommitAsync(Group group)
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         Receipt receipt;
         do
         {

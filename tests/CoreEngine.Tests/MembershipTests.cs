@@ -3,7 +3,6 @@
 using System;
 using System.IO;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -14,7 +13,7 @@ namespace CoreEngine.Tests;
 
 public class MembershipTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_replica_joins_by_naming_one_peer_and_the_leader_may_leave()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -28,7 +27,7 @@ public class MembershipTests
         await UntilAsync(
             cluster, 1, members => members.Members.Any(m => m.Replica == 4 && m.Kind == MemberKind.Voter));
         Receipt receipt = await cluster.CommitAsync(1);
-        await cluster.Group(4).WaitAsync(Frontier.Applied, receipt.Coordinate.Index).WaitAsync(Cluster.Patience);
+        await cluster.Group(4).WaitAsync(Frontier.Applied, receipt.Coordinate.Index).Within(Cluster.Patience);
         uint leader = cluster.Group(1).Status.Leader;
         await RemoveAsync(cluster, leader, leader);
         uint rest = leader == 4 ? 3u : 4u;
@@ -37,7 +36,7 @@ public class MembershipTests
         await UntilRemovedAsync(cluster.Group(leader));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_leader_that_is_removed_names_a_successor_and_a_follower_hears_of_its_own_removal()
     {
         await using Cluster cluster = await Cluster.OpenAsync(4);
@@ -53,7 +52,7 @@ public class MembershipTests
         await cluster.CommitAsync(5, replica: successor);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_replaced_disk_comes_back_under_its_number_only_when_added()
     {
@@ -71,10 +70,10 @@ public class MembershipTests
             cluster, 1, members => members.Members.Any(m => m.Replica == 3 && m.Kind == MemberKind.Voter));
         Assert.NotEqual(before, cluster.Group(1).Members.Members[2].Incarnation);
         Receipt receipt = await cluster.CommitAsync(2);
-        await cluster.Group(3).WaitAsync(Frontier.Applied, receipt.Coordinate.Index).WaitAsync(Cluster.Patience);
+        await cluster.Group(3).WaitAsync(Frontier.Applied, receipt.Coordinate.Index).Within(Cluster.Patience);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Who_has_left_is_reached_no_more_and_who_has_come_is_after_a_restart_too()
     {
@@ -94,14 +93,14 @@ public class MembershipTests
         await cluster.StartAsync(2);
         await UntilLinkedAsync(cluster, 2, 2);
         Receipt receipt = await cluster.CommitAsync(1, replica: 2);
-        await cluster.Group(4).WaitAsync(Frontier.Applied, receipt.Coordinate.Index).WaitAsync(Cluster.Patience);
+        await cluster.Group(4).WaitAsync(Frontier.Applied, receipt.Coordinate.Index).Within(Cluster.Patience);
 
         // Who was away when it was removed is not dialled: it calls, and hears of it.
         await cluster.StartAsync(3);
         await UntilRemovedAsync(cluster.Group(3));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Refusals_are_typed_and_name_the_remedy()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -119,7 +118,7 @@ public class MembershipTests
     }
 
     /// <summary>Regression: the removed directory was added again, so its successor never became a member.</summary>
-    [Fact]
+    [SimulatedFact]
     public async Task A_removed_replica_that_has_disconnected_is_not_added_in_place_of_its_successor()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -135,7 +134,7 @@ public class MembershipTests
             await cluster.StartAsync(2);
             await Documents.DocumentSteps.AddAsync(group, cluster, 2, default);
             Receipt last = await cluster.CommitAsync(round);
-            await cluster.Group(2).WaitAsync(Frontier.Applied, last.Coordinate.Index).WaitAsync(Cluster.Patience);
+            await cluster.Group(2).WaitAsync(Frontier.Applied, last.Coordinate.Index).Within(Cluster.Patience);
 
             await Documents.DocumentSteps.ChangeAsync(stop => group.RemoveAsync(2, stop), default);
             await cluster.StopAsync(2);
@@ -152,18 +151,18 @@ public class MembershipTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Forced_recovery_goes_on_with_the_survivor_and_says_so()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
         await cluster.LeaderAsync();
         await cluster.CommitAsync(1);
-        await cluster.Group(3).WaitAsync(Frontier.Applied, 2).WaitAsync(Cluster.Patience);
+        await cluster.Group(3).WaitAsync(Frontier.Applied, 2).Within(Cluster.Patience);
         await cluster.StopAsync(1);
         await cluster.StopAsync(2);
         MembershipOutcome forced;
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         do
         {
             forced = await cluster.Group(3).ForceRecoverAsync(acceptDataLoss: true, patience.Token);
@@ -178,13 +177,13 @@ public class MembershipTests
 
     private static async Task AddAsync(Cluster cluster, uint at, uint replica)
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await Documents.DocumentSteps.AddAsync(cluster.Group(at), cluster, replica, patience.Token);
     }
 
     private static async Task RemoveAsync(Cluster cluster, uint at, uint replica)
     {
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
+        using var timeout = CancelledAfter(Cluster.Patience);
         await Documents.DocumentSteps.ChangeAsync(stop => cluster.Group(at).RemoveAsync(replica, stop), timeout.Token);
     }
 
@@ -209,7 +208,7 @@ public class MembershipTests
     /// <summary>Commits until a member sees the members wanted: every commit moves the group on.</summary>
     private static async Task UntilAsync(Cluster cluster, uint at, Func<Membership, bool> isWanted)
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         while (!isWanted(cluster.Group(at).Members))
         {
             await cluster.Group(at).ProposeAsync(RecordingMachine.Command(0), patience.Token);

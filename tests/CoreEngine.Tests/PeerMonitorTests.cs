@@ -16,7 +16,7 @@ namespace CoreEngine.Tests;
 /// <summary>Checks what each replica reports of its peers, its fault tolerance and its disk.</summary>
 public sealed class PeerMonitorTests
 {
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(0)]
     [InlineData(100)]
@@ -36,7 +36,7 @@ public sealed class PeerMonitorTests
         Engine[] others = [.. cluster.Engine(1).Replicas.Except([follower]).Select(cluster.Engine)];
         await UntilAsync(() => others.All(static engine => engine.FaultTolerance == 1));
 
-        DateTimeOffset cut = DateTimeOffset.UtcNow;
+        DateTimeOffset cut = Ambient.UtcNow;
         Volatile.Write(ref silent, follower);
         await UntilAsync(() => others.All(engine => engine.FaultTolerance == 0
             && engine.Peers.All(peer => peer.IsReachable == (peer.Replica != follower))));
@@ -91,7 +91,7 @@ public sealed class PeerMonitorTests
         });
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Engines_with_only_documents_report_their_paths_and_disks()
     {
         await using Cluster cluster = Cluster.Unformatted(2, static options => options);
@@ -110,7 +110,7 @@ public sealed class PeerMonitorTests
         });
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_disk_latency_grows_while_a_write_hangs_and_falls_afterwards()
     {
         FaultingRing? disk = null;
@@ -137,7 +137,7 @@ public sealed class PeerMonitorTests
             (await cluster.CommitAsync(3)).Outcome == Outcome.Committed && engine.DiskLatency < hung / 8);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Fault_tolerance_assumes_that_the_heaviest_voter_fails_first()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);

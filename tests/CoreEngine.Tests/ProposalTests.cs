@@ -25,7 +25,7 @@ public sealed class ProposalTests : IAsyncLifetime
 
     public async Task DisposeAsync() => await _cluster.DisposeAsync();
 
-    [Fact]
+    [SimulatedFact]
     public async Task Receipts_carry_rising_coordinates_and_certificates_that_cover_them()
     {
         LineCoordinate last = default;
@@ -48,7 +48,7 @@ public sealed class ProposalTests : IAsyncLifetime
         Assert.Equal(isInMemory ? "quorum/os" : "quorum/power", Group.Durability);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(0)]
     [InlineData(9)]
     [InlineData(10)]
@@ -66,7 +66,7 @@ public sealed class ProposalTests : IAsyncLifetime
         Assert.All(buffer[filled..], static left => Assert.Equal(0xEE, left));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_command_over_the_limit_is_refused_with_both_numbers_and_one_at_the_limit_commits()
     {
         Receipt receipt = await Group.ProposeAsync(new byte[Limits.EntryBytesMax + 1]);
@@ -78,7 +78,7 @@ public sealed class ProposalTests : IAsyncLifetime
         Assert.Equal(Outcome.Committed, (await Group.ProposeAsync(default)).Outcome);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_cancelled_wait_throws_and_the_proposal_still_commits()
     {
         using var cancelled = new CancellationTokenSource();
@@ -130,7 +130,7 @@ public sealed class ProposalTests : IAsyncLifetime
             waits.Add(Block(i));
         }
 
-        await Task.WhenAll(waits).WaitAsync(Cluster.Patience);
+        await Task.WhenAll(waits).Within(Cluster.Patience);
 
         bool WaitHere() => blocked.Wait(Cluster.Patience);
 
@@ -151,14 +151,14 @@ public sealed class ProposalTests : IAsyncLifetime
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Frontiers_can_be_waited_for_and_a_cancelled_wait_leaves_no_place_behind()
     {
         Receipt receipt = await _cluster.CommitAsync(1);
         Frontier[] frontiers = [Frontier.Appended, Frontier.Durable, Frontier.Committed, Frontier.Applied];
         foreach (Frontier frontier in frontiers)
         {
-            await Group.WaitAsync(frontier, receipt.Coordinate.Index).WaitAsync(Cluster.Patience);
+            await Group.WaitAsync(frontier, receipt.Coordinate.Index).Within(Cluster.Patience);
         }
 
         for (int i = 0; i < 5000; i++)
@@ -172,7 +172,7 @@ public sealed class ProposalTests : IAsyncLifetime
         Task next = Group.WaitAsync(Frontier.Applied, receipt.Coordinate.Index + 1);
         Assert.False(next.IsCompleted);
         await _cluster.CommitAsync(2);
-        await next.WaitAsync(Cluster.Patience);
+        await next.Within(Cluster.Patience);
     }
 
     private static int Count(RecordingMachine machine, ulong marked)

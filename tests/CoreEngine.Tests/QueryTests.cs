@@ -23,7 +23,7 @@ public sealed class QueryTests : IAsyncLifetime
 
     public async Task DisposeAsync() => await _cluster.DisposeAsync();
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_query_sees_what_was_acknowledged_and_carries_its_proof()
     {
         Receipt receipt = await _cluster.CommitAsync(77);
@@ -38,7 +38,7 @@ public sealed class QueryTests : IAsyncLifetime
         Assert.Equal(Guarantee.LocalRead, local.Guarantee);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_exception_in_a_query_reaches_its_caller_alone()
     {
         Task<QueryResult<int>> bad = Group.QueryAsync<RecordingMachine, int, int>(
@@ -51,7 +51,7 @@ public sealed class QueryTests : IAsyncLifetime
         await _cluster.CommitAsync(1);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_query_for_another_machine_names_both_types()
     {
         ArgumentException error = await Assert.ThrowsAsync<ArgumentException>(
@@ -60,14 +60,14 @@ public sealed class QueryTests : IAsyncLifetime
         Assert.Contains(nameof(Simulation.JournalMachine), error.Message, StringComparison.Ordinal);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_machine_that_throws_stops_its_group_alone_and_names_the_index(bool inline)
     {
         Group second = await _cluster.Engine(1).OpenGroupAsync(
             "second", new RecordingMachine { InlineSafe = inline }, GroupOptions.Raft() with { Group = 2 });
-        await second.WaitAsync(Frontier.Applied, 1).WaitAsync(Cluster.Patience);
+        await second.WaitAsync(Frontier.Applied, 1).Within(Cluster.Patience);
         Receipt fine = await second.ProposeAsync(RecordingMachine.Command(1));
         ulong index = fine.Coordinate.Index;
         Receipt boom = await second.ProposeAsync("boom"u8);
@@ -85,12 +85,12 @@ public sealed class QueryTests : IAsyncLifetime
         await _cluster.CommitAsync(3);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_machine_off_the_shards_thread_applies_replies_and_answers_queries()
     {
         Group slow = await _cluster.Engine(1).OpenGroupAsync(
             "slow", new RecordingMachine { InlineSafe = false }, GroupOptions.Raft() with { Group = 3 });
-        await slow.WaitAsync(Frontier.Applied, 1).WaitAsync(Cluster.Patience);
+        await slow.WaitAsync(Frontier.Applied, 1).Within(Cluster.Patience);
         byte[] reply = new byte[8];
         for (ulong i = 1; i <= 50; i++)
         {
@@ -103,7 +103,7 @@ public sealed class QueryTests : IAsyncLifetime
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Reopening_replays_the_log_into_a_fresh_machine_with_the_same_digest()
     {
         for (ulong i = 0; i < 300; i++)
@@ -115,7 +115,7 @@ public sealed class QueryTests : IAsyncLifetime
         ulong applied = Group.Frontiers.Applied;
         await _cluster.StopAsync(1);
         await _cluster.StartAsync(1);
-        await Group.WaitAsync(Frontier.Applied, applied).WaitAsync(Cluster.Patience);
+        await Group.WaitAsync(Frontier.Applied, applied).Within(Cluster.Patience);
         QueryResult<ulong> again = await Group.QueryAsync<RecordingMachine, int, ulong>(
             static (m, _) => m.StateDigest, 0);
         Assert.Equal(digest, again.Value);

@@ -12,7 +12,7 @@ namespace CoreEngine.Tests;
 
 public sealed class RestartTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task StaleBackup_AfterACleanStop_HasWhatWasApplied(bool closesGroup)
@@ -34,7 +34,7 @@ public sealed class RestartTests
         Assert.Empty(backup.Warnings);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task CleanStop_IsRecordedByALeaderWhoseHandoverFails()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(
@@ -54,7 +54,7 @@ public sealed class RestartTests
         Assert.InRange((await alone.ReadAsync(Read.Local)).Index, index, ulong.MaxValue);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task StaleBackup_AfterAFault_WarnsThatItHasOnlyTheSnapshot()
     {

@@ -17,7 +17,7 @@ public sealed class SessionTests
 {
     private static readonly TimeSpan Retention = TimeSpan.FromMinutes(1);
 
-    [Fact]
+    [SimulatedFact]
     public async Task Raft_S55_a_sequence_takes_effect_once_through_repeats_other_replicas_and_restarts()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -53,7 +53,7 @@ public sealed class SessionTests
         Assert.Equal(1, cluster.Machine(3).Heads.Values.Count(static head => head == 77));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_settled_sequence_is_the_last_word()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -78,7 +78,7 @@ public sealed class SessionTests
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await session.ResolveAsync(3));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_session_that_is_closed_or_idle_is_refused_and_says_so()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -100,7 +100,7 @@ public sealed class SessionTests
         Assert.Equal(Outcome.Committed, (await kept.ProposeAsync(RecordingMachine.Command(3))).Outcome);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task More_than_a_window_of_proposals_is_refused_at_once_and_less_is_not()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -121,7 +121,7 @@ public sealed class SessionTests
         Assert.Equal(receipts.Count(static receipt => receipt.Outcome == Outcome.Committed), taken.Count);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_key_takes_effect_once_also_from_several_hosts_at_a_time()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -143,7 +143,7 @@ public sealed class SessionTests
         Assert.Equal(1, cluster.Machine(1).Heads.Values.Count(static head => head == 9));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Senseless_settings_are_thrown_at_the_caller()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);

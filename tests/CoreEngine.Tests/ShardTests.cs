@@ -31,7 +31,7 @@ public sealed class ShardTests
         Assert.All(counts, static count => Assert.InRange(count, 950, 1050));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Groups_in_two_shards_commit_and_are_where_they_were_after_a_restart()
     {
@@ -82,7 +82,7 @@ public sealed class ShardTests
         Assert.Contains(103UL, again.Heads.Values);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_restore_into_more_shards_spreads_the_groups_that_are_not_pinned()
     {
         // With four shards, the IDs alone give the shards 3, 1 and 0.
@@ -121,7 +121,7 @@ public sealed class ShardTests
         await Assert.ThrowsAsync<EngineOpenException>(() => OpenAsync(cluster, 1, 5, 0, new RecordingMachine()));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Another_number_of_shards_or_a_missing_or_foreign_shard_is_refused_and_nothing_is_lost()
     {
         await using Cluster cluster = await Cluster.OpenAsync(
@@ -147,7 +147,7 @@ public sealed class ShardTests
         Assert.Contains(42UL, cluster.Machine(1).Heads.Values);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_shard_whose_disk_fails_stops_alone_and_the_other_serves_on()
     {
@@ -176,7 +176,7 @@ public sealed class ShardTests
         await cluster.CommitAsync(7, replica: 2);
         while (cluster.Group(1).Fault is null)
         {
-            _ = await cluster.Group(1).ProposeAsync(RecordingMachine.Command(8)).AsTask().WaitAsync(Cluster.Patience);
+            _ = await cluster.Group(1).ProposeAsync(RecordingMachine.Command(8)).AsTask().Within(Cluster.Patience);
         }
 
         Assert.Contains("acknowledges nothing more", cluster.Engine(1).Fault!.Reason, StringComparison.Ordinal);
@@ -217,7 +217,7 @@ public sealed class ShardTests
         Receipt receipt;
         do
         {
-            receipt = await group.ProposeAsync(RecordingMachine.Command(head)).AsTask().WaitAsync(Cluster.Patience);
+            receipt = await group.ProposeAsync(RecordingMachine.Command(head)).AsTask().Within(Cluster.Patience);
         }
         while (receipt.Outcome == Outcome.Refused && receipt.Refusal.Code == RefusalCode.NoLeader);
 

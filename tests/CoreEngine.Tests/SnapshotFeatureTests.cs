@@ -16,7 +16,7 @@ public sealed class SnapshotFeatureTests
 {
     private static readonly GroupOptions Trimming = GroupOptions.Raft() with { Snapshots = new() { KeptLogBytes = 0 } };
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(FeatureLevels.Newest, false)]
     [InlineData(null, true)]
     public async Task A_snapshot_with_releases_marks_the_directory_when_taken_received_or_restored(

@@ -16,7 +16,7 @@ public sealed class SnapshotTests
 {
     private const int Commands = 300;
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(SnapshotCompression.None)]
     [InlineData(SnapshotCompression.Lz4)]
     public async Task A_restart_restores_what_was_captured_and_applies_what_followed(SnapshotCompression compression)
@@ -42,7 +42,7 @@ public sealed class SnapshotTests
     }
 
     /// <summary>One stream hands its buffers on to the next, and at the end all are back.</summary>
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Streams_use_the_buffers_of_those_before_them()
     {
@@ -61,7 +61,7 @@ public sealed class SnapshotTests
         Assert.Equal(slabs.Rented, slabs.Returned);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_engine_says_how_snapshots_are_stored_here()
     {
         await using Cluster cluster = await OpenAsync(SnapshotCompression.Lz4);

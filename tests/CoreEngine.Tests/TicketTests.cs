@@ -91,10 +91,10 @@ public sealed class TicketTests
         }
 
         gate.Set();
-        Assert.Equal(Outcome.Committed, (await awaited.WaitAsync(Cluster.Patience)).Outcome);
+        Assert.Equal(Outcome.Committed, (await awaited.Within(Cluster.Patience)).Outcome);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Who_awaits_a_ticket_is_told_when_the_engine_ends_or_the_time_is_over()
     {
@@ -109,16 +109,16 @@ public sealed class TicketTests
         // Nobody is left to make a quorum with.
         Group group = cluster.Group(leader);
         Assert.True(group.TryPropose(RecordingMachine.Command(1), out ProposalTicket first, out _));
-        Receipt receipt = await group.TakeAsync(first).AsTask().WaitAsync(Cluster.Patience);
+        Receipt receipt = await group.TakeAsync(first).AsTask().Within(Cluster.Patience);
         Assert.NotEqual(Outcome.Committed, receipt.Outcome);
 
         Assert.True(group.TryPropose(RecordingMachine.Command(2), out ProposalTicket second, out _));
         Task<Receipt> waiting = group.TakeAsync(second).AsTask();
         await cluster.StopAsync(leader);
-        Assert.NotEqual(Outcome.Committed, (await waiting.WaitAsync(Cluster.Patience)).Outcome);
+        Assert.NotEqual(Outcome.Committed, (await waiting.Within(Cluster.Patience)).Outcome);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Tickets_polled_and_awaited_in_turn_are_all_taken_once()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -150,7 +150,7 @@ public sealed class TicketTests
         Assert.Equal(window.Count, group.Status.PendingProposals);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task All_places_in_use_refuse_at_once_and_work_again_when_taken()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -219,7 +219,7 @@ public sealed class TicketTests
         Assert.Null(cluster.Engine(1).Fault);
         gate.Set();
         await cluster.Group(
-            1).WaitAsync(Frontier.Applied, cluster.Group(1).Frontiers.Appended).WaitAsync(Cluster.Patience);
+            1).WaitAsync(Frontier.Applied, cluster.Group(1).Frontiers.Appended).Within(Cluster.Patience);
         QueryResult<int> count = await cluster.Group(
             1).QueryAsync<RecordingMachine, int, int>(static (m, _) => m.Heads.Count, 0);
         Assert.Equal(6, count.Value);
@@ -232,7 +232,7 @@ public sealed class TicketTests
         cluster.GroupOptions = GroupOptions.Raft() with { ProposalsMax = places };
         await cluster.StartAsync(
             1, new RecordingMachine { InlineSafe = false, Before = _ => gate.Wait(Cluster.Patience) });
-        await cluster.Group(1).WaitAsync(Frontier.Committed, 1).WaitAsync(Cluster.Patience);
+        await cluster.Group(1).WaitAsync(Frontier.Committed, 1).Within(Cluster.Patience);
         return cluster;
     }
 

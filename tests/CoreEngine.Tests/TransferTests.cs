@@ -15,7 +15,7 @@ public sealed class TransferTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(5);
 
-    [Fact]
+    [SimulatedFact]
     public async Task Leadership_moves_to_the_named_replica_from_wherever_it_is_asked()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -43,7 +43,7 @@ public sealed class TransferTests
             () => cluster.Group(1).TransferLeadershipAsync(2, Deadline, cancelled.Token).AsTask());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_transfer_at_an_engine_that_ends_is_refused()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -91,7 +91,7 @@ public sealed class TransferTests
             Assert.True(Stopwatch.GetElapsedTime(start) < TimeSpan.FromSeconds(15), "somebody waited for a timeout");
             await cluster.StartAsync(stopped);
             await cluster.Group(stopped).WaitAsync(Frontier.Applied, cluster.Group(witness).Frontiers.Committed)
-                .WaitAsync(Cluster.Patience);
+                .Within(Cluster.Patience);
         }
     }
 

@@ -18,7 +18,7 @@ public sealed class ScheduledBackupTests
 {
     private readonly ManualClock _clock = new();
 
-    [Fact]
+    [SimulatedFact]
     public async Task Files_follow_the_schedule_across_a_restart_and_only_their_owner_deletes_them()
     {
         await using HostCluster cluster = Create(null, "Directory=backups", "Keep=2");
@@ -56,7 +56,7 @@ public sealed class ScheduledBackupTests
         Assert.Equal(6, Directory.GetFiles(folder).Length);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_clock_that_was_set_back_neither_delays_nor_deletes_the_next_backup()
     {
         await using HostCluster cluster = Create(null, "Directory=backups", "Keep=1");
@@ -69,7 +69,7 @@ public sealed class ScheduledBackupTests
         Assert.Matches("20291231T", Assert.Single(Directory.GetFiles(Path.Combine(cluster.Root, "backups"))));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Damaged_and_future_files_neither_count_as_good_nor_displace_good_ones()
     {
         await using HostCluster cluster = Create(null, "Directory=backups", "Keep=2");
@@ -103,7 +103,7 @@ public sealed class ScheduledBackupTests
         string Named(string time) => Path.Combine(folder, time + Path.GetFileName(good)[16..]);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Failed_uploads_are_retried_with_backoff_and_degrade_health_until_one_is_committed()
     {
         int calls = 0;
@@ -141,7 +141,7 @@ public sealed class ScheduledBackupTests
         }
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("Directory is required", "Interval=1h")]
     [InlineData("Keep must be 1 or more", "Directory=b", "Keep=0")]
     [InlineData("Interval must be from 1s to 30d", "Directory=b", "Interval=0")]

@@ -23,7 +23,7 @@ public class CacheMachineTests
     private readonly CacheMachine _machine = new();
     private ulong _sequence;
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_deadline_keeps_a_write_out_of_the_log_but_does_not_change_how_it_applies()
     {
         Apply(Set("a"), 9000);
@@ -38,7 +38,7 @@ public class CacheMachineTests
         Assert.True(Has("b"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Version_1_of_commands_and_snapshots_has_these_bytes()
     {
         CacheCommand command = Set("k\ud800") with
@@ -163,7 +163,7 @@ public class CacheMachineTests
         Assert.False(Has("a"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Idle_writers_are_forgotten()
     {
         for (ulong writer = 100; writer < 200; writer++)
@@ -209,7 +209,7 @@ public class CacheMachineTests
         Assert.Equal((false, 0), (Has("a"), _machine.Table.Size));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_snapshot_ignores_later_commands_and_its_restore_continues_alike()
     {
         byte[][] commands = [.. Enumerable.Range(0, 2000).Select(i => Encode(

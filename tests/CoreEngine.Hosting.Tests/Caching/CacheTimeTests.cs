@@ -11,9 +11,9 @@ public class CacheTimeTests
 {
     private static readonly CacheOptions Patient = new() { Timeout = TimeSpan.FromMinutes(1) };
 
-    private static long Now => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+    private static long Now => Ambient.UtcNow.ToUnixTimeMilliseconds();
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(0, 1_200_000)]
     [InlineData(600_000, 600_000)]
     [InlineData(2_400_000, 1_200_000)]

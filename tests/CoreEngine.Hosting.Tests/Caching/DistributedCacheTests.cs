@@ -25,7 +25,7 @@ public class DistributedCacheTests
     private static readonly CacheOptions Patient = new() { Timeout = TimeSpan.FromMinutes(1) };
     private static readonly DistributedCacheEntryOptions Forever = new();
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task It_replaces_the_memory_cache_in_either_order(bool isMemoryFirst)
@@ -143,7 +143,7 @@ public class DistributedCacheTests
         await UntilAsync(async () => await SizeAsync(cluster, 2) == 0);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Calls_survive_the_leader_and_name_the_cause_without_a_quorum()
     {
@@ -241,19 +241,19 @@ public class DistributedCacheTests
         string? Block() => cache.GetString("1");
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_read_times_out_before_the_engine_gives_up()
     {
         var hasty = new CacheOptions { Timeout = TimeSpan.FromSeconds(0.05) };
         await using var cluster = new HostCluster(2, engine => engine.AddDistributedCache(options: hasty));
         cluster.Settings["ElectionMax"] = "1m";
         await cluster.StartAsync(1);
-        Task read = CacheOf(cluster).GetAsync("a").WaitAsync(TimeSpan.FromMinutes(1));
+        Task read = CacheOf(cluster).GetAsync("a").Within(TimeSpan.FromMinutes(1));
         TimeoutException error = await Assert.ThrowsAsync<TimeoutException>(() => read);
         Assert.Contains("'cache' did not answer", error.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_cut_off_replica_falls_back_and_serves_no_expired_entry()
     {
         CacheOptions options = Patient with { Read = Read.Linearizable.Within(TimeSpan.FromSeconds(0.05)).OrLocal() };
@@ -280,7 +280,7 @@ public class DistributedCacheTests
         var watch = Stopwatch.StartNew();
         TimeSpan period = TimeSpan.FromSeconds(5);
         await cache.SetAsync("a", [1], new() { SlidingExpiration = period });
-        await Task.Delay(period / 8);
+        await Ambient.Delay(period / 8);
 
         // The first query holds the replica until both reads wait. The second holds it until the quorum has gone.
         using SemaphoreSlim entered = new(0), released = new(0);
@@ -300,7 +300,7 @@ public class DistributedCacheTests
             .AsTask();
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Replicas_with_different_limits_evict_alike()
     {
         int started = 0;
@@ -371,7 +371,7 @@ public class DistributedCacheTests
         Assert.Equal(value, await CacheOf(cluster, 3).GetAsync(key));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_parts_of_a_value_are_in_flight_together_and_outlast_an_election()
     {
         await using var cluster = new HostCluster(2, static engine => engine.AddDistributedCache(options: Patient));

@@ -16,7 +16,7 @@ namespace CoreEngine.Hosting.Tests.Caching;
 public class LateWriteTests
 {
     /// <summary>A writer whose log time is old sends the write, and so stands for a link that held it.</summary>
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false, false, 0)]
     [InlineData(false, true, 0)]
     [InlineData(false, true, 50_000)] // Compressed.
@@ -59,7 +59,7 @@ public class LateWriteTests
 
     /// <summary>The two do not prove the write overdue, but it is withdrawn, so its caller may take a new deadline.
     /// </summary>
-    [Fact]
+    [SimulatedFact]
     public async Task A_write_that_one_member_rejects_while_another_is_down_is_refused()
     {
         var options = new CacheOptions { Timeout = TimeSpan.FromMinutes(1) };
@@ -81,7 +81,7 @@ public class LateWriteTests
         Assert.Equal(Outcome.Refused, (await groups[writer].ProposeAsync(bytes)).Outcome);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_first_write_after_a_start_outlasts_an_election()
     {
         await using var engines = await InMemoryCluster.StartAsync(2);
@@ -94,14 +94,14 @@ public class LateWriteTests
         Assert.True(await SequenceOfAsync(machine) > CacheCommand.SequenceAt(time));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Idle_time_does_not_lengthen_a_deadline_while_the_log_is_ahead_of_the_clock()
     {
         var options = new CacheOptions { Timeout = TimeSpan.FromMinutes(1) };
         await using var engines = await InMemoryCluster.StartAsync(1);
         (CacheMachine logged, CacheMachine ahead) = (new(), new());
         Group group = (await engines.OpenGroupAsync("cache", () => logged))[1];
-        long time = DateTimeOffset.UtcNow.AddHours(1).ToUnixTimeMilliseconds();
+        long time = Ambient.UtcNow.AddHours(1).ToUnixTimeMilliseconds();
         await SetTimeAsync(ahead, time);
         await UntilAsync(() => ahead.ExtrapolatedTime > time + 200);
         using var client = new CacheClient(group, ahead, options);

@@ -49,7 +49,7 @@ public sealed class ContextTests : IAsyncLifetime
         Assert.Equal(Guarantee.Bottom, Next(context).Guarantee);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_label_covers_every_result_and_claims_nothing_across_objects()
     {
         var context = new ConsistencyContext(Cluster);
@@ -86,7 +86,7 @@ public sealed class ContextTests : IAsyncLifetime
         Assert.Equal(Read.AtLeast(At(1, 5)), Next(context).For(_group));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_read_that_fell_back_weakens_the_label_and_keeps_the_position()
     {
         var context = new ConsistencyContext(Cluster);
@@ -99,7 +99,7 @@ public sealed class ContextTests : IAsyncLifetime
         Assert.Equal(Read.AtLeast(At(1, 1000)), Next(context).For(_group));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_change_follows_the_clients_earlier_ones_only_after_a_read_here()
     {
         DocumentCounter counter = _document.Counter("a");
@@ -137,7 +137,7 @@ public sealed class ContextTests : IAsyncLifetime
         Assert.Equal(Read.AtLeast(At(1, 6)), Next(context).For(_group));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_oversized_document_is_dropped_alone_and_later_reads_are_not_labelled_causal()
     {
         var first = new ConsistencyContext(Cluster);
@@ -156,7 +156,7 @@ public sealed class ContextTests : IAsyncLifetime
         Assert.Equal((Order.None, Order.None), (context.Guarantee.Order, read.Guarantee.Order));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task After_a_store_is_dropped_its_reads_are_not_labelled_causal()
     {
         await using ShardedStore store = await ShardedStore.OpenAsync(_engines[1], "shop");
@@ -170,7 +170,7 @@ public sealed class ContextTests : IAsyncLifetime
         Assert.Equal((true, Order.None), (read.IsGranted, read.Guarantee.Order));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_ordered_change_does_not_show_that_the_clients_earlier_ones_are_here()
     {
         var first = new ConsistencyContext(Cluster);
@@ -181,7 +181,7 @@ public sealed class ContextTests : IAsyncLifetime
         Assert.Equal(Order.None, context.Guarantee.Order);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_repeat_claims_no_longer_retention_than_its_key_has()
     {
         IGroup<Tally> tally = _group.As<Tally>();
@@ -195,7 +195,7 @@ public sealed class ContextTests : IAsyncLifetime
         static IdempotencyKey KeyFor(TimeSpan retention) => IdempotencyKey.Of("order"u8, retention);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_label_does_not_change_which_transaction_results_are_equal()
     {
         await using ShardedStore store = await ShardedStore.OpenAsync(_engines[1], "shop");
@@ -269,7 +269,7 @@ public sealed class ContextTests : IAsyncLifetime
         Assert.Equal(RefusalCode.Behind, reads[1].Refusal.Code);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Forged_group_positions_end_and_a_real_one_is_served(bool isHotStuff)
@@ -299,7 +299,7 @@ public sealed class ContextTests : IAsyncLifetime
         Assert.Null(groups[1].Fault);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Future_positions_that_fill_the_queue_do_not_block_one_that_is_reached()
     {
         SessionToken reached = (await _group.ReadAsync(Read.Linearizable)).Token;

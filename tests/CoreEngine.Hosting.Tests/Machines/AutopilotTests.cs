@@ -15,7 +15,7 @@ namespace CoreEngine.Hosting.Tests.Machines;
 /// <summary>One configuration serves a cluster's whole life, with no admin command.</summary>
 public sealed class AutopilotTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_cluster_forms_heals_grows_and_shrinks()
     {
         await using HostCluster cluster = Create(3);
@@ -39,7 +39,7 @@ public sealed class AutopilotTests
         await UntilSaysAsync(cluster, 4, "no longer a member");
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Health_names_the_zones_and_a_demoted_replica_until_it_returns_wiped()
     {
@@ -65,7 +65,7 @@ public sealed class AutopilotTests
         await ExpectAsync(cluster, 2, [1, 2, 3, 4]);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task An_empty_replica_that_starts_first_joins_and_its_old_directory_is_told_so()
     {
@@ -87,7 +87,7 @@ public sealed class AutopilotTests
         Assert.Equal(Outcome.Refused, (await cluster.Engine(3).ForceRecoverAsync(acceptDataLoss: true)).Outcome);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_lost_majority_forms_no_cluster_and_heals_after_a_forced_recovery()
     {
@@ -108,7 +108,7 @@ public sealed class AutopilotTests
         await ExpectAsync(cluster, 3, [1, 2, 3]);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_founder_whose_settings_still_say_one_rejoins()
     {
@@ -125,7 +125,7 @@ public sealed class AutopilotTests
         await ExpectAsync(cluster, 3, [1, 2, 3], outdated: 1);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Backups_keep_an_empty_cluster_from_forming()
     {
@@ -163,7 +163,7 @@ public sealed class AutopilotTests
         cluster.Settings["Backups:Directory"] = cluster.Root;
         Task newcomer = Task.Run(() => cluster.StartAsync(2));
         Task<FileStream> writer = Task.Run(() => File.Open(pipe, FileMode.Open, FileAccess.Write, FileShare.ReadWrite));
-        await using (await writer.WaitAsync(TimeSpan.FromMinutes(1)))
+        await using (await writer.Within(TimeSpan.FromMinutes(1)))
         {
             File.Delete(pipe);
             await StartAsync(cluster, 1);
@@ -174,7 +174,7 @@ public sealed class AutopilotTests
         await Polling.UntilAsync(() => Fleet.VotersOf(cluster.Tally(2, "a").Group) is [1, 2]);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("Replicas", "0", "Replicas.*from 1")]
     [InlineData("Address", "node:7101", "Address.*ordinal")]
     [InlineData("Address", "node-{x}-{n}", "Address.*host and port")]
@@ -190,7 +190,7 @@ public sealed class AutopilotTests
         Assert.Empty(Directory.GetFileSystemEntries(cluster.Root));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_second_machine_with_the_same_id_does_not_start()
     {
@@ -214,7 +214,7 @@ public sealed class AutopilotTests
     private static Task StartAsync(HostCluster cluster, params int[] replicas) =>
         Task.WhenAll(replicas.Select(cluster.StartAsync));
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_voter_that_missed_its_demotion_is_not_recovered_beside_a_newer_one()
     {
@@ -235,7 +235,7 @@ public sealed class AutopilotTests
         Assert.Equal(Outcome.Committed, (await cluster.Engine(1).ForceRecoverAsync(acceptDataLoss: true)).Outcome);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Health_names_a_zone_and_a_preference_that_are_not_in_force()
     {
@@ -255,7 +255,7 @@ public sealed class AutopilotTests
         await UntilSaysAsync(cluster, 2, "does not survive the loss of a", HealthStatus.Degraded);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_new_disk_that_votes_is_not_ready_until_its_whole_change_is_done()
     {
@@ -273,7 +273,7 @@ public sealed class AutopilotTests
         await UntilSaysAsync(cluster, 3, "stuck");
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Replicas_can_be_corrected_before_the_cluster_has_formed()
     {
@@ -286,7 +286,7 @@ public sealed class AutopilotTests
         await ExpectAsync(cluster, 1, [1, 2, 3]);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_database_that_outlives_its_directory_heals()
     {
@@ -312,7 +312,7 @@ public sealed class AutopilotTests
         Assert.Equal(3, (await cluster.Group<SqlAccount<Change>>(3).QueryAsync(static it => it.Balance)).Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_new_disk_gets_closed_documents_and_waits_for_its_closed_groups()
     {
@@ -338,7 +338,7 @@ public sealed class AutopilotTests
 
         // The new disk's own empty copy heals nothing. No event marks that a change has not ended, hence the delay.
         Group[] reopened = await OpenAsync([1, 2, 3], at: [3]);
-        await Task.Delay(TimeSpan.FromSeconds(2));
+        await Ambient.Delay(TimeSpan.FromSeconds(2));
         await UntilSaysAsync(cluster, 3, "'on3' cannot heal");
         _ = await OpenAsync([1, 2, 3], at: [1, 2]);
         await ExpectAsync(cluster, 2, [1, 2, 3]);
@@ -356,7 +356,7 @@ public sealed class AutopilotTests
                 new() { Group = 10 + members[^1], InitialMembers = members })));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_group_that_opens_between_the_check_and_the_first_step_gets_the_new_disk()
     {
@@ -383,7 +383,7 @@ public sealed class AutopilotTests
             async id => await HostCluster.CommitAsync((await OpenAsync(id)).As<Tally>(), new Add("n"))));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_new_disk_whose_release_drops_a_group_and_a_store_becomes_ready()
     {
@@ -398,7 +398,7 @@ public sealed class AutopilotTests
         await cluster.UntilAsync(3, "ready", HealthStatus.Healthy);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Adding_a_member_again_stores_its_new_address()
     {
         await using var cluster = new HostCluster(2, static engine => engine.AddGroup<Tally>("a"));
@@ -408,7 +408,7 @@ public sealed class AutopilotTests
         Assert.Equal(moved.EndPoint, cluster.Engine(1).Members[1].EndPoint);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_newcomer_of_a_command_stays_unready_across_a_restart_until_its_change_is_done()
     {
@@ -430,7 +430,7 @@ public sealed class AutopilotTests
         await cluster.UntilAsync(2, "ready", HealthStatus.Healthy);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_change_that_has_begun_finishes_beside_one_that_is_still_checking()
     {

@@ -13,7 +13,7 @@ namespace CoreEngine.Hosting.Tests.Machines;
 /// <summary>What was issued by a lost history, or runs on a former member, must not be acknowledged.</summary>
 public sealed class EndedIdentityTests
 {
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Wiped_and_retired_replicas_with_only_named_documents_are_not_ready()
     {
@@ -39,7 +39,7 @@ public sealed class EndedIdentityTests
         async Task<Document> OpenAsync(int id) => await cluster.Engine(id).Documents.OpenAsync("notes");
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_replica_is_retired_only_after_others_have_its_changes()
     {
@@ -66,7 +66,7 @@ public sealed class EndedIdentityTests
             await cluster.Engine(id).OpenDocumentAsync("notes", new DocumentOptions { Number = 7 });
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_replica_is_not_retired_with_what_is_closed_everywhere()
     {
@@ -89,7 +89,7 @@ public sealed class EndedIdentityTests
             await cluster.Engine(id).OpenDocumentAsync("notes", new DocumentOptions { Number = 7 });
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_wiped_replica_does_not_serve_its_empty_state()
     {
@@ -102,7 +102,7 @@ public sealed class EndedIdentityTests
         Assert.Equal(RefusalCode.NotReached, (await wiped.ReadAsync(Read.Local)).Refusal.Code);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_session_that_is_in_a_typed_groups_backup_resumes_after_the_restore()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("a"));
@@ -121,7 +121,7 @@ public sealed class EndedIdentityTests
         Assert.True(resumed.IsOpen);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task BeginsAnew_that_is_left_set_discards_no_later_write()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddDocument("notes"));
@@ -136,7 +136,7 @@ public sealed class EndedIdentityTests
         }
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(1)]
     [InlineData(3)]
     public async Task A_session_of_a_lost_history_is_not_the_new_one_at_its_index(int replicas)
@@ -172,7 +172,7 @@ public sealed class EndedIdentityTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_transaction_ID_from_before_the_map_was_read_is_unknown_after_a_new_format()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddShardedStore());
@@ -185,7 +185,7 @@ public sealed class EndedIdentityTests
         Assert.Equal((Outcome.Unknown, StoreRefusalCode.HistoryChanged), (result.Outcome, result.Refusal.Code));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_HotStuff_group_that_is_formatted_again_has_a_new_history()
     {

@@ -8,7 +8,7 @@ namespace CoreEngine.Hosting.Tests.Machines;
 
 public sealed class GridReplacementTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task The_only_voter_of_a_zone_is_replaced_but_not_retired()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));

@@ -19,7 +19,7 @@ public sealed class NewGroupTests : IAsyncLifetime, IAsyncDisposable
 
     Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData("new", "old")]
     [InlineData("old", "new")]
@@ -38,7 +38,7 @@ public sealed class NewGroupTests : IAsyncLifetime, IAsyncDisposable
         await VerifyAsync(1, 2, 3);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task It_follows_a_replacement_that_is_made_while_it_waits()
     {
@@ -55,7 +55,7 @@ public sealed class NewGroupTests : IAsyncLifetime, IAsyncDisposable
         await VerifyAsync(1, 2, 4);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task It_forms_among_replicas_that_all_joined_since_they_started()
     {
@@ -71,7 +71,7 @@ public sealed class NewGroupTests : IAsyncLifetime, IAsyncDisposable
 
     /// <summary>Release 0.2.0 stored an empty list on every replica with Join, as a group's own Join still does.
     /// </summary>
-    [Theory]
+    [SimulatedTheory]
     [InlineData(1)]
     [InlineData(0)]
     public async Task It_forms_although_replicas_have_stored_an_empty_member_list(int firstStuck)
@@ -92,7 +92,7 @@ public sealed class NewGroupTests : IAsyncLifetime, IAsyncDisposable
         await VerifyAsync(1, 2);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_joining_replica_never_bootstraps_a_group_that_it_was_not_added_to_yet()
     {

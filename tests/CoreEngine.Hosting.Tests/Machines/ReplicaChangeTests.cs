@@ -26,7 +26,7 @@ public sealed class ReplicaChangeTests
 
     private int _rounds;
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public Task A_service_goes_from_one_machine_to_three_to_five_loses_a_disk_and_returns_to_three() => TourAsync(1);
 
@@ -34,7 +34,7 @@ public sealed class ReplicaChangeTests
     [Trait("Category", "Long")]
     public Task The_same_holds_with_several_shards() => TourAsync(3);
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_change_resumes_when_its_coordinator_restarts()
     {
@@ -88,7 +88,7 @@ public sealed class ReplicaChangeTests
         await VerifyAsync(cluster, 1, 2, 4);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_change_that_would_cost_a_quorum_is_refused_before_anything_changes()
     {
@@ -110,7 +110,7 @@ public sealed class ReplicaChangeTests
         Assert.Equal(1, await cluster.CountAsync(1, "a"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_retired_replica_whose_group_has_stopped_counts_as_down()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
@@ -148,7 +148,7 @@ public sealed class ReplicaChangeTests
         Assert.Equal(1u, Assert.Single(cluster.Engine(1).Members).Replica);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_stuck_change_is_shown_excludes_others_and_can_be_abandoned()
     {
@@ -202,7 +202,7 @@ public sealed class ReplicaChangeTests
             .OpenGroupAsync("subset", new Tally(), new GroupOptions { Group = 7, InitialMembers = [2, 3] }).AsTask();
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Dropped_data_prevents_a_removal_but_not_the_replacement_of_a_lost_disk()
     {
@@ -230,7 +230,7 @@ public sealed class ReplicaChangeTests
         Assert.Equal("Done. The members are [1, 2].", (await cluster.TryChangeAsync(1, [], [3])).Message);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_mistyped_ID_is_reported_and_the_address_of_another_member_is_refused()
     {

@@ -13,7 +13,7 @@ namespace CoreEngine.Hosting.Tests.Machines;
 /// <summary>A coordinator returns with a stored change after the cluster has moved on.</summary>
 public sealed class ResumedChangeTests
 {
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_resumed_removal_spares_a_new_machine_with_the_same_ID()
     {
@@ -30,7 +30,7 @@ public sealed class ResumedChangeTests
         Assert.Equal([1, 2, 3, 4], Fleet.VotersOf(cluster.Tally(2, "a").Group));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(4u, true)]
     [InlineData(1u, false)]
@@ -82,7 +82,7 @@ public sealed class ResumedChangeTests
         Assert.Equal([1, 2, 3], cluster.Engine(2).Members.Select(static it => it.Replica));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(true)]
     [InlineData(false)]
@@ -121,7 +121,7 @@ public sealed class ResumedChangeTests
         void Store(ChangePlan? latest) => stored = JsonSerializer.Serialize(latest!, ChangeJson.Default.ChangePlan);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_plan_that_is_stored_while_its_newcomer_is_down_resumes()
     {
@@ -151,7 +151,7 @@ public sealed class ResumedChangeTests
         Task<string?> PassAsync() => run.PassAsync(static _ => { });
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
@@ -176,7 +176,7 @@ public sealed class ResumedChangeTests
         Assert.Equal($"Done. The members are [{(isRetired ? "" : "1, ")}2, 4].", (await later).Message);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_replaced_coordinator_reports_that_instead_of_a_lost_quorum()
     {
@@ -191,7 +191,7 @@ public sealed class ResumedChangeTests
         Assert.Equal([1, 2, 3, 4], Fleet.VotersOf(cluster.Tally(2, "a").Group));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Two_resumed_changes_finish_one_after_the_other()
     {
@@ -210,7 +210,7 @@ public sealed class ResumedChangeTests
         Assert.Equal([1, 2, 3], Fleet.VotersOf(cluster.Tally(2, "a").Group));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_resumed_change_takes_no_step_while_it_misses_a_voter()
     {

@@ -47,7 +47,7 @@ public sealed class SecondClusterTests
         Assert.Equal(3, await cluster.CountAsync(1, "a"));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(true)]
     [InlineData(false)]
@@ -72,7 +72,7 @@ public sealed class SecondClusterTests
         Assert.Equal(3, await cluster.CountAsync(1, "a"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_former_member_without_a_quorum_cannot_stop_a_single_replica()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
@@ -86,7 +86,7 @@ public sealed class SecondClusterTests
         await cluster.StartAsync([3], [1, 2, 3], joins: true);
         await Polling.UntilAsync(() => cluster.Log.Any(
             static line => line.Contains("ignoring replica 1", StringComparison.Ordinal)));
-        await Task.Delay(TimeSpan.FromSeconds(1));
+        await Ambient.Delay(TimeSpan.FromSeconds(1));
 
         Assert.Null(cluster.Engine(1).Fault);
         Assert.Equal(2, await cluster.CountAsync(1, "a"));

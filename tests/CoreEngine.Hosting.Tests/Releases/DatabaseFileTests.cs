@@ -8,7 +8,7 @@ namespace CoreEngine.Hosting.Tests.Releases;
 
 public class DatabaseFileTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_replica_whose_file_is_deleted_stops_and_a_restart_rebuilds_it()
     {
         await using Deployment service = await StartAsync(new());
@@ -25,7 +25,7 @@ public class DatabaseFileTests
         await service.ExpectAsync(7);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_replica_that_is_rolled_back_past_a_migration_pauses_and_votes(bool isDeleted)
@@ -45,7 +45,7 @@ public class DatabaseFileTests
         await service.ExpectAsync(1012);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_new_file_of_an_edited_schema_does_not_block_the_right_release()
     {
         await using Deployment service = await StartAsync(new());

@@ -53,7 +53,7 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys)
     {
         Assert.Null(await GroupRebuild.CheckAsync(_cluster[replica], this[replica], default));
         ulong index = await GroupRebuild.StartAsync(_cluster[replica], this[replica]);
-        await this[replica].WaitAsync(Frontier.Applied, index).WaitAsync(TimeSpan.FromMinutes(1));
+        await this[replica].WaitAsync(Frontier.Applied, index).Within(TimeSpan.FromMinutes(1));
         Assert.Same(this[replica], Assert.Single(_cluster[replica].Groups));
     }
 

@@ -9,7 +9,7 @@ public class DivergenceTests
 {
     private static readonly Deposit Nothing = new(0);
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [MemberData(nameof(ReleaseTests.Kinds), MemberType = typeof(ReleaseTests))]
     public async Task A_diverged_replica_stays_stopped_until_it_is_rebuilt(StateKind kind, bool isByzantine)
@@ -51,7 +51,7 @@ public class DivergenceTests
         await service.ExpectAsync(11);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Without_a_majority_nobody_stops_and_a_rebuild_takes_the_leaders_state()
     {
@@ -71,7 +71,7 @@ public class DivergenceTests
         await service.ExpectAsync(10);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Two_replicas_that_differ_say_so_while_the_third_is_down()
     {
         await using Deployment service = await StartAsync(StateKind.Memory, isByzantine: false);
@@ -85,7 +85,7 @@ public class DivergenceTests
         await UntilAsync(() => service[1].Problems.Count + service[2].Problems.Count == 0);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_release_that_replays_the_log_differently_stops_at_its_first_replica()
     {
         await using Deployment service = await StartAsync(StateKind.Memory, isByzantine: false);
@@ -94,7 +94,7 @@ public class DivergenceTests
         await service.ExpectAsync(10, 1, 3);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_majority_on_a_newer_release_does_not_stop_the_replica_that_kept_its_own()
     {
@@ -105,7 +105,7 @@ public class DivergenceTests
         await service.ExpectAsync(15, 1);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(StateKind.Memory)]
     [InlineData(StateKind.Sqlite)]
     public async Task A_rebuild_leads_past_a_command_that_throws_on_one_replica_only(StateKind kind)
@@ -118,7 +118,7 @@ public class DivergenceTests
         await service.ExpectAsync(15);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_rebuild_replaces_a_snapshot_that_the_release_cannot_read()
     {
         await using Deployment service = await StartAsync(StateKind.Memory, isByzantine: false);

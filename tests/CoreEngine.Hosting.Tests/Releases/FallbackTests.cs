@@ -13,7 +13,7 @@ public class FallbackTests
     private static readonly Read Quick = Read.Linearizable.Within(TimeSpan.FromMilliseconds(20));
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(StateKind.Sqlite, false)]
     [InlineData(StateKind.Memory, true)]
     public async Task A_cut_off_replica_serves_its_old_state_and_says_so(StateKind kind, bool isByzantine)
@@ -33,7 +33,7 @@ public class FallbackTests
         Assert.Equal((false, false, Guarantee.Bottom), (refused.IsGranted, refused.IsDegraded, refused.Guarantee));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(StateKind.Memory, false)]
     [InlineData(StateKind.Sqlite, false)]
     [InlineData(StateKind.Memory, true)]
@@ -57,7 +57,7 @@ public class FallbackTests
         await UntilAsync(async () => (await service[1].ReadAsync(first.OrStale(Hour))).IsGranted);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_replica_that_waits_to_raise_its_version_still_falls_back()
     {
         await using Deployment service = await Deployment.StartAsync<Change>(StateKind.Memory, false, new());

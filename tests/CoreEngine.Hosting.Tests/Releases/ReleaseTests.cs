@@ -19,7 +19,7 @@ public partial class ReleaseTests
         { StateKind.Memory, true }, { StateKind.Sqlite, true }, { StateKind.Outbox, true },
     };
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [MemberData(nameof(Kinds))]
     public async Task A_compatible_release_fails_only_calls_that_use_it_too_early(StateKind kind, bool isByzantine)
@@ -47,7 +47,7 @@ public partial class ReleaseTests
         await UntilAsync(async () => (await service[1].SnapshotAsync()).IsTaken);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [MemberData(nameof(Kinds))]
     public async Task A_replica_that_cannot_read_a_command_pauses_and_keeps_voting(StateKind kind, bool isByzantine)
@@ -68,7 +68,7 @@ public partial class ReleaseTests
         await service.ExpectAsync(75);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
@@ -81,7 +81,7 @@ public partial class ReleaseTests
         Assert.Equal("15", (await service.SendAsync(3, new OldDeposit(3))).Reply);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [MemberData(nameof(Kinds))]
     public async Task The_version_rises_at_one_index_once_all_support_it_and_none_holds_it(
@@ -112,7 +112,7 @@ public partial class ReleaseTests
         Assert.True(service.HasLogged(2, "declares at least 1"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_new_database_is_snapshotted_so_that_its_schema_never_runs_again()
     {
         await using var cluster = new HostCluster(1, static engine =>
@@ -125,7 +125,7 @@ public partial class ReleaseTests
         await UntilAsync(() => Directory.GetFiles(cluster.DirectoryOf(1), "snap-*").Length > 0);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_replica_that_would_bootstrap_a_group_whose_level_has_risen_is_told_to_be_added()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(2);
@@ -136,7 +136,7 @@ public partial class ReleaseTests
         await UntilAsync(() => second.Members.IsRemoved);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_pinned_feature_level_keeps_commands_as_they_are_and_refuses_what_needs_more()
     {
         await using InMemoryCluster cluster =
@@ -155,14 +155,14 @@ public partial class ReleaseTests
         Assert.Equal("{"u8, last.Command.Span);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_new_group_enters_its_version_before_the_first_command()
     {
         await using Deployment service = await Deployment.StartAsync<Change>(StateKind.Sqlite, false, new(Version: 1));
         Assert.Equal("1002", (await service.SendAsync(2, new Deposit(1))).Reply);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [MemberData(nameof(Kinds))]
     public async Task An_operator_skips_a_command_that_throws_by_the_token_in_the_fault(
@@ -184,7 +184,7 @@ public partial class ReleaseTests
         await service.ExpectAsync(5);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Raw_bytes_that_are_no_command_or_have_extra_members_pause_nobody(bool isByzantine)

@@ -16,7 +16,7 @@ namespace CoreEngine.Hosting.Tests.Releases;
 
 public class RepairTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_running_replica_is_compared_before_it_gives_up_its_state()
     {
         await using Deployment service = await StartAsync(StateKind.Sqlite, new());
@@ -30,7 +30,7 @@ public class RepairTests
         await service.ExpectAsync(10);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task No_newcomer_is_added_to_replicas_that_differ() =>
         Assert.Matches("Nothing was changed.*differ", await AddToDifferingAsync(secondReports: true));
@@ -40,7 +40,7 @@ public class RepairTests
     public async Task No_newcomer_is_added_after_an_unfinished_comparison() =>
         Assert.Matches("Nothing was changed: replica 2 did not", await AddToDifferingAsync(secondReports: false));
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_lagging_replicas_copy_outvotes_nobody_until_it_is_confirmed()
     {
@@ -76,7 +76,7 @@ public class RepairTests
         Assert.Matches("diverged", await service.FaultAsync(3));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(StateKind.Memory)]
     [InlineData(StateKind.Sqlite)]
     public async Task A_replica_does_not_skip_what_it_has_applied_and_the_difference_is_noticed(StateKind kind)
@@ -93,7 +93,7 @@ public class RepairTests
         Assert.True(service.HasLogged(1, "has already run"));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_group_does_not_remove_its_last_replica_that_serves(bool isByzantine)
@@ -112,7 +112,7 @@ public class RepairTests
             : service[id].RemoveAsync(1)));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_rebuild_waits_while_the_leaders_state_is_unconfirmed()
     {
@@ -134,7 +134,7 @@ public class RepairTests
         await service.ExpectAsync(15);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
@@ -153,7 +153,7 @@ public class RepairTests
         await UntilAsync(() => service.MachineOf(1).ActiveApplicationVersion == 1);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task The_last_replica_that_serves_is_not_retired()
     {
@@ -165,7 +165,7 @@ public class RepairTests
         Assert.Matches("no voter that stays serves group 'account'", result.Message);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(1, "Nothing was changed.*declares application version 0")]
     [InlineData(0, "replica 2 has paused")]
@@ -194,7 +194,7 @@ public class RepairTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_replica_that_ran_on_during_a_restore_can_be_restored_later()
     {

@@ -14,7 +14,7 @@ namespace CoreEngine.Hosting.Tests.WebFarm;
 
 public sealed class BackplaneTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(1)]
     [InlineData(3)]
     public async Task Seeded_calls_reach_the_same_clients_as_in_the_framework(int size)

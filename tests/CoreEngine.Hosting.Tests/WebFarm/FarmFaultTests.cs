@@ -23,7 +23,7 @@ public sealed class FarmFaultTests
     private int _calls;
     private int _hits;
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_cut_off_instance_follows_its_stated_policy_and_recovers()
     {
         await using Instances farm = await Instances.StartAsync(3, TimeSpan.FromSeconds(1));
@@ -48,7 +48,7 @@ public sealed class FarmFaultTests
         await UntilAsync(async () => (await farm.Limiter(3).AcquireAsync("b")).IsAcquired);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_first_instance_of_a_release_that_adds_them_serves()
     {
         bool isNew = false;
@@ -138,7 +138,7 @@ public sealed class FarmFaultTests
 
         async Task RepeatAsync(int pauseMs, Func<Task> step)
         {
-            for (; !stop.IsCancellationRequested; await Task.Delay(pauseMs, CancellationToken.None))
+            for (; !stop.IsCancellationRequested; await Ambient.Delay(pauseMs, CancellationToken.None))
             {
                 await step();
             }
@@ -156,7 +156,7 @@ public sealed class FarmFaultTests
             {
                 hit = 0;
                 int version = Volatile.Read(ref _version);
-                await Task.Delay(3, token);
+                await Ambient.Delay(3, token);
                 return version;
             }
         }

@@ -16,7 +16,7 @@ public sealed class FarmStateTests
 {
     private static readonly BucketRule Rule = new(Policy: 1, Limit: 10, Refill: 3, PeriodMs: 100);
 
-    [Fact]
+    [SimulatedFact]
     public Task A_restored_cache_continues_alike() => CompareAsync(() => new CacheMachine(true), (machine, random, i) =>
     {
         string[] names = ["a", "b", "c", "d", "e", "f", "g", "*"];
@@ -32,7 +32,7 @@ public sealed class FarmStateTests
         Assert.InRange(machine.Table.Size, 0, 50_000);
     });
 
-    [Fact]
+    [SimulatedFact]
     public Task Restored_buckets_continue_alike() => CompareAsync(() => new BucketMachine(), (machine, random, i) =>
         Assert.Equal(8, machine.Apply(Rule.Encode([((uint)random.Next(100), (uint)random.Next(11))]), i).Length));
 

@@ -11,7 +11,7 @@ namespace CoreEngine.Hosting.Tests.WebFarm;
 
 public sealed class HybridCacheTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(1, false, HybridCacheEntryFlags.None)]
     [InlineData(2, true, HybridCacheEntryFlags.None)]
     [InlineData(3, false, HybridCacheEntryFlags.DisableDistributedCache)]
@@ -49,7 +49,7 @@ public sealed class HybridCacheTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_factory_that_began_before_a_change_is_neither_stored_nor_shared_after_it()
     {
         await using Instances farm = await Instances.StartAsync(3);
@@ -96,7 +96,7 @@ public sealed class HybridCacheTests
             farm.Cache(1).GetOrCreateAsync(key, factory.RunAsync, cancellationToken: token).AsTask();
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_local_entry_is_separate_and_outlasts_earlier_writes_and_factories()
     {
         await using Instances farm = await Instances.StartAsync(3);
@@ -118,7 +118,7 @@ public sealed class HybridCacheTests
         Assert.Equal("local", await GetAsync(farm.Cache(1), "next", "missing"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Values_are_copied_expire_and_have_limits()
     {
         await using Instances farm = await Instances.StartAsync(1);
@@ -162,7 +162,7 @@ public sealed class HybridCacheTests
     /// <summary>The framework orders entries and tag removals by their times, which must therefore differ.</summary>
     private sealed class TickingClock : TimeProvider
     {
-        private long _ticks = DateTimeOffset.UtcNow.Ticks;
+        private long _ticks = Ambient.UtcNow.Ticks;
 
         public override DateTimeOffset GetUtcNow() => new(Interlocked.Increment(ref _ticks), default);
     }

@@ -27,7 +27,7 @@ public sealed class RateLimitTests
         Assert.Equal([.. Enumerable.Repeat(200, 10), 429, 200, 400], statuses);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_flood_writes_only_what_it_is_granted()
     {
         await using Instances farm = await Instances.StartAsync(1);

@@ -38,7 +38,7 @@ public sealed class LockContractTests
         GC.KeepAlive(held);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(-2)]
     [InlineData(int.MaxValue)]
     public async Task A_bad_timeout_throws_before_a_task_is_returned(int seconds)
@@ -108,7 +108,7 @@ public sealed class LockContractTests
             return _transport.Requests == 1;
         });
 
-        await told.Task.WaitAsync(LockCluster.Limit);
+        await told.Task.Within(LockCluster.Limit);
         Assert.NotNull(await provider.CreateLock("dropped").TryAcquireAsync());
         Assert.Null(await provider.CreateLock("kept").TryAcquireAsync());
         Assert.False(kept.IsCancellationRequested);

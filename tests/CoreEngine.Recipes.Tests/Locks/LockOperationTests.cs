@@ -13,7 +13,7 @@ namespace CoreEngine.Recipes.Tests.Locks;
 /// <summary>Listing, forcing and stopping, on real engines.</summary>
 public sealed class LockOperationTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_listed_holder_is_forced_out_learns_of_it_and_keeps_its_other_locks()
     {
         await using LockCluster cluster = await LockCluster.StartAsync();
@@ -38,7 +38,7 @@ public sealed class LockOperationTests
         Assert.Equal(LockRefusal.None, await cluster[3].VerifyAsync("a", next.FencingToken));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Listing_waits_through_an_outage_until_its_timeout()
     {
@@ -48,14 +48,14 @@ public sealed class LockOperationTests
         cluster.Clocks[3].Advance(LockCluster.Limit / ManualClock.Lease);
         Task<IReadOnlyList<LockRequest>> listing = cluster[3].ListAsync().AsTask();
 
-        await Assert.ThrowsAsync<LockRefusedException>(() => expired.WaitAsync(LockCluster.Limit));
+        await Assert.ThrowsAsync<LockRefusedException>(() => expired.Within(LockCluster.Limit));
         Assert.False((await cluster.Groups[3].ReadAsync(Read.Linearizable)).IsGranted);
         cluster.Engines.Heal();
 
-        Assert.Empty(await listing.WaitAsync(LockCluster.Limit));
+        Assert.Empty(await listing.Within(LockCluster.Limit));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_holder_that_would_not_notice_is_not_forced_out()
     {
         await using LockCluster cluster = await LockCluster.StartAsync();
@@ -132,7 +132,7 @@ public sealed class LockOperationTests
         Task[] later = [cluster[3].ListAsync().AsTask(), cluster[3].ForceReleaseAsync("a", 1).AsTask()];
         foreach (Task wait in (Task[])[.. waits, .. later])
         {
-            var refused = await Assert.ThrowsAsync<LockRefusedException>(() => wait.WaitAsync(LockCluster.Limit));
+            var refused = await Assert.ThrowsAsync<LockRefusedException>(() => wait.Within(LockCluster.Limit));
             Assert.Equal(LockRefusal.Unavailable, refused.Refusal);
             Assert.Contains(end == "removed" ? "was removed" : "was closed", refused.Message, StringComparison.Ordinal);
         }

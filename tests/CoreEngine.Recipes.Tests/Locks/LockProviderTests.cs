@@ -36,7 +36,7 @@ public sealed class LockProviderTests
         Assert.Null(await provider.TryAcquireLockAsync("l"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Misuse_gets_a_typed_refusal_and_holds_nothing()
     {
         await using LockProvider provider = Create();
@@ -59,7 +59,7 @@ public sealed class LockProviderTests
         Assert.Throws<ArgumentOutOfRangeException>(() => new LockOptions { LeaseDuration = TimeSpan.Zero });
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_cancelled_wait_leaves_the_queue()
     {
         await using LockProvider provider = Create();
@@ -79,7 +79,7 @@ public sealed class LockProviderTests
         Assert.Equal(1, _transport.Requests);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task An_unknown_outcome_at_any_step_is_retried_and_late_copies_do_nothing(bool isDelivered)
@@ -108,7 +108,7 @@ public sealed class LockProviderTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_request_that_was_granted_unseen_is_released_when_the_call_fails()
     {
         await using var provider =
@@ -123,7 +123,7 @@ public sealed class LockProviderTests
         await UntilAsync(() => _transport.Requests == 0);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Compose_LK05_A_late_reply_extends_the_lease_from_the_send_and_revives_nothing()
     {
         await using LockProvider provider = Create();
@@ -148,7 +148,7 @@ public sealed class LockProviderTests
         Assert.True(handle.HandleLostToken.IsCancellationRequested);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_waiter_whose_session_expires_queues_again()
     {
         await using LockProvider holder = Create();
@@ -166,7 +166,7 @@ public sealed class LockProviderTests
         Assert.Equal(TimeSpan.Zero, other.TimeToStop);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_idle_session_is_closed()
     {
         await using LockProvider provider = Create();
@@ -184,7 +184,7 @@ public sealed class LockProviderTests
         Assert.True((await provider.CreateLock("a").AcquireAsync()).FencingToken > first.FencingToken);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Disposal_ends_waits_and_leaves_held_locks_to_expire()
     {
         await using LockProvider provider = Create();
@@ -198,7 +198,7 @@ public sealed class LockProviderTests
         Assert.DoesNotContain(LockOperation.Close, _transport.Sent.Select(static command => command.Operation));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_stopped_engine_refuses_calls_and_loses_held_locks_on_the_real_clock()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);

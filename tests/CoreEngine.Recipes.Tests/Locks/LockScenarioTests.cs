@@ -12,7 +12,7 @@ namespace CoreEngine.Recipes.Tests.Locks;
 /// <summary>Locks on real engines.</summary>
 public sealed class LockScenarioTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false, "old holder")]
     [InlineData(true, "new holder")]
     public async Task Compose_LK01_A_paused_holder_overwrites_a_file_unless_it_is_fenced(bool isFenced, string kept)
@@ -37,7 +37,7 @@ public sealed class LockScenarioTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Compose_LK02_The_locks_of_a_dead_session_pass_to_the_next_waiters()
     {
         await using LockCluster cluster = await LockCluster.StartAsync();
@@ -77,7 +77,7 @@ public sealed class LockScenarioTests
         Assert.True(cluster.Clocks[other].Now() >= ManualClock.Lease);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Compose_LK04_A_thousand_waiters_are_served_in_order()
     {
@@ -95,7 +95,7 @@ public sealed class LockScenarioTests
             while (await group.QueryAsync(static (ILockHost host, int _) => host.Locks.Requests, 0, Read.Local)
                 is var seen && seen.Value < i + 2)
             {
-                await group.WaitAsync(Model.Frontier.Applied, seen.Point.Index + 1).WaitAsync(LockCluster.Limit);
+                await group.WaitAsync(Model.Frontier.Applied, seen.Point.Index + 1).Within(LockCluster.Limit);
             }
         }
 
@@ -112,7 +112,7 @@ public sealed class LockScenarioTests
         }
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(2)]
@@ -132,7 +132,7 @@ public sealed class LockScenarioTests
         Task release = first.DisposeAsync().AsTask();
         await (step == 2 ? release : Task.CompletedTask);
         cluster.Engines.Partition(leader);
-        await release.WaitAsync(LockCluster.Limit);
+        await release.Within(LockCluster.Limit);
 
         LockHandle next = await second;
         Assert.Equal(LockRefusal.None, await cluster[holder].VerifyAsync("a", next.FencingToken));
@@ -141,7 +141,7 @@ public sealed class LockScenarioTests
         Assert.InRange(next.FencingToken, first.FencingToken + 1, (await third).FencingToken - 1);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_lock_stays_held_for_a_lease_after_every_replica_has_restarted()
     {
         await using LockCluster before = await LockCluster.StartAsync();
@@ -154,7 +154,7 @@ public sealed class LockScenarioTests
         Assert.True(next.FencingToken > held);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_hotstuff_group_hands_a_lock_over_and_expires_a_dead_holder()
     {
         await using LockCluster cluster = await LockCluster.StartHotStuffAsync();
@@ -171,7 +171,7 @@ public sealed class LockScenarioTests
         Assert.Equal(LockRefusal.StaleToken, await cluster[4].VerifyAsync("a", second.FencingToken));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_waiter_learns_of_its_grant_from_a_snapshot()
     {
         GroupOptions options = GroupOptions.Raft();

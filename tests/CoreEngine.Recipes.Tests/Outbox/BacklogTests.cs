@@ -95,7 +95,7 @@ public class BacklogTests
         Assert.Equal(1, log.Pending);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_refused_or_rejected_command_emits_nothing()
     {
         await using OutboxCluster cluster = await StartAsync(limits: Small);
@@ -113,7 +113,7 @@ public class BacklogTests
         Assert.Equal(0, (await cluster.UntilStatusAsync(_ => true)).PendingEffects);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_refusal_beyond_the_headroom_restores_an_immutable_state()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(replicas: 1);
@@ -125,7 +125,7 @@ public class BacklogTests
         Assert.Equal(4, (await group.ProposeAsync(2)).Reply);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_restart_with_other_limits_restores_the_same_backlog()
     {
         await using OutboxCluster cluster = await StartAsync(limits: Small);
@@ -146,7 +146,7 @@ public class BacklogTests
         Assert.Equal(4, (await cluster.UntilStatusAsync(_ => true)).PendingEffects);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_dispatcher_refuses_what_it_cannot_serve()
     {
         await using OutboxCluster cluster = await StartAsync();

@@ -13,7 +13,7 @@ namespace CoreEngine.Recipes.Tests.Outbox;
 
 public class DispatcherTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task Disposal_finishes_the_calls_in_flight_and_the_next_dispatcher_repeats_none()
     {
         await using OutboxCluster cluster = await StartAsync();
@@ -41,7 +41,7 @@ public class DispatcherTests
         Assert.Equal(["a1", "a2", "b1", "c1"], sent.Order());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Disposal_cancels_a_call_that_outlasts_the_drain()
     {
         await using OutboxCluster cluster = await StartAsync();
@@ -55,9 +55,9 @@ public class DispatcherTests
             }),
             Fast with { DrainTimeout = TimeSpan.FromMilliseconds(10), DeliveryTimeout = TimeSpan.FromHours(1) });
         await cluster.SendAsync("a1");
-        CancellationToken call = await started.Task.WaitAsync(Limit);
+        CancellationToken call = await started.Task.Within(Limit);
 
-        await cluster.Dispatchers[1].DisposeAsync().AsTask().WaitAsync(Limit);
+        await cluster.Dispatchers[1].DisposeAsync().AsTask().Within(Limit);
 
         Assert.True(call.IsCancellationRequested);
         Assert.Equal(1, (await cluster.UntilStatusAsync(_ => true)).PendingEffects);
@@ -81,7 +81,7 @@ public class DispatcherTests
         Assert.DoesNotContain(true, threads.Values);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_group_with_keys_makes_proofs_only_for_a_sink_that_uses_them(bool usesProofs)
@@ -103,7 +103,7 @@ public class DispatcherTests
         Assert.Equal([usesProofs], hasProof.Distinct());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_reason_names_the_root_cause_behind_a_long_message()
     {
         await using OutboxCluster cluster = await StartAsync();

@@ -12,7 +12,7 @@ namespace CoreEngine.Recipes.Tests.Outbox;
 
 public class FailingSinkTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(10, 1_000_000)]
     [InlineData(1000, 30)]
     public async Task Compose_FX04_A_sink_that_is_down_bounds_the_backlog_and_loses_nothing(int effects, int bytes)
@@ -54,7 +54,7 @@ public class FailingSinkTests
         Assert.Equal(["a1", "a2", "a3", "silent", "a5"], cluster.Groups[1].Machine.State);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Compose_FX09_A_poisonous_effect_is_parked_and_blocks_only_its_key()
     {
         using var database = new MailDatabase();
@@ -82,7 +82,7 @@ public class FailingSinkTests
         database.AssertApplied("a1", "a2", "a3", "a4", "b2", "c1", "c2", "c3");
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Effects_parked_during_an_outage_resume_by_themselves_but_a_rejected_one_stays()
     {
         await using OutboxCluster cluster = await StartAsync();
@@ -127,13 +127,13 @@ public class FailingSinkTests
         await cluster.SendAsync("x1", "a1", "a2");
         _ = await cluster.UntilStatusAsync(status => status is { PendingEffects: 1, ParkedEffects: 1 });
         Assert.Contains("still running", (await cluster.ParkedAsync(1))[0].Reason, StringComparison.Ordinal);
-        await cluster.Dispatchers[1].DisposeAsync().AsTask().WaitAsync(Limit);
+        await cluster.Dispatchers[1].DisposeAsync().AsTask().Within(Limit);
 
         await UntilAsync(() => Volatile.Read(ref blocked) == 2);
         release.Set();
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Keys_are_delivered_concurrently_and_each_in_order()
     {
         await using OutboxCluster cluster = await StartAsync();

@@ -13,7 +13,7 @@ public class FailoverTests
 {
     /// <summary>The steps are before, inside and after each transaction, and before and after each acknowledgement
     /// commits. The loop ends with the first run that has fewer steps than the one to die at.</summary>
-    [Fact]
+    [SimulatedFact]
     public async Task Compose_FX01_A_dispatcher_killed_at_any_step_leaves_each_effect_applied_once()
     {
         string[] texts = ["a1", "b1", "a2", "c1", "a3", "b2"];
@@ -59,7 +59,7 @@ public class FailoverTests
 
     /// <summary>The zombie holds an effect that the next leader's operator discards, so only the fence can stop it.
     /// </summary>
-    [Fact]
+    [SimulatedFact]
     public async Task Compose_FX02_A_dispatcher_paused_past_its_takeover_is_fenced()
     {
         using var database = new MailDatabase();
@@ -83,7 +83,7 @@ public class FailoverTests
         }));
 
         await cluster.SendAsync("a1");
-        EffectCertificate zombie = (await paused.Task.WaitAsync(Limit))[0].Certificate;
+        EffectCertificate zombie = (await paused.Task.Within(Limit))[0].Certificate;
         cluster.Engines.Partition(await cluster.LeaderAsync());
         await UntilAsync(() => cluster.Groups.Values.Any(group => group.Group.Status.Term > zombie.FencingToken));
         cluster.Engines.Heal();
@@ -94,13 +94,13 @@ public class FailoverTests
         _ = await cluster.DrainAsync();
         resumed.SetResult();
 
-        Assert.Equal(DeliveryStatus.Fenced, (await verdict.Task.WaitAsync(Limit)).Status);
+        Assert.Equal(DeliveryStatus.Fenced, (await verdict.Task.Within(Limit)).Status);
         Assert.Equal(zombie.Id, id);
         Assert.True(sql.FencedBatches >= 1);
         database.AssertApplied("b1");
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Compose_FX03_An_effect_whose_reply_is_lost_is_sent_again_and_applied_once()
     {
         using var database = new MailDatabase();
@@ -123,7 +123,7 @@ public class FailoverTests
         Assert.Equal([2, 2, 2], deliveries.Values);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Compose_FX06_The_effect_of_a_truncated_entry_never_leaves()
     {
@@ -149,11 +149,11 @@ public class FailoverTests
         Assert.Equal(["a1", "a2"], cluster.Groups[old].Machine.State);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_leader_whose_clock_is_years_ahead_delays_no_later_delivery()
     {
         using var database = new MailDatabase();
-        var log = new LocalLog { Stamp = (ulong)DateTimeOffset.UtcNow.AddYears(10).ToUnixTimeMilliseconds() << 16 };
+        var log = new LocalLog { Stamp = (ulong)Ambient.UtcNow.AddYears(10).ToUnixTimeMilliseconds() << 16 };
         SqlEffectSink sink = database.CreateSink(log.Source.Cluster);
         log.Emit("a1", "b1");
         database.OnApply = _ => throw new FormatException();

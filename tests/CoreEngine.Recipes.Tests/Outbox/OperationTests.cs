@@ -20,7 +20,7 @@ public class OperationTests
 
     private static DelegateSink Rejecting => new(_ => new(DeliveryStatus.Rejected, "no such address"));
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_follower_purges_a_full_backlog_of_one_key_without_sending_it()
     {
@@ -48,7 +48,7 @@ public class OperationTests
         Assert.Equal(["a1", "b1", "bad"], sent.Values.Order(StringComparer.Ordinal));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_rewind_after_a_purge_sends_only_what_was_delivered()
     {
         await using OutboxCluster cluster = await StartAsync();
@@ -73,7 +73,7 @@ public class OperationTests
         _ = await cluster.DrainAsync();
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Keys_are_ranked_listed_in_pages_and_purged_up_to_an_ID()
     {
         await using OutboxCluster cluster = await StartAsync(limits: Shared with { MaxKeyPercent = 100 });
@@ -111,7 +111,7 @@ public class OperationTests
             string.Join(' ', effects.Select(effect => System.Text.Encoding.UTF8.GetString(effect.Payload.Span)));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task With_default_limits_a_key_that_fills_the_backlog_stops_only_its_own_commands()
     {
         await using OutboxCluster cluster = await StartAsync();
@@ -125,7 +125,7 @@ public class OperationTests
         Assert.Equal(101, (await cluster.TrySendAsync(new("b", "b1"))).Reply);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_key_at_its_share_is_refused_before_Apply_and_the_others_continue()
     {
         await using OutboxCluster cluster = await StartAsync(3, Shared);
@@ -143,7 +143,7 @@ public class OperationTests
         await cluster.SendAsync("a5");
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_share_is_refused_while_a_member_may_run_the_old_release()
     {
         await using var cluster = new OutboxCluster(
@@ -178,7 +178,7 @@ public class OperationTests
     [Fact]
     public void An_age_counts_from_the_command_and_is_no_part_of_the_replicated_state()
     {
-        var old = new LocalLog { Stamp = (ulong)DateTimeOffset.UtcNow.AddDays(-1).ToUnixTimeMilliseconds() << 16 };
+        var old = new LocalLog { Stamp = (ulong)Ambient.UtcNow.AddDays(-1).ToUnixTimeMilliseconds() << 16 };
         var ahead = new LocalLog { Stamp = ulong.MaxValue };
         old.Emit("a1");
         ahead.Emit("a1");
@@ -192,7 +192,7 @@ public class OperationTests
         static TimeSpan AgeOf(EffectBacklog backlog) => backlog.Read((pending, _) => pending.HeadOf("a")!.Age);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Gauges_follow_the_backlog_have_no_key_and_end_with_the_dispatcher()
     {
         await using var cluster = new OutboxCluster(await InMemoryCluster.StartAsync(1));
@@ -209,7 +209,7 @@ public class OperationTests
         Assert.Empty(Measure());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_problem_of_an_overdue_effect_names_its_key()
     {
         await using OutboxCluster cluster = await StartAsync();

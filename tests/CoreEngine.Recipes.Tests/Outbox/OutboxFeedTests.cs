@@ -11,7 +11,7 @@ namespace CoreEngine.Recipes.Tests.Outbox;
 
 public class OutboxFeedTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task The_feed_gives_the_applications_commands_and_after_trimming_its_state()
     {
         var trimming = new GroupOptions { Snapshots = new SnapshotOptions { KeptLogBytes = 0 } };
@@ -39,7 +39,7 @@ public class OutboxFeedTests
             ["a1", "b1", "a2"], await OutboxFeed.ReadStateAsync(feed.Current.Snapshot!, static () => new Mailer()));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_groups_own_state_machine_is_refused()
     {
         await using OutboxCluster cluster = await OutboxCluster.StartAsync();
@@ -48,7 +48,7 @@ public class OutboxFeedTests
             () => OutboxFeed.ReadStateAsync(PipeReader.Create(Stream.Null), () => cluster.Groups[1].Machine));
     }
 
-    [Fact]
+    [SimulatedFact]
     public Task A_foreign_snapshot_is_refused() => Assert.ThrowsAsync<InvalidDataException>(
         static () => OutboxFeed.ReadStateAsync(PipeReader.Create(new MemoryStream([1])), static () => new Mailer()));
 }

@@ -24,7 +24,7 @@ public sealed class SeveralDatabasesTests : IDisposable
 
     private int Pins => _log.Backlog.Read((_, history) => history.Pins.Count);
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(1, 10_000, false)]
     [InlineData(16, 10_000, false)]
@@ -81,7 +81,7 @@ public sealed class SeveralDatabasesTests : IDisposable
     }
 
     /// <summary>The first database has the higher count, and receives the empty batches.</summary>
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true, true)]
     [InlineData(true, false)]
     [InlineData(false, true)]
@@ -107,7 +107,7 @@ public sealed class SeveralDatabasesTests : IDisposable
         Assert.Equal(1UL, Restores);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("a5", "b5")]
     [InlineData("b5", "a5")]
     public async Task Both_databases_are_repaired_whichever_is_reached_first(string next, string last)
@@ -129,7 +129,7 @@ public sealed class SeveralDatabasesTests : IDisposable
         AssertApplied(["a1", "a2", "a3", "a4", "a5", "b1", "b2", "b3", "b4", "b5"]);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_idle_leader_repairs_a_database_that_gets_no_empty_batches()
     {
         await using OutboxCluster cluster = await StartAsync();
@@ -148,7 +148,7 @@ public sealed class SeveralDatabasesTests : IDisposable
     }
 
     /// <summary>Later leaders use only the other database, until the lost effects are beyond the retention.</summary>
-    [Theory]
+    [SimulatedTheory]
     [InlineData('a', 'b', 0)]
     [InlineData('a', 'b', 1)]
     [InlineData('b', 'a', 0)]
@@ -172,7 +172,7 @@ public sealed class SeveralDatabasesTests : IDisposable
         Assert.Equal([$"{quiet}2", $"{quiet}9"], restored.Texts.Skip(saved));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("acacacac", 0)]
     [InlineData("abcdefgh", 2)]
     public async Task Only_several_databases_are_pinned_and_each_once(string keys, int pins)
@@ -187,7 +187,7 @@ public sealed class SeveralDatabasesTests : IDisposable
         Assert.Equal(_log.Backlog.Digest, EffectBacklog.Parse(_log.Backlog.ToBytes()).Digest);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_typed_group_pins_on_every_replica_and_finds_a_loss_while_idle()
     {
         await using OutboxCluster cluster = await StartAsync(3);
@@ -216,7 +216,7 @@ public sealed class SeveralDatabasesTests : IDisposable
     }
 
     /// <summary>The databases take turns, so a horizon that came with every second batch would miss one.</summary>
-    [Fact]
+    [SimulatedFact]
     public async Task Every_database_is_compacted()
     {
         SqlEffectSink[] sinks = [_first.CreateSink(_log.Source.Cluster), _second.CreateSink(_log.Source.Cluster)];
@@ -237,7 +237,7 @@ public sealed class SeveralDatabasesTests : IDisposable
     }
 
     /// <summary>Every call has a new sink object and a new connection string, or probes are refused.</summary>
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task One_database_behind_an_unusual_wrapper_is_still_repaired(bool refusesProbes)

@@ -17,7 +17,7 @@ public class SinkHistoryTests
     private static readonly OutboxOptions Compacting = Fast with { HorizonEvery = 1 };
 
     /// <summary>The older backup is restored by mistake, and delivers to the keys that wait in the newer one.</summary>
-    [Theory]
+    [SimulatedTheory]
     [InlineData(1UL)]
     [InlineData(First)]
     public async Task Effects_that_wait_in_a_backup_are_applied_once_after_other_histories_have_run(ulong term)
@@ -46,7 +46,7 @@ public class SinkHistoryTests
 
     /// <summary>The backup has delivered effects, and pending ones of which the old cluster then applies a part.
     /// </summary>
-    [Fact]
+    [SimulatedFact]
     public async Task A_new_cluster_id_that_takes_over_the_rows_repeats_no_effect()
     {
         using var database = new MailDatabase();
@@ -79,7 +79,7 @@ public class SinkHistoryTests
 
     /// <summary>The database goes back with the cluster. A third history then applies more effects than it lacks.
     /// </summary>
-    [Theory]
+    [SimulatedTheory]
     [InlineData(1UL, true)]
     [InlineData(First, true)]
     [InlineData(First, false)]
@@ -110,7 +110,7 @@ public class SinkHistoryTests
         Assert.Equal(["a1", "a2", "a4", "b3", "b5", "n6", "n7"], database.Texts.Order());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_history_below_the_fence_is_told_and_loses_nothing_once_the_fence_is_reset()
     {
         using var database = new MailDatabase();

@@ -16,7 +16,7 @@ public class SqlSinkTests
 {
     private static readonly OutboxOptions Compacting = Fast with { HorizonEvery = 1 };
 
-    [Fact]
+    [SimulatedFact]
     public async Task Compose_FX05_A_forged_or_foreign_certificate_is_refused_and_changes_nothing()
     {
         IReadOnlyList<GroupKeys> keys = Ed25519Keys.Generate(1);
@@ -60,7 +60,7 @@ public class SqlSinkTests
 
     /// <summary>One key stays parked while 300 others pass, and every batch is then replayed in a seeded order with its
     /// old horizon, under the current fence.</summary>
-    [Fact]
+    [SimulatedFact]
     public async Task Compose_FX08_A_replay_applies_nothing_before_or_after_its_row_is_deleted()
     {
         using var database = new MailDatabase();
@@ -109,7 +109,7 @@ public class SqlSinkTests
         }
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(100, 0)]
     [InlineData(2, 3)]
     public async Task Compose_FX10_A_restored_database_gets_what_is_retained_and_the_rest_is_named(int kept, int lost)
@@ -140,7 +140,7 @@ public class SqlSinkTests
         Assert.Equal(lost == 0 ? null : new LostEffects(lost, ids["b1"], ids["b2"]), status.Lost);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_cluster_restored_from_a_backup_repeats_no_effect_and_skips_no_new_one()
     {
         using var database = new MailDatabase();
@@ -162,7 +162,7 @@ public class SqlSinkTests
         database.AssertApplied("z1", "a1", "b1", "c1", "a2");
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task More_waiting_keys_than_one_compaction_can_cover_are_all_applied()
     {
         using var database = new MailDatabase();
@@ -179,7 +179,7 @@ public class SqlSinkTests
     }
 
     /// <summary>The oldest keys are never delivered, so each needs a row before the horizon can pass it.</summary>
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(0)]
     [InlineData(20_000)]

@@ -22,7 +22,7 @@ public sealed class ShardedStoreTests
 
     private static readonly ShardedStoreOptions Small = new() { SliceBytes = 4096 };
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Ranges_split_move_and_merge_under_load_and_emptied_groups_are_deleted()
     {
@@ -50,7 +50,7 @@ public sealed class ShardedStoreTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Compose_SH05_Restarted_replicas_serve_keys_while_the_map_has_no_quorum()
     {
@@ -74,7 +74,7 @@ public sealed class ShardedStoreTests
         await CheckAllAsync(cluster[5], 1);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_move_finishes_after_the_operator_and_the_leader_of_the_map_have_stopped()
     {
@@ -116,7 +116,7 @@ public sealed class ShardedStoreTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_backup_restores_a_store_whose_groups_are_all_on_the_replica()
     {
         using var backup = new MemoryStream();
@@ -136,7 +136,7 @@ public sealed class ShardedStoreTests
         await CheckAllAsync(store, 7);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_store_opens_once_per_engine_and_only_with_its_own_group_ids()
     {
         await using StoreCluster cluster = await StartAsync(1, new() { MapGroup = 100 });
@@ -184,7 +184,7 @@ public sealed class ShardedStoreTests
         });
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(1u)]
     [InlineData(2u)]
     public async Task Calls_on_a_disposed_engine_say_so_whether_or_not_it_hosts_a_group(uint replica)
@@ -257,7 +257,7 @@ public sealed class ShardedStoreTests
         {
             await PutAllAsync(store, ++round);
             await CheckAllAsync(store, round);
-            await Task.Delay(20, CancellationToken.None);
+            await Ambient.Delay(20, CancellationToken.None);
         }
 
         return round;

@@ -10,7 +10,7 @@ namespace CoreEngine.Recipes.Tests.Sharding;
 /// <summary>Replica 1 calls a group on replicas 2 and 3, which hold their replies back.</summary>
 public sealed class SlowWriteTests
 {
-    [Fact]
+    [SimulatedFact]
     public Task A_slow_write_is_not_sent_again_through_a_third_replica() => OutlastAsync(queries: 1);
 
     [Fact]

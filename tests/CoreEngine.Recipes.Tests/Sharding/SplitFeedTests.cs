@@ -11,11 +11,11 @@ namespace CoreEngine.Recipes.Tests.Sharding;
 /// <summary>Copies of a store's data groups, built from their change feeds, follow a split.</summary>
 public sealed class SplitFeedTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task Compose_CF03_A_split_appears_in_the_feeds_of_both_groups()
     {
         await using StoreCluster cluster = await StoreCluster.StartAsync(3, new ShardedStoreOptions());
-        using var timeout = new CancellationTokenSource(StoreCluster.Timeout);
+        using var timeout = CancelledAfter(StoreCluster.Timeout);
         StoreKey[] keys = ["a", "z"];
         await PutAsync(cluster[1], keys, timeout.Token);
         RangeMap map = StoreCluster.Completed(await cluster[1].GetMapAsync());

@@ -25,7 +25,7 @@ public sealed class StoreBackupTests
         MapReplicas = [1, 2, 3],
     };
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_replica_without_groups_saves_the_store_and_it_restores_onto_other_replicas()
     {
@@ -62,7 +62,7 @@ public sealed class StoreBackupTests
         await CheckAsync(again[1], 1);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_restore_survives_crashes_during_the_first_open_and_after_snapshots()
     {
@@ -90,7 +90,7 @@ public sealed class StoreBackupTests
         await CheckAsync(cluster[2], 1);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task One_replica_with_a_document_restores_and_restarts_with_the_old_clusters_ranges()
     {
         await using var cluster = new DiskStore(Spread with { MapReplicas = null, ReplicasPerGroup = 3 }, 1);
@@ -115,7 +115,7 @@ public sealed class StoreBackupTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_backup_that_would_be_incomplete_is_refused_before_its_first_byte()
     {
         await using InMemoryCluster engines = await InMemoryCluster.StartAsync(3);
@@ -145,7 +145,7 @@ public sealed class StoreBackupTests
         Assert.True(down.Refusal.IsTransient);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_failed_or_cancelled_backup_releases_its_pin()
     {
         await using StoreCluster cluster = await StartAsync(1, new());
@@ -172,7 +172,7 @@ public sealed class StoreBackupTests
             static (DataMachine machine, int _) => machine.Store.State.Pins.Count, 0, Read.Linearizable)).Value;
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_damaged_backup_or_a_wrong_map_group_changes_nothing()
     {
         byte[] backup = await BackUpOneAsync(new() { MapGroup = 100 });
@@ -196,7 +196,7 @@ public sealed class StoreBackupTests
         await CheckAsync(store, 0);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_ID_from_before_a_restore_or_format_is_neither_resolved_nor_committed()
     {
         await using StoreCluster source = await StartAsync(1, new());
@@ -233,7 +233,7 @@ public sealed class StoreBackupTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_backup_of_single_groups_as_older_releases_took_it_restores_with_a_warning()
     {
         await using StoreCluster source = await StartAsync(1, new() { MapGroup = 100 });

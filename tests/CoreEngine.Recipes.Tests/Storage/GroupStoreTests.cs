@@ -17,7 +17,7 @@ public sealed class GroupStoreTests
 
     private static readonly StoreLimits Tight = new() { OldBytesMax = 3000, DecisionsMax = 20 };
 
-    [Fact]
+    [SimulatedFact]
     public async Task Commands_replies_and_snapshots_keep_their_bytes()
     {
         var owner = new LockOwner(new RequestId("a", 5, 6), 7);
@@ -49,7 +49,7 @@ public sealed class GroupStoreTests
         Assert.Equal(0xC4906B23F4A05EBF, host.Store.Digest);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_restored_store_continues_with_equal_digests_whatever_bytes_it_gets()
     {
         var random = new Random(1);
@@ -117,7 +117,7 @@ public sealed class GroupStoreTests
         Assert.True(target.Store.State.Versions.Horizon > 0);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Reusing_the_arrays_of_collected_values_does_not_change_a_captured_snapshot()
     {
         var host = new Host(new() { OldBytesMax = 0 });
@@ -184,7 +184,7 @@ public sealed class GroupStoreTests
             requests.Select(request => host.Apply(request with { Owner = new(new("a", host.Stamp, 0), 1) }).Status));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Truncated_chunks_and_snapshots_are_refused()
     {
         (Host source, Host target) = (new(), new());

@@ -17,7 +17,7 @@ namespace CoreEngine.Recipes.Tests.Storage;
 /// <summary>The tables, the path of single keys and idle collection behave as the commands of 0.2.0 do.</summary>
 public sealed class SingleKeyTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(1, 4000, false, "D51169D273DB407B 43854AA92F89A032")]
     [InlineData(2, 4000, true, "090D2FCC3CF7588D 07B33CBC416D55C4")]
     [InlineData(3, 30, false, "017C61A2D783CC9E 587217841F972912")]

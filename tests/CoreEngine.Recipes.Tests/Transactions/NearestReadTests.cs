@@ -140,7 +140,7 @@ public sealed class NearestReadTests
             length => Assert.Null(CopyRead.Decode(reply with { Payload = reply.Payload[..length] }, null).Value));
     });
 
-    [Fact]
+    [SimulatedFact]
     public async Task Engines_serve_their_copies_to_each_other()
     {
         await using StoreCluster cluster =

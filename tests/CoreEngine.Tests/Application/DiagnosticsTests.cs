@@ -23,13 +23,13 @@ public sealed class DiagnosticsTests
         await using var replica = new ScriptedReplica();
         Action<string> block = replica.BlockIn("group");
         replica.Configure = options => options with { Log = line => block(line.Split(' ')[0]) };
-        await replica.StartAsync().WaitAsync(Cluster.Patience);
+        await replica.StartAsync().Within(Cluster.Patience);
         await replica.BlockedAsync();
         await replica.CommitAsync(10);
-        await replica.Engine.DisposeAsync().AsTask().WaitAsync(Cluster.Patience);
+        await replica.Engine.DisposeAsync().AsTask().Within(Cluster.Patience);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_log_queue_is_bounded_escapes_lines_and_reports_losses()
     {
         await using var gate = new ScriptedReplica();
@@ -82,7 +82,7 @@ public sealed class DiagnosticsTests
         Assert.Equal((0, 1), (values["coreengine.leaders"], values["coreengine.groups.stopped"]));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Calls_before_bootstrap_name_the_missing_member()
     {
         await using var replica = new ScriptedReplica();

@@ -12,7 +12,7 @@ namespace CoreEngine.Tests.Application;
 public sealed class FormerMemberTests
 {
     /// <summary>A stopped member gets an announcement as 0.3.0 writes it, and is then removed.</summary>
-    [Fact]
+    [SimulatedFact]
     public async Task An_older_engine_holds_back_the_rules_only_while_it_is_a_member()
     {
         await using var cluster = new SignedCluster { Machine = () => new Level() };
@@ -35,7 +35,7 @@ public sealed class FormerMemberTests
     }
 
     /// <summary>Member 4 announces its current start as 0.3.0 would, and is then replaced.</summary>
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task HotStuff_members_speak_for_an_older_engine_only_once_it_is_removed()
     {
@@ -74,7 +74,7 @@ public sealed class FormerMemberTests
         _ = await LevelAsync(level => level == 2);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_HotStuff_group_that_begins_beside_an_older_engine_warns()
     {
         ConcurrentQueue<string> log = [];

@@ -20,7 +20,7 @@ public sealed partial class JsonLinkTests
 {
     private readonly byte[] _page = [1, 2, 3];
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false, false)]
     [InlineData(true, false)]
     [InlineData(true, true)]
@@ -42,7 +42,7 @@ public sealed partial class JsonLinkTests
         Assert.NotSame(page, copy.Map["other"]);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Slices_see_writes_to_their_array()
     {
         byte[] other = [4, 5, 6];
@@ -58,7 +58,7 @@ public sealed partial class JsonLinkTests
         Assert.Equal([9, 4, 9, 6], copy.Slices.SelectMany(slice => slice.ToArray()));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Memories_of_any_type_and_their_items_stay_shared()
     {
         decimal[] prices = [1, 2];
@@ -69,7 +69,7 @@ public sealed partial class JsonLinkTests
         Assert.Same(copy.Pages.Span[0], copy.Pages.Span[1]);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_memory_that_holds_a_mutable_object_twice_is_refused()
     {
         List<int> row = [1];
@@ -77,7 +77,7 @@ public sealed partial class JsonLinkTests
         Assert.StartsWith("State.Rows[] ", error.Message, StringComparison.Ordinal);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("Map", """{"a":"AQID","moved":"AQID"}""", true)]
     [InlineData("Map", """{"b":"AQID","c":"AQID"}""", true)]
     [InlineData("Map", """{"a":"AQID","b":"AQID"}""", false)]
@@ -104,7 +104,7 @@ public sealed partial class JsonLinkTests
         }
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(-1)]
     [InlineData(int.MaxValue)]
     public async Task Links_with_a_wrong_length_are_refused(int length)
@@ -114,7 +114,7 @@ public sealed partial class JsonLinkTests
     }
 
     /// <summary>One replica has copies, so it writes what older releases do. A differing replica would stop.</summary>
-    [Fact]
+    [SimulatedFact]
     public async Task Signed_snapshots_have_the_bytes_of_older_releases_before_strict_mode()
     {
         int machines = 0;
@@ -130,7 +130,7 @@ public sealed partial class JsonLinkTests
         Assert.Contains(log, line => line.Contains("restores copies", StringComparison.Ordinal));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Slices_that_overlap_in_part_are_refused()
     {
         var error = await Assert.ThrowsAsync<InvalidDataException>(
@@ -138,7 +138,7 @@ public sealed partial class JsonLinkTests
         Assert.StartsWith("State.Slices[] ", error.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Nodes_and_their_children_stay_shared()
     {
         JsonNode tree = JsonNode.Parse("""{"z":0,"a":[1,{"b":2}]}""")!;
@@ -148,7 +148,7 @@ public sealed partial class JsonLinkTests
         Assert.Same(copy.Nodes[1]["a"]![1], copy.Nodes[0]);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Arrays_stay_shared_where_references_are_preserved()
     {
         var ring = new Ring { Names = ["a"] };
@@ -161,14 +161,14 @@ public sealed partial class JsonLinkTests
         Assert.Same(copy.Names, copy.Next!.Names);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_null_field_behind_a_getter_stays_null()
     {
         State copy = await CopyAsync(new() { Seats = [default, new() { Owner = "" }] });
         Assert.Equal([true, false], copy.Seats.Select(seat => seat.IsFree()));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task What_a_migration_changes_is_not_overwritten()
     {
         byte[] bytes = await WriteAsync(new() { Map = new() { ["a"] = _page, ["b"] = _page }, Seats = [default] });
@@ -181,7 +181,7 @@ public sealed partial class JsonLinkTests
         Assert.Equal((1, 7, "ann"), (copy.Map["a"][0], copy.Map["b"][0], copy.Seats[0].Owner));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Links_have_one_order_and_follow_the_bytes_that_older_releases_read()
     {
         Task<byte[]> SortedAsync(string keys, Func<char, byte[]> value) =>

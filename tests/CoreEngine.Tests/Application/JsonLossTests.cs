@@ -18,7 +18,7 @@ namespace CoreEngine.Tests.Application;
 
 public sealed partial class JsonLossTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_member_of_a_collection_subclass_is_refused()
     {
         await AssertRefusedAsync(new Ledger { Total = 5 }, "Ledger.Total");
@@ -27,7 +27,7 @@ public sealed partial class JsonLossTests
         await AssertRefusedAsync(new Box<List<string>>(new Cart { Owner = "ann" }), "Value holds a Cart");
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Collections_that_lose_nothing_are_carried()
     {
         IReadOnlyList<string>[] lists = [["a"], Enumerable.Repeat("a", 1).ToArray(), new Cart { "a" }];
@@ -40,7 +40,7 @@ public sealed partial class JsonLossTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_value_that_reading_changes_is_refused()
     {
         await AssertRefusedAsync(new Counted { Name = "a" }, "Counted.Changes");
@@ -49,7 +49,7 @@ public sealed partial class JsonLossTests
         await AssertRefusedAsync(new Box<ImmutableStack<int>>([1, 2]), "Value[] changes");
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task State_that_a_getter_hides_is_refused()
     {
         static async Task AssertLostAsync<T>(T state, string text) => Assert.Contains(
@@ -63,7 +63,7 @@ public sealed partial class JsonLossTests
         await AssertLostAsync(new Views { Names = [null] }, "Views.Names does not return");
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Getters_that_copy_convert_or_cache_are_carried()
     {
         Views copy = await RestoreAsync(new Views { Positive = [1, 2], Tags = ["b", "a"], Seconds = 3 });
@@ -72,12 +72,12 @@ public sealed partial class JsonLossTests
         Assert.Equal(0.25m, (await RestoreAsync(new Rounded(0.25m))).Amount);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_omitted_default_does_not_become_the_initializer() => Assert.All(
         await CopiesAsync(new Terse { Text = null, Number = 0 }),
         copy => Assert.Equal((null, 0), (copy.Text, copy.Number)));
 
-    [Fact]
+    [SimulatedFact]
     public async Task What_the_serializer_cannot_write_or_read_is_refused()
     {
         static Link? Chain(int length) => length == 0 ? null : new(length, Chain(length - 1));
@@ -89,7 +89,7 @@ public sealed partial class JsonLossTests
         Assert.All(await CopiesAsync(Chain(60)!), copy => Assert.Equal(Chain(60), copy));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_computed_property_that_throws_or_varies_gets_its_own_advice()
     {
         await AssertRefusedAsync(new Scores([]), "Scores.Last throws");
@@ -98,7 +98,7 @@ public sealed partial class JsonLossTests
         Assert.Matches(@"Aged\.Age is computed.*\[JsonIgnore\]", error.Message);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_caller_learns_which_member_lost_the_reply()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);

@@ -35,7 +35,7 @@ public sealed partial class JsonSettingsTests
         });
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(0, false, false)]
     [InlineData(0, true, true)]
     [InlineData(1, false, false)]
@@ -53,7 +53,7 @@ public sealed partial class JsonSettingsTests
         AssertWhole(copy);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_context_that_preserves_references_carries_shared_objects()
     {
         var snapshots = new StateSnapshots<List<List<int>>>(new JsonFormat<List<List<int>>>(SharingJson.Default), []);
@@ -64,7 +64,7 @@ public sealed partial class JsonSettingsTests
         Assert.Same(copy[0], copy[1]);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_read_only_argument_that_the_context_omits_is_not_lost_from_stored_data()
     {
         var format = new JsonFormat<Price>(WritableJson.Default);
@@ -84,7 +84,7 @@ public sealed partial class JsonSettingsTests
         Assert.Equal("{}"u8, bytes.WrittenSpan);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_value_whose_constructor_needs_an_unwritten_argument_is_refused()
     {
         await AssertRefusedAsync(new Checked("x"), WritableJson.Default);
@@ -97,7 +97,7 @@ public sealed partial class JsonSettingsTests
         Assert.True(values.Deserialize(bytes.WrittenSpan).IsGuest);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_value_that_cannot_be_read_is_not_stored()
     {
         await AssertRefusedAsync(new Pin("12"), PlainJson.Default);
@@ -132,7 +132,7 @@ public sealed partial class JsonSettingsTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_wrapped_state_is_checked_and_its_outer_part_is_hashed()
     {
         ISerializer<(byte, HashSet<int>)> format =

@@ -19,7 +19,7 @@ public sealed partial class JsonStateTests
     private static readonly Func<JsonNode?, JsonNode?> Rename =
         static state => new JsonObject { ["Customers"] = state!["Users"]!.DeepClone() };
 
-    [Fact]
+    [SimulatedFact]
     public async Task Hidden_setters_comparers_and_local_times_are_carried()
     {
         static Club Initial() => new(new(StringComparer.OrdinalIgnoreCase));
@@ -33,7 +33,7 @@ public sealed partial class JsonStateTests
         Assert.Equal((club.State.Last, DateTimeKind.Local), (copy.Last, copy.Last.Kind));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_root_keeps_the_comparer_of_the_initial_state()
     {
         var empty = ImmutableDictionary.Create<string, int>(StringComparer.OrdinalIgnoreCase);
@@ -42,7 +42,7 @@ public sealed partial class JsonStateTests
         Assert.Equal(1, (await new Machine<ImmutableDictionary<string, int>>(empty).RestoreAsync(saved))["ANN"]);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_state_that_would_change_is_refused_by_path(bool isStrict)
@@ -67,7 +67,7 @@ public sealed partial class JsonStateTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Equal_states_have_equal_hashes_and_signed_bytes()
     {
         Machine<Odd> Filled(params string[] keys) =>
@@ -81,7 +81,7 @@ public sealed partial class JsonStateTests
         Assert.Equal(Old("a").Hash().Hash, new Machine<Added>(new() { Users = [new("a")] }).Hash().Hash);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_renamed_property_needs_a_migration(bool isStrict)
@@ -101,7 +101,7 @@ public sealed partial class JsonStateTests
         _ = await Assert.ThrowsAsync<InvalidDataException>(() => new Machine<Renamed>(new([])).RestoreAsync(migrated));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_added_property_keeps_its_initializer_and_allows_a_rollback_until_it_is_used()
     {
         var added = new Machine<Added>(new());
@@ -116,7 +116,7 @@ public sealed partial class JsonStateTests
         Assert.Contains("$.Users.Rank", error.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_added_parameter_comes_from_the_initial_state()
     {
         Grown state = await new Machine<Grown>(new([], [])).RestoreAsync(await Old("ann").SaveAsync());
@@ -124,7 +124,7 @@ public sealed partial class JsonStateTests
         Assert.Equal((1, 0), (state.Users.Count, state.Banned.Count));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Items_are_migrated_one_at_a_time_between_migrations_of_the_whole_state()
     {
         static JsonNode? Double(JsonNode? tag) =>
@@ -156,7 +156,7 @@ public sealed partial class JsonStateTests
         Assert.Equal(expected, Run());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_sorted_snapshot_has_names_in_UTF16_order_and_items_in_the_order_of_their_text()
     {
         var odd = new Machine<Odd>(new()) { Rules = new(true, 0, NeedsEqualSnapshots: true) };
@@ -167,7 +167,7 @@ public sealed partial class JsonStateTests
             StringComparison.Ordinal);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_old_format_is_written_until_the_group_is_strict()
     {
         Machine<Roll> old = Old("a");

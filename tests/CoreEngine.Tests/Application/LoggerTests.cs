@@ -12,7 +12,7 @@ namespace CoreEngine.Tests.Application;
 /// <summary>Checks the levels, event IDs and properties that an ILogger receives.</summary>
 public sealed class LoggerTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_fault_is_an_error_with_its_group_and_exception_even_if_the_other_sink_throws()
     {
         using var logger = new RecordingLogger();
@@ -29,7 +29,7 @@ public sealed class LoggerTests
         Assert.Equal([new("Replica", 1u), new("Group", "scripted")], entry.State);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_normal_run_logs_no_error_and_a_lost_peer_is_a_warning()
     {

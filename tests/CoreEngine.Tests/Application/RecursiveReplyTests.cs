@@ -50,7 +50,7 @@ public sealed partial class RecursiveReplyTests
         Assert.Equal((0, "kg"), (read.Children![0].Tries, read.Children[0].Leaf!.Unit));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_group_without_keys_keeps_a_null_that_every_leaf_has()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);

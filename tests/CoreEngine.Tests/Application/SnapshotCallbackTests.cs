@@ -11,7 +11,7 @@ namespace CoreEngine.Tests.Application;
 /// <summary>Breaks each snapshot callback, then restarts with correct code and counts the commands.</summary>
 public sealed class SnapshotCallbackTests
 {
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData("Capture", true)]
     [InlineData("Capture", false)]
@@ -31,11 +31,11 @@ public sealed class SnapshotCallbackTests
         await UntilAsync(() => isDisposed || callback == "Capture");
 
         replica.Machine.Hook = null;
-        await replica.Group.WaitAsync(Frontier.Trimmed, 1).WaitAsync(Cluster.Patience);
+        await replica.Group.WaitAsync(Frontier.Trimmed, 1).Within(Cluster.Patience);
         Assert.Equal(10, await replica.RecoverAsync());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Completing_the_writer_with_an_exception_fails_the_snapshot()
     {
         await using var replica = new ScriptedReplica();
@@ -45,7 +45,7 @@ public sealed class SnapshotCallbackTests
         Assert.Equal(10, await replica.RecoverAsync());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_exception_from_disposing_the_view_is_only_logged()
     {
         await using var replica = new ScriptedReplica();
@@ -56,7 +56,7 @@ public sealed class SnapshotCallbackTests
         Assert.Equal(10, await replica.RecoverAsync());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Shutdown_ends_a_writer_that_ignores_its_token_and_survives_its_callback()
     {
         await using var replica = new ScriptedReplica();
@@ -99,7 +99,7 @@ public sealed class SnapshotCallbackTests
         Assert.Equal(receipt.Coordinate.Index, (await second).Index);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("RestoreAsync")]
     [InlineData("StateDigest")]
     [InlineData("InlineSafe")]
@@ -132,7 +132,7 @@ public sealed class SnapshotCallbackTests
         Assert.True((await replica.SnapshotAsync()).IsTaken);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_digest_function_can_be_changed_as_the_fault_describes()
     {
         await using var replica = new ScriptedReplica();

@@ -149,7 +149,7 @@ public sealed class SnapshotPauseTests
         {
             Volatile.Write(ref _isArmed, 1);
             Task<SnapshotResult> snapshot = group.SnapshotAsync().AsTask();
-            await _reached.Task.WaitAsync(Cluster.Patience);
+            await _reached.Task.Within(Cluster.Patience);
             return snapshot;
         }
 

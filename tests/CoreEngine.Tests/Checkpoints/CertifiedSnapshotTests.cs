@@ -20,22 +20,22 @@ public sealed class CertifiedSnapshotTests
     private uint _starting;
     private uint _liar;
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public Task Bft_T10_Other_state_with_the_same_digest_and_valid_checksums_is_rejected() =>
         CatchUpAsync(MessageType.SnapshotChunk, body => Zeros(body, null), "does not match");
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public Task Bft_T15_A_source_cannot_send_more_than_the_certified_size() =>
         CatchUpAsync(MessageType.SnapshotChunk, body => Zeros(body, SnapshotFormat.ChunkBytesMax), "certified size");
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public Task Bft_R02_A_corrupt_chunk_moves_the_transfer_to_the_next_peer() =>
         CatchUpAsync(MessageType.SnapshotChunk, body => body[..^8], "corrupt");
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public Task Bft_T14_A_source_that_stops_halfway_leaves_nothing_published() => CatchUpAsync(
         MessageType.SnapshotChunk, body => ChunkAddress.Read(body)!.Value.Offset < 300_000 ? body : null, "timed out");
@@ -49,13 +49,13 @@ public sealed class CertifiedSnapshotTests
 
         byte[]? Drip(byte[] body)
         {
-            bool isDue = Environment.TickCount64 >= nextMs;
-            nextMs = isDue ? Environment.TickCount64 + 1000 : nextMs;
+            bool isDue = Ambient.TickCount >= nextMs;
+            nextMs = isDue ? Ambient.TickCount + 1000 : nextMs;
             return isDue ? body : null;
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public Task Bft_T7_A_root_that_no_quorum_signed_is_rejected() => CatchUpAsync(
         MessageType.SnapshotOffer,
@@ -64,7 +64,7 @@ public sealed class CertifiedSnapshotTests
             : body,
         "certificate is invalid");
 
-    [Fact]
+    [SimulatedFact]
     public async Task Bft_D06_A_replica_with_another_digest_stops_and_the_others_continue()
     {
         _machines[4] = new BlobMachine { DigestError = 1 };
@@ -78,7 +78,7 @@ public sealed class CertifiedSnapshotTests
         await cluster.CommitAsync(cluster[1], 2);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_replica_with_another_snapshot_stops_or_downloads_the_signed_one_if_digests_are_off()
     {
         _machines[4].Layout = 1;
@@ -97,7 +97,7 @@ public sealed class CertifiedSnapshotTests
         await cluster.CommitAsync(cluster[4], 2);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Snapshots_that_all_differ_are_refused_with_the_remedy_and_lose_nothing()
     {

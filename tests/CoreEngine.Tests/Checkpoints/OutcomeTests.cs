@@ -19,7 +19,7 @@ public sealed class OutcomeTests
 {
     private static readonly IdempotencyKey Key = new(7, 7, TimeSpan.FromHours(1));
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Replies_repeats_and_refusals_are_proven_and_cannot_be_misrepresented(bool isByzantine)
@@ -64,7 +64,7 @@ public sealed class OutcomeTests
         AssertOutcomeIsCovered(proof, keys, id);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_private_proof_reveals_no_other_command_and_covers_its_own(bool isByzantine)
@@ -85,7 +85,7 @@ public sealed class OutcomeTests
         Assert.False(new CommitProof(open.Content.ToPrivate()).TryVerify(keys, out _, out _));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_typed_rejection_is_proven_with_its_reason_and_cannot_pass_for_a_reply()
     {
         await using var cluster = new SignedCluster { Machine = static () => new Doubler() };
@@ -113,7 +113,7 @@ public sealed class OutcomeTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task One_member_with_other_replies_is_outvoted_and_is_told_why_it_has_no_proof()
     {
         int opened = 0;
@@ -130,7 +130,7 @@ public sealed class OutcomeTests
         Assert.NotNull((await SettleAsync(cluster, () => cluster[4].GetProofAsync(receipt.Coordinate))).Proof);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Old_outcomes_are_forgotten_and_oversized_replies_are_proven_as_lost()
     {
         await using var cluster = new SignedCluster { Machine = () => new Replier(Limits.ReplyBytesMax / 2) };
@@ -156,7 +156,7 @@ public sealed class OutcomeTests
         Assert.Equal(0, log.Bytes);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Outcomes_survive_a_replay_and_a_key_change_but_not_a_restart_from_a_snapshot()
     {
         await using SignedCluster cluster = Create(isByzantine: false);
@@ -181,7 +181,7 @@ public sealed class OutcomeTests
         Assert.Equal(RefusalCode.OutcomeUnavailable, old.Refusal.Code);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_retry_is_proven_after_the_first_outcome_is_forgotten()
     {
         await using SignedCluster cluster = Create(isByzantine: true);
@@ -197,7 +197,7 @@ public sealed class OutcomeTests
         Assert.Equal(first.Coordinate.Index, commit.Outcome!.RepeatOf);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Equal_dictionaries_in_different_orders_have_one_proof()
     {
         int machines = 0;
@@ -215,7 +215,7 @@ public sealed class OutcomeTests
         Assert.False(proof.TryVerifyTypedReply(keys, id, 1, 7, commands, reply, replies, out _, out _));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Typed_values_are_compared_with_the_members_that_their_JSON_omits()
     {
         await using var cluster = new SignedCluster { Machine = static () => new Cashier() };
@@ -244,7 +244,7 @@ public sealed class OutcomeTests
             proof.TryVerifyTypedReply(keys, id, 1, command, json, reply, json, out _, out string? error) ? null : error;
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_database_that_is_ahead_of_the_replay_does_not_sign_the_replies_that_it_lacks()
     {
         await using var cluster = new SqliteCluster(4);
@@ -262,7 +262,7 @@ public sealed class OutcomeTests
         Assert.Equal(RefusalCode.OutcomeUnavailable, (await RequestAsync()).Refusal.Code);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task More_requests_than_the_rate_limit_admits_at_once_are_all_answered()
     {
         await using SignedCluster cluster = Create(isByzantine: true);

@@ -16,7 +16,7 @@ namespace CoreEngine.Tests.Checkpoints;
 
 public sealed class ProofTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Commands_of_every_shape_are_proven_before_and_after_a_snapshot_and_restart(bool isByzantine)
@@ -44,7 +44,7 @@ public sealed class ProofTests
         Assert.Equal([1u, 2u, 3u], proven[^1].Signers);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_proof_has_a_threshold_signature_and_fails_if_any_byte_changes(bool isByzantine)
@@ -71,7 +71,7 @@ public sealed class ProofTests
         }
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(false)]
     [InlineData(true)]
@@ -105,7 +105,7 @@ public sealed class ProofTests
         Assert.Equal(RefusalCode.ProofUnavailable, (await cluster[7].GetProofAsync(first.Coordinate)).Refusal.Code);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Keys_can_be_given_to_a_running_Raft_group_and_rotated()
     {
@@ -133,7 +133,7 @@ public sealed class ProofTests
         Assert.Equal(RefusalCode.ProofUnavailable, (await cluster[2].GetProofAsync(unsigned.Coordinate)).Refusal.Code);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task After_a_forced_recovery_only_the_survivors_key_verifies_proofs()
     {
         await using SignedCluster cluster = Create(isByzantine: false);
@@ -150,7 +150,7 @@ public sealed class ProofTests
         Assert.Null(Verify(result.Proof!.ToBytes(), cluster.Keys(1).Trusted));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_Raft_replica_with_a_rewritten_command_stops_although_its_digest_matches()
     {
@@ -188,7 +188,7 @@ public sealed class ProofTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Wrong_coordinates_and_options_are_refused_and_closing_ends_a_wait()
     {
         GroupKeys keys = Ed25519Keys.Generate(1)[0];
@@ -209,7 +209,7 @@ public sealed class ProofTests
 
         Task<ProofResult> waiting = group.GetProofAsync(at with { Index = ulong.MaxValue }).AsTask();
         await cluster.StopAsync(1);
-        Assert.Null((await waiting.WaitAsync(Cluster.Patience)).Proof);
+        Assert.Null((await waiting.Within(Cluster.Patience)).Proof);
     }
 
     private static SignedCluster Create(bool isByzantine, long keptLogBytes = 1 << 26)

@@ -12,7 +12,7 @@ namespace CoreEngine.Tests.Checkpoints;
 
 public sealed class SignerFailureTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false, (byte)SignatureDomain.Checkpoint)]
     [InlineData(true, (byte)SignatureDomain.Checkpoint)]
     [InlineData(true, (byte)SignatureDomain.Vote)]
@@ -38,7 +38,7 @@ public sealed class SignerFailureTests
         await cluster.CommitAsync(1);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_member_whose_signatures_fail_is_named_and_not_counted()
     {
         await using var cluster = new SignedCluster();
@@ -57,7 +57,7 @@ public sealed class SignerFailureTests
             cluster[id].Problems.Any(text => text.Contains("replica 3's signatures fail", StringComparison.Ordinal));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Segments_that_are_too_small_for_a_full_disk_are_a_problem()
     {
         await using Cluster cluster = await Cluster.OpenAsync(

@@ -13,7 +13,7 @@ namespace CoreEngine.Tests.Documents;
 
 public sealed class ClientLimitTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_change_too_large_to_order_is_applied_or_stays_pending()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -35,7 +35,7 @@ public sealed class ClientLimitTests
         Assert.Empty(client.RefusedChanges);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Refused_changes_are_kept_through_saving_until_retried_or_discarded()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -70,7 +70,7 @@ public sealed class ClientLimitTests
         _ = Assert.Throws<ArgumentOutOfRangeException>(() => client.RetryRefused(0));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_retry_brings_back_the_nodes_that_only_the_refusal_put_in_the_trash()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -96,7 +96,7 @@ public sealed class ClientLimitTests
         Assert.Equal(removed, Assert.Single(client.View.Children(tree, ItemId.Trash)).Id);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_large_removal_takes_what_its_author_saw_and_nothing_else()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -161,7 +161,7 @@ public sealed class ClientLimitTests
         Assert.Equal(RefusalCode.ChangeTooLarge, client.Commit(change).Refusal.Code);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Another_documents_lost_write_neither_blocks_a_client_nor_is_news()
     {

@@ -16,7 +16,7 @@ public sealed class DeltaExchangeTests
 {
     internal static readonly DocumentOptions Options = DocumentSteps.Carts with { Types = [Seats] };
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_delta_sent_to_every_replica_counts_once()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -42,7 +42,7 @@ public sealed class DeltaExchangeTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Without_a_majority_counting_must_be_asked_for()
     {
@@ -64,7 +64,7 @@ public sealed class DeltaExchangeTests
         Assert.Equal(5, (await cart.Counter("visits").ReadAsync()).Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Bad_deltas_are_refused_and_the_replica_carries_on()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -102,7 +102,7 @@ public sealed class DeltaExchangeTests
         Assert.Empty((await cart.KeysAsync()).Value!);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_watcher_hears_of_imported_changes_only()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -120,7 +120,7 @@ public sealed class DeltaExchangeTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_change_that_its_type_refuses_is_reported_and_blocks_nothing()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -140,7 +140,7 @@ public sealed class DeltaExchangeTests
         Assert.Equal(40, client.View.Read(client.Counter("n")));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_client_of_a_named_document_sees_only_that_document()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -165,7 +165,7 @@ public sealed class DeltaExchangeTests
         Assert.Equal(RefusalCode.DeltaForeign, (await ada.ImportAsync(client.ExportPending())).Refusal.Code);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_text_that_only_clients_edit_is_compacted()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -197,7 +197,7 @@ public sealed class DeltaExchangeTests
         Assert.Equal(editor.Text.ToString(), (await cart.Text("t").ReadAsync()).Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Lists_and_trees_nest_in_maps_and_replicate()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);

@@ -17,7 +17,7 @@ public sealed class DocumentCallbackTests
 {
     private readonly Tally _type = new();
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_change_refused_by_an_exception_does_not_take_effect_on_replay()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -36,7 +36,7 @@ public sealed class DocumentCallbackTests
         Assert.Equal(1, (await d.Counter("n").ReadAsync()).Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_exception_on_replay_fails_the_opening_instead_of_dropping_acknowledged_changes()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -85,10 +85,10 @@ public sealed class DocumentCallbackTests
             return cluster.Engine(1).Host.Loop.Service<DocumentTurns>().All[0].Watches.Count == 1;
         });
         _ = await d.Flag("f").SetAsync(true);
-        Assert.Equal("f", (await waiting.WaitAsync(Cluster.Patience)).Key);
+        Assert.Equal("f", (await waiting.Within(Cluster.Patience)).Key);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Queued_ordered_changes_are_refused_together_without_a_majority()
     {
@@ -98,7 +98,7 @@ public sealed class DocumentCallbackTests
         await cluster.StopAsync(2);
         DocumentChange change = new DocumentChange().Add(d.Counter("n"), 1);
         DocumentReceipt[] receipts = await Task.WhenAll(
-            Enumerable.Range(0, 1000).Select(_ => d.CommitInOrderAsync(change).AsTask())).WaitAsync(Cluster.Patience);
+            Enumerable.Range(0, 1000).Select(_ => d.CommitInOrderAsync(change).AsTask())).Within(Cluster.Patience);
         Assert.All(receipts, static receipt => Assert.Equal(Outcome.Refused, receipt.Outcome));
     }
 

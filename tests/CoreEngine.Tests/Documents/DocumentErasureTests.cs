@@ -19,7 +19,7 @@ public sealed class DocumentErasureTests
     private const string Secret = "first-private-note";
     private const string Other = "second-private-note";
 
-    [Fact]
+    [SimulatedFact]
     public async Task Deleted_contents_leave_all_replicas_and_a_group_keeps_its_log()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, SnapshotsAfter(TimeSpan.FromMilliseconds(300)));
@@ -39,7 +39,7 @@ public sealed class DocumentErasureTests
         Assert.True(await cluster.Engine(2).Documents.IsDeletedAsync("private"));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(1)]
     [InlineData(2)]
@@ -61,7 +61,7 @@ public sealed class DocumentErasureTests
         await UntilAsync(() => cluster.Replicas.All(id => !Holds(cluster, id, Secret)));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_replica_that_was_retired_with_an_unshared_deletion_still_erases()
     {
@@ -84,7 +84,7 @@ public sealed class DocumentErasureTests
         await UntilAsync(() => cluster.Replicas.All(id => !Holds(cluster, id, Secret)));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Deleted_contents_leave_recycled_files_too()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1, SnapshotsAfter(TimeSpan.FromMilliseconds(300)));
@@ -99,7 +99,7 @@ public sealed class DocumentErasureTests
         await UntilAsync(() => !Holds(cluster, 1, Secret));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_second_erasure_waits_and_is_not_forgotten_at_a_restart()
     {

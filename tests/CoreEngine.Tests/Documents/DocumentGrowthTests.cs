@@ -80,7 +80,7 @@ public sealed class DocumentGrowthTests : IDisposable
         Assert.Contains("keeps new values in memory", Assert.Single(_log), StringComparison.Ordinal);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_packed_name_stays_deleted_for_old_handles_and_clients_and_after_a_restore()
     {
@@ -118,7 +118,7 @@ public sealed class DocumentGrowthTests : IDisposable
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Names_are_not_packed_until_every_member_can_read_them()
     {
@@ -129,7 +129,7 @@ public sealed class DocumentGrowthTests : IDisposable
         DocumentDirectory directory = carts[0].Replication.Machine.Directory!;
         Array.ForEach(carts, static it => it.Replication.Machine.Directory!.Packing.NamesMin = 1);
         Assert.Equal(2, (await cluster.Engine(1).Documents.DeleteAsync("cart", 2)).Copies);
-        await Task.Delay(500);
+        await Ambient.Delay(500);
         Assert.False(directory.Packing.HasRuns);
     }
 

@@ -17,7 +17,7 @@ public sealed class DocumentHistoryTests
 {
     private readonly LocalDocument _alice = new("notes");
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_client_keeps_its_edits_and_removes_nothing_of_others(bool isRestored)
@@ -48,7 +48,7 @@ public sealed class DocumentHistoryTests
         Assert.Equal(isRestored ? 12 : 11, (await notes.Counter("items").ReadAsync()).Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Additions_from_another_history_are_accepted_at_once_and_count_once()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -63,7 +63,7 @@ public sealed class DocumentHistoryTests
         Assert.Equal(["rice"], _alice.View.Read(_alice.Set("cart")));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_outdated_replica_without_a_majority_does_not_take_a_client_back()
     {
         await using Cluster old = await Cluster.OpenAsync(2, DocumentSteps.QuickClose);
@@ -74,7 +74,7 @@ public sealed class DocumentHistoryTests
         Assert.True((await outdated.ExportAsync(_alice.Version())).Refusal.IsTransient);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_open_editor_converges_and_delivers_what_followed_a_lost_edit()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -109,7 +109,7 @@ public sealed class DocumentHistoryTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_insertion_under_a_lost_node_goes_to_the_root()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -125,7 +125,7 @@ public sealed class DocumentHistoryTests
         Assert.Equal(file, Assert.Single((await notes.Tree("files").ChildrenAsync()).Value!).Id);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_token_of_an_earlier_history_is_refused_although_its_dots_exist_again()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -163,7 +163,7 @@ public sealed class DocumentHistoryTests
         Assert.Equal("CQECBQ", (token with { History = 0 }).ToString());
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_replica_that_starts_alone_knows_its_history_and_a_forced_recovery_changes_it()
     {

@@ -16,11 +16,11 @@ namespace CoreEngine.Tests.Documents;
 /// </summary>
 public sealed class DocumentIntegrityTests
 {
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Crdt_S53_RightsOfARemovedMember_AreGivenAwayOnce_AndWhatItSpentAloneIsRefused()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, 3, patience.Token);
         int actor = (await carts[2].StatusAsync(patience.Token)).Actor;
@@ -72,11 +72,11 @@ public sealed class DocumentIntegrityTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Crdt_S60_AnOrderAddedWithItsCustomer_RevivesWhoWasRemovedElsewhere()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, 3, patience.Token);
         Assert.Equal(3, (await carts[0].Set("customers").AddAsync("Ada", 3, patience.Token)).Copies);
@@ -105,10 +105,10 @@ public sealed class DocumentIntegrityTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Crdt_S60_Strictly_EitherTheCustomerGoes_OrTheOrderComes()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, 3, patience.Token);
         DocumentSet customers = carts[0].Set("customers");
@@ -146,11 +146,11 @@ public sealed class DocumentIntegrityTests
         await document.CommitInOrderAsync(
             new DocumentChange().Grant(document.BoundedCounter("seats"), actor, amount), null, cancellationToken);
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Crdt_S49_EventsThatNobodyKeptForAReplica_ComeToItAsAState_Once()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         DocumentOptions frugal = Carts with { EventBytes = 64 * 1024 };
         Document[] carts = await OpenAsync(cluster, 3, patience.Token, frugal);

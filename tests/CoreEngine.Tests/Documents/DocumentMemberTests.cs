@@ -16,10 +16,10 @@ namespace CoreEngine.Tests.Documents;
 /// </summary>
 public sealed class DocumentMemberTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_replica_that_joins_later_is_given_the_document_and_counts()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, 3, patience.Token);
         DocumentReceipt before = await carts[0].Set("cart").AddAsync("bread", cancellationToken: patience.Token);
@@ -38,11 +38,11 @@ public sealed class DocumentMemberTests
             .ReadAsync(DocumentRead.AtLeast(all.Token), patience.Token)).Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Crdt_S46_AMemberThatWasRemovedWhileItWasAway_BringsBackWhatItWrote()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, 3, patience.Token);
         _ = await carts[2].Counter("visits").AddAsync(1, 3, patience.Token);
@@ -79,11 +79,11 @@ public sealed class DocumentMemberTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Crdt_S12_ADirectoryFromAnOldCopy_GetsAnotherNumber_AndSumsAreRight()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, 3, patience.Token);
         (int actor, string copy) = await CopyThirdAsync(cluster, carts[2], patience.Token);
@@ -119,11 +119,11 @@ public sealed class DocumentMemberTests
 
     /// <summary>The second replica was away, and lacks what the first has of the third: it would take the other changes
     /// that an older copy of the third writes under the same number, and the two would stay apart.</summary>
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Crdt_S12_AnOldCopy_IsFoundOutBeforeItWrites()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, 3, patience.Token);
         (int actor, string copy) = await CopyThirdAsync(cluster, carts[2], patience.Token);
@@ -165,7 +165,7 @@ public sealed class DocumentMemberTests
     [Trait("Category", "Long")]
     public async Task Crdt_S12_AnOldCopyThatStartedAlone_AndWhoTookItsChanges_ComeBackToTheOthers(bool hasMetLater)
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(5);
         Document[] carts = await OpenAsync(cluster, 5, patience.Token);
         _ = await carts[2].Counter("visits").AddAsync(1, 5, patience.Token);

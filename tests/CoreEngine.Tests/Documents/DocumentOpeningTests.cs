@@ -16,7 +16,7 @@ public sealed class DocumentOpeningTests
 {
     private static readonly DocumentOptions Hasty = Carts with { OpenTimeout = TimeSpan.FromMilliseconds(1) };
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_conflicting_name_or_ID_is_refused_and_leaves_nothing_behind()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2);
@@ -45,7 +45,7 @@ public sealed class DocumentOpeningTests
         Assert.Equal(7, errors.Count(static error => error is EngineOpenException { InnerException: null }));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task The_first_opening_names_a_missing_member_and_later_ones_need_only_running_engines()
     {
@@ -70,7 +70,7 @@ public sealed class DocumentOpeningTests
         Assert.Null((await Assert.ThrowsAsync<EngineOpenException>(() => pending)).InnerException);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_opening_that_is_cancelled_after_its_log_has_opened_can_be_retried()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, QuickClose);
@@ -93,7 +93,7 @@ public sealed class DocumentOpeningTests
         Assert.Equal(5, (await again.Counter("n").ReadAsync(DocumentRead.Quorum(2))).Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_restarted_replica_opens_alone_what_only_others_have_opened()
     {
@@ -117,7 +117,7 @@ public sealed class DocumentOpeningTests
         Assert.Equal(0, (await alone.StatusAsync()).ChangesReturned);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_closed_document_refuses_calls_and_can_be_reopened()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -127,13 +127,13 @@ public sealed class DocumentOpeningTests
             Task<List<DocumentNotice>> watch = document.WatchAsync().ToListAsync().AsTask();
             Assert.Equal(round, (await document.Counter("n").AddAsync(1)).Result);
             await Task.WhenAll(document.CloseAsync(), document.CloseAsync());
-            Assert.Single(await watch.WaitAsync(Cluster.Patience));
+            Assert.Single(await watch.Within(Cluster.Patience));
             Assert.Equal(RefusalCode.Closing, (await document.Counter("n").AddAsync(1)).Refusal.Code);
             Assert.Equal(["test"], (await cluster.Engine(1).ListGroupsAsync()).Select(static group => group.Name));
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_write_gives_idle_documents_no_turn()
     {
         const int Idle = 50;
@@ -150,7 +150,7 @@ public sealed class DocumentOpeningTests
         });
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_document_beyond_the_limit_is_refused_with_the_limit()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -165,7 +165,7 @@ public sealed class DocumentOpeningTests
         _ = await Open(cluster, 1, "d100", 100);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Objects_and_tokens_of_another_document_are_rejected()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);

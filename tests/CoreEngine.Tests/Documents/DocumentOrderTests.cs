@@ -15,10 +15,10 @@ public sealed class DocumentOrderTests
 {
     private static readonly DocumentOptions Names = new() { Number = 8, ReportEvery = TimeSpan.FromMilliseconds(50) };
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_name_that_all_want_at_once_is_given_once()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] names = await OpenAsync(cluster, patience.Token);
         for (int round = 0; round < 5; round++)
@@ -41,10 +41,10 @@ public sealed class DocumentOrderTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Rights_of_a_bounded_counter_are_refilled_from_the_reserve()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] names = await OpenAsync(cluster, patience.Token);
         DocumentBoundedCounter seats = names[1].BoundedCounter("seats");
@@ -67,7 +67,7 @@ public sealed class DocumentOrderTests
     [Trait("Category", "Slow")]
     public async Task Without_a_majority_it_is_refused_and_not_done()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] names = await OpenAsync(cluster, patience.Token);
         DocumentRegister owner = names[0].Register("owner");

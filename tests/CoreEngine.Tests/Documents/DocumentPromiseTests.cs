@@ -12,7 +12,7 @@ namespace CoreEngine.Tests.Documents;
 /// <summary>Checks the documented behavior of receipts, reads and watches for every built-in object kind.</summary>
 public sealed class DocumentPromiseTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(DocumentMapKind.KeepsChange)]
     [InlineData(DocumentMapKind.KeepsKey)]
     public async Task Every_kind_is_written_watched_listed_and_removed(DocumentMapKind mapKind)
@@ -41,7 +41,7 @@ public sealed class DocumentPromiseTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_change_with_nothing_to_write_vouches_for_the_state_it_saw()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, QuickClose);
@@ -106,7 +106,7 @@ public sealed class DocumentPromiseTests
         Assert.Equal("m/k/watched", (await FirstAsync(watch)).Key);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Invalid_and_extreme_amounts_are_refused_at_every_level()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -136,7 +136,7 @@ public sealed class DocumentPromiseTests
         _ = await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await d.CommitAsync(fill, int.MaxValue));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Text_is_sorted_by_its_bytes_and_unpaired_surrogates_are_rejected()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -163,7 +163,7 @@ public sealed class DocumentPromiseTests
         Assert.All(calls, static call => Assert.Throws<ArgumentException>(call));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_stopped_document_answers_every_call_and_a_slow_watcher_learns_what_it_missed()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -185,7 +185,7 @@ public sealed class DocumentPromiseTests
     private static DocumentChange Change() => new();
 
     private static Task<DocumentNotice> FirstAsync(IAsyncEnumerable<DocumentNotice> watch) =>
-        watch.FirstAsync().AsTask().WaitAsync(Cluster.Patience);
+        watch.FirstAsync().AsTask().Within(Cluster.Patience);
 
     private static IEnumerable<(IDocumentObject, DocumentChange)> Writes(DocumentMap map, string key) =>
     [

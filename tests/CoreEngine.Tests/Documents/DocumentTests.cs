@@ -15,10 +15,10 @@ public sealed class DocumentTests
 {
     private static readonly DocumentOptions Carts = new() { Number = 7, ReportEvery = TimeSpan.FromMilliseconds(50) };
 
-    [Fact]
+    [SimulatedFact]
     public async Task Changes_at_every_replica_become_one_state()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, patience.Token);
         await Task.WhenAll(carts.Select(async (cart, i) =>
@@ -53,7 +53,7 @@ public sealed class DocumentTests
     [Fact]
     public async Task A_change_on_all_media_is_seen_by_a_reader_elsewhere_and_survives_a_restart()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, patience.Token);
         DocumentReceipt receipt = await carts[0].Register("owner").SetAsync("Ada", 3, patience.Token);
@@ -69,10 +69,10 @@ public sealed class DocumentTests
         Assert.Equal("Grace", (await carts[0].Register("owner").ReadAsync(default, patience.Token)).Value);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Crdt_S18_a_key_that_became_two_things_at_once_keeps_both_and_says_so()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, patience.Token);
         DocumentReceipt[] receipts = await Task.WhenAll(
@@ -91,11 +91,11 @@ public sealed class DocumentTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task When_all_have_all_they_know_it_and_fall_silent()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, patience.Token);
         _ = await carts[0].Set("cart").AddAsync("apple", 3, patience.Token);
@@ -105,7 +105,7 @@ public sealed class DocumentTests
         while (!IsStable(now) || now.MessagesSent != before.MessagesSent || now.Objects > 0)
         {
             before = now;
-            await Task.Delay(1500, patience.Token);
+            await Ambient.Delay(1500, patience.Token);
             now = await carts[0].StatusAsync(patience.Token);
         }
 
@@ -118,11 +118,11 @@ public sealed class DocumentTests
             string.Join(',', vector.Trim('{', '}').Split(", ").Where(static part => !part.StartsWith("0:")));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_watcher_hears_what_changes_elsewhere_in_its_object_and_nothing_else()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, patience.Token);
         await using IAsyncEnumerator<DocumentNotice> heard = carts[1]
@@ -140,11 +140,11 @@ public sealed class DocumentTests
         Assert.Equal(new DocumentNotice("ada/cart", "apple", false), heard.Current);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Whoever_waits_when_the_engine_ends_or_asks_later_is_answered()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] carts = await OpenAsync(cluster, patience.Token);
         await cluster.StopAsync(2);

@@ -16,13 +16,13 @@ namespace CoreEngine.Tests.Documents;
 /// <summary>Text through the public API, with engines in this process on loopback and real disks.</summary>
 public sealed class DocumentTextTests : IDisposable
 {
-    private readonly CancellationTokenSource _timeout = new(3 * Cluster.Patience);
+    private readonly CancellationTokenSource _timeout = CancelledAfter(3 * Cluster.Patience);
 
     private CancellationToken Token => _timeout.Token;
 
     public void Dispose() => _timeout.Dispose();
 
-    [Fact]
+    [SimulatedFact]
     public async Task Editors_on_two_replicas_merge_watch_and_undo()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, options: QuickClose);
@@ -52,7 +52,7 @@ public sealed class DocumentTextTests : IDisposable
         Assert.Equal([new(0, 9, "")], (await a.PullAsync(default, Token)).Value!);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Flushes_compact_by_themselves_and_survive_a_restart()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -120,7 +120,7 @@ public sealed class DocumentTextTests : IDisposable
         Assert.Equal("one and a half three", await ReadAsync(returned, last));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_restored_backup_can_be_edited_and_compacted()
     {
         using var backup = new MemoryStream();
@@ -143,7 +143,7 @@ public sealed class DocumentTextTests : IDisposable
         Assert.Equal("in the snapshot, in a batch, restored", (await EditAsync(copy)).Text.ToString());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_client_removes_only_what_it_saw_of_a_compacted_text()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -171,7 +171,7 @@ public sealed class DocumentTextTests : IDisposable
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_old_clients_removal_that_would_delete_unseen_text_is_reported()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -199,7 +199,7 @@ public sealed class DocumentTextTests : IDisposable
         Assert.Equal("seen unseen", await ReadAsync(document, receipt));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_client_with_too_much_pending_keeps_its_edits_until_it_reaches_a_replica()
     {
@@ -219,7 +219,7 @@ public sealed class DocumentTextTests : IDisposable
         Assert.True(editor.Text.ToString() == await ReadAsync(document, receipt));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData("flush")]
     [InlineData("import")]
@@ -246,7 +246,7 @@ public sealed class DocumentTextTests : IDisposable
         Assert.Equal("left", await ReadAsync(documents[1], last));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Unflushed_insertions_keep_their_order_when_the_text_is_removed()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -271,7 +271,7 @@ public sealed class DocumentTextTests : IDisposable
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_deletion_is_freed_after_its_handle_closes_except_in_a_map_that_keeps_keys()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(replicas: 1);

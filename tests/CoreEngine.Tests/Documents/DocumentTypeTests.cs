@@ -30,7 +30,7 @@ public sealed class DocumentTypeTests
     [Trait("Category", "Slow")]
     public async Task A_hosts_own_type_works_at_every_replica_and_after_a_restart()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3);
         Document[] shops = await OpenAsync(cluster, Shop, patience.Token);
         Assert.Equal(1, (await Score(shops[0], "ada", 7, patience.Token)).Result);
@@ -75,10 +75,10 @@ public sealed class DocumentTypeTests
         Assert.Equal("", await Read(shops[0], cleared.Token, patience.Token));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_document_with_changes_of_a_type_does_not_open_without_it()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(1);
         Document shop = await cluster.Engine(1).OpenDocumentAsync("shop", Shop, patience.Token);
         _ = await Score(shop, "ada", 7, patience.Token);
@@ -93,10 +93,10 @@ public sealed class DocumentTypeTests
         Assert.Equal("ada=7", await Read(shop, default, patience.Token));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_type_that_was_not_named_or_takes_a_kind_of_others_is_misuse()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(1);
         ArgumentException twice = await Assert.ThrowsAsync<ArgumentException>(async () =>
             await cluster.Engine(1).OpenDocumentAsync("shop", Shop with { Types = [Scores, Scores] }, patience.Token));
@@ -114,11 +114,11 @@ public sealed class DocumentTypeTests
 
     /// <summary>Two replicas change the same objects without having seen each other: what each kind makes of it.
     /// </summary>
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Every_kind_keeps_its_word_about_changes_at_once()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(2);
         Document[] shops = await OpenAsync(cluster, Shop, patience.Token);
         DocumentSetKind[] sets = Enum.GetValues<DocumentSetKind>();
@@ -196,7 +196,7 @@ public sealed class DocumentTypeTests
             typeof(DocumentChange).GetMethods(),
             static method => method.Name == nameof(DocumentChange.Remove)
                 && method.GetParameters()[0].ParameterType.IsAssignableFrom(typeof(DocumentGrowingSet)));
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(2);
         Document[] shops = await OpenAsync(cluster, Shop, patience.Token);
         DocumentReceipt added = await shops[0].GrowingSet("members").AddAsync("ada", 2, patience.Token);
@@ -244,11 +244,11 @@ public sealed class DocumentTypeTests
     }
 
     /// <summary>A value of the greatest length reaches the others, and comes back from a snapshot.</summary>
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Values_of_the_greatest_length_replicate_and_survive_snapshots()
     {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
+        using var patience = CancelledAfter(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(2);
         DocumentOptions often = Shop with
         {

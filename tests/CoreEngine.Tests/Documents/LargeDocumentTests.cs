@@ -20,7 +20,7 @@ public sealed class LargeDocumentTests
     /// <summary>Makes each counter's reset so long that a few hundred exceed one transaction.</summary>
     private static readonly string LongName = new('m', 1000);
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_scan_in_pages_returns_every_lasting_item_once_while_others_come_and_go()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -65,7 +65,7 @@ public sealed class LargeDocumentTests
         Assert.Equal(6, (await d.Fields("blobs").ReadPageAsync(int.MaxValue)).Value!.Items.Count);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_removal_longer_than_a_transaction_is_atomic_at_the_peer_and_survives_a_restart()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, QuickClose);
@@ -92,7 +92,7 @@ public sealed class LargeDocumentTests
         await UntilAsync(async () => (await d[0].StatusAsync()).Digest == (await d[1].StatusAsync()).Digest);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_write_under_a_large_removed_key_clears_it()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -106,7 +106,7 @@ public sealed class LargeDocumentTests
         Assert.Equal(["new"], (await day.KeysAsync()).Value!);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Other_groups_commit_while_a_large_document_is_busy(bool isRead)
@@ -117,14 +117,14 @@ public sealed class LargeDocumentTests
         await FillAsync(d[0], Large, (change, i) => change.Add(d[0].Set("s"), Key(i)));
 
         Task busy = isRead ? d[0].Object(type, "t").ReadAsync().AsTask() : d[0].Object(type, "t").DoAsync(0).AsTask();
-        await type.Entered.Task.WaitAsync(Cluster.Patience);
+        await type.Entered.Task.Within(Cluster.Patience);
         Task<DocumentStatus> status = d[0].StatusAsync().AsTask();
         DocumentReceipt remote = await d[1].Counter("n").AddAsync(5);
         Assert.Equal(Outcome.Committed, (await cluster.CommitAsync(1)).Outcome);
         Assert.False(busy.IsCompleted || status.IsCompleted);
 
         type.Release.Set();
-        await Task.WhenAll(busy, status).WaitAsync(Cluster.Patience);
+        await Task.WhenAll(busy, status).Within(Cluster.Patience);
         Assert.Equal(5, (await d[0].Counter("n").ReadAsync(DocumentRead.AtLeast(remote.Token))).Value);
     }
 
@@ -138,10 +138,10 @@ public sealed class LargeDocumentTests
         await FillAsync(d[0], Large, (change, i) => change.Add(d[0].Set("s"), Key(i)));
 
         Task busy = d[0].Object(type, "t").ReadAsync().AsTask();
-        await type.Entered.Task.WaitAsync(Cluster.Patience);
+        await type.Entered.Task.Within(Cluster.Patience);
         Task[] waiting = [.. Enumerable.Range(0, 65_536).Select(_ => d[0].StatusAsync().AsTask())];
         InvalidOperationException refusal = await Assert.ThrowsAsync<InvalidOperationException>(
-            () => d[0].StatusAsync().AsTask().WaitAsync(Cluster.Patience));
+            () => d[0].StatusAsync().AsTask().Within(Cluster.Patience));
         Assert.Contains("is busy", refusal.Message, StringComparison.Ordinal);
 
         await cluster.StopAsync(2);
@@ -150,7 +150,7 @@ public sealed class LargeDocumentTests
         DocumentReceipt remote = await d[1].Counter("n").AddAsync(5);
 
         type.Release.Set();
-        await Task.WhenAll([busy, .. waiting]).WaitAsync(Cluster.Patience);
+        await Task.WhenAll([busy, .. waiting]).Within(Cluster.Patience);
         Assert.Equal(5, (await d[0].Counter("n").ReadAsync(DocumentRead.AtLeast(remote.Token))).Value);
     }
 
@@ -163,7 +163,7 @@ public sealed class LargeDocumentTests
         DocumentRegister register = d.Register("r");
         Task<DocumentReceipt> write = d.CommitAsync(
             new DocumentChange().Set(register, "new").Do(d.Object(type, "t"), 0).Add(d.Counter("n"), 3)).AsTask();
-        await type.Entered.Task.WaitAsync(Cluster.Patience);
+        await type.Entered.Task.Within(Cluster.Patience);
 
         using var cancel = new CancellationTokenSource();
         ArrayBufferWriter<byte> untouched = new(), filled = new();
@@ -189,7 +189,7 @@ public sealed class LargeDocumentTests
             async () => await register.ReadAsync(default, cancel.Token));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Waits_for_an_absent_replica_end_on_cancellation_and_on_disposal()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, QuickClose);
@@ -208,8 +208,8 @@ public sealed class LargeDocumentTests
         await Assert.AllAsync(cancelled, static task => Assert.ThrowsAnyAsync<OperationCanceledException>(() => task));
 
         await cluster.StopAsync(1);
-        Assert.False((await read.WaitAsync(Cluster.Patience)).IsGranted);
-        Assert.Equal((Outcome.Unknown, 1), ((await write.WaitAsync(Cluster.Patience)).Outcome, (await write).Copies));
+        Assert.False((await read.Within(Cluster.Patience)).IsGranted);
+        Assert.Equal((Outcome.Unknown, 1), ((await write.Within(Cluster.Patience)).Outcome, (await write).Copies));
     }
 
     [Fact]
@@ -225,7 +225,7 @@ public sealed class LargeDocumentTests
             Assert.Equal(Outcome.Refused, (await d.CommitAsync(refused)).Outcome);
             Assert.Equal(Outcome.Refused, (await d.CommitInOrderAsync(refused)).Outcome);
         });
-        await Task.WhenAll(writer, Task.Run(ReadAsync), Task.Run(ReadAsync)).WaitAsync(Cluster.Patience);
+        await Task.WhenAll(writer, Task.Run(ReadAsync), Task.Run(ReadAsync)).Within(Cluster.Patience);
 
         async Task ReadAsync()
         {

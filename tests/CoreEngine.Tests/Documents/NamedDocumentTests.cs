@@ -15,7 +15,7 @@ public sealed class NamedDocumentTests
 {
     private static readonly string[] Names = ["ann", "bob", "cy", "di", "ed", "flo"];
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Replicas_that_create_the_same_names_apart_converge_in_every_shard()
     {
@@ -48,7 +48,7 @@ public sealed class NamedDocumentTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_stale_replica_does_not_bring_a_deleted_document_back()
     {
@@ -69,7 +69,7 @@ public sealed class NamedDocumentTests
         _ = await (await Open(cluster, 2, "again")).Set("items").AddAsync("late");
         Task<List<DocumentNotice>> watch = stale.WatchAsync().ToListAsync().AsTask();
         await cluster.StartAsync(1);
-        _ = await watch.WaitAsync(Cluster.Patience);
+        _ = await watch.Within(Cluster.Patience);
         Assert.Equal(RefusalCode.DocumentDeleted, (await stale.Set("items").AddAsync("later")).Refusal.Code);
         Assert.Equal(RefusalCode.DocumentDeleted, (await stale.Set("items").ReadAsync()).Refusal.Code);
         foreach (uint replica in new uint[] { 1, 2 })
@@ -86,7 +86,7 @@ public sealed class NamedDocumentTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Handles_see_only_their_own_document_and_close_separately()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -126,7 +126,7 @@ public sealed class NamedDocumentTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Documents_and_deletions_survive_snapshots_and_backups()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1, TwoShards);
@@ -149,7 +149,7 @@ public sealed class NamedDocumentTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Restores_into_more_shards_keep_old_names_for_a_joiner_too_and_spread_new_ones()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1, Quick);

@@ -9,7 +9,7 @@ namespace CoreEngine.Tests.Documents;
 /// <summary>A call that takes several changes is not labelled atomic.</summary>
 public sealed class SplitChangeTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(10, Visibility.ReadAtomic)]
     [InlineData(50_000, Visibility.Fractured)]
     public async Task An_import_or_a_flush_is_atomic_only_if_it_fits_one_change(int length, Visibility expected)

@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Feed;
 using CoreEngine.IO.Log;
@@ -24,7 +23,7 @@ public sealed class FeedRefusalTests : IDisposable
 
     public void Dispose() => _scratch.Dispose();
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_consumer_cannot_continue_after_part_of_a_snapshot()
     {
         await using Engine engine = await OpenAsync();
@@ -45,7 +44,7 @@ public sealed class FeedRefusalTests : IDisposable
         Assert.Equal(1, (await new Projection().CatchUpAsync(group)).Snapshots);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_corrupt_entry_ends_the_feed_of_a_machine_without_snapshots()
     {
         await using Engine engine = await OpenAsync();
@@ -58,14 +57,14 @@ public sealed class FeedRefusalTests : IDisposable
         Assert.Equal(Outcome.Committed, (await group.ProposeAsync(RecordingMachine.Command(0))).Outcome);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task One_consumer_too_many_is_refused_and_the_others_are_served()
     {
         await using Engine engine = await OpenAsync();
         Group group = await engine.OpenGroupAsync("test", new Projection(), new GroupOptions());
         Receipt first = await Projection.CommitAsync(group, RecordingMachine.Command(1), 1);
         var after = new FeedPosition(group.Number, 0, first.Coordinate.Index);
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
+        using var timeout = CancelledAfter(Cluster.Patience);
         List<Task<FeedItem>> consumers =
         [
             .. Enumerable.Range(0, ConsumersMax + 1)
@@ -106,7 +105,7 @@ public sealed class FeedRefusalTests : IDisposable
         Assert.Equal(RecordingMachine.Command(1), (await feed.FirstAsync()).Command.ToArray());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_lag_is_that_of_the_slowest_consumer()
     {
         await using Engine engine = await OpenAsync();
@@ -127,7 +126,7 @@ public sealed class FeedRefusalTests : IDisposable
     }
 
     private static async Task RefusedAsync(RefusalCode expected, Task call) => Assert.Equal(
-        expected, (await Assert.ThrowsAsync<FeedException>(() => call.WaitAsync(Cluster.Patience))).Refusal.Code);
+        expected, (await Assert.ThrowsAsync<FeedException>(() => call.Within(Cluster.Patience))).Refusal.Code);
 
     private static async Task WriteAsync(Group group)
     {

@@ -17,7 +17,7 @@ public sealed class FeedTests
 {
     private static readonly SnapshotOptions Retained = new() { RetainFor = TimeSpan.FromHours(1) };
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Compose_CF05_A_rebuilt_projection_equals_the_live_one(bool isInline)
@@ -40,7 +40,7 @@ public sealed class FeedTests
         Assert.Equal((24, live.Position, 0), (rebuilt.Lines.Length, rebuilt.Position, rebuilt.Snapshots));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_hotstuff_feed_resumes_on_other_replicas_and_after_a_restart()
     {
         await using var cluster = new SignedCluster { Machine = static () => new Projection(), Snapshots = Retained };
@@ -55,7 +55,7 @@ public sealed class FeedTests
         Assert.Equal(6, (await new Projection().CatchUpAsync(cluster[1])).Lines.Length);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_snapshot_stays_readable_when_it_is_replaced_and_may_be_skipped()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
@@ -81,7 +81,7 @@ public sealed class FeedTests
         _ = await projection.CatchUpAsync(group);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Positions_of_another_group_cluster_or_history_and_future_ones_are_refused()
     {
         var id = new ClusterId(3, 4);
@@ -113,7 +113,7 @@ public sealed class FeedTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_waiting_consumer_ends_when_it_is_cancelled_or_the_engine_closes()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
@@ -126,9 +126,9 @@ public sealed class FeedTests
         (Task first, Task second) = (cancelled.MoveNextAsync().AsTask(), closed.MoveNextAsync().AsTask());
 
         await stop.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => first.WaitAsync(Cluster.Patience));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => first.Within(Cluster.Patience));
         await cluster[1].DisposeAsync();
-        FeedException error = await Assert.ThrowsAsync<FeedException>(() => second.WaitAsync(Cluster.Patience));
+        FeedException error = await Assert.ThrowsAsync<FeedException>(() => second.Within(Cluster.Patience));
         Assert.Equal(RefusalCode.Closing, error.Refusal.Code);
         Assert.Equal(RefusalCode.Closing, await RefusalAsync(group, default));
     }

@@ -31,7 +31,7 @@ internal sealed class Projection : IStateMachine
     /// <summary>Repeats a keyed proposal until it commits.</summary>
     internal static async Task<Receipt> CommitAsync(Group group, byte[] command, ulong key)
     {
-        for (var watch = Stopwatch.StartNew(); ; await Task.Delay(10))
+        for (var watch = Stopwatch.StartNew(); ; await Ambient.Delay(10))
         {
             Receipt receipt = await group.ProposeAsync(command, new IdempotencyKey(7, key, TimeSpan.FromHours(1)));
             if (receipt.Outcome == Outcome.Committed)
@@ -46,7 +46,7 @@ internal sealed class Projection : IStateMachine
     /// <summary>What the group's own state machine has seen, as of a linearizable read.</summary>
     internal static async Task<string[]> LiveAsync(Group group)
     {
-        for (var watch = Stopwatch.StartNew(); ; await Task.Delay(10))
+        for (var watch = Stopwatch.StartNew(); ; await Ambient.Delay(10))
         {
             QueryResult<string[]> read = await group.QueryAsync(static (Projection live, int _) => live.Lines, 0);
             if (read.Point.IsGranted)
@@ -85,7 +85,7 @@ internal sealed class Projection : IStateMachine
     internal async Task<Projection> CatchUpAsync(Group group)
     {
         string[] live = await LiveAsync(group);
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
+        using var timeout = CancelledAfter(Cluster.Patience);
         await foreach (FeedItem item in group.ReadFeedAsync(Position, follow: false, timeout.Token))
         {
             await TakeAsync(item);

@@ -29,7 +29,7 @@ public sealed class RetentionTests : IDisposable
 
     public void Dispose() => _scratch.Dispose();
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_size_limit_keeps_that_much_and_bounds_the_disk()
     {
         await using Engine engine = await OpenAsync();
@@ -43,7 +43,7 @@ public sealed class RetentionTests : IDisposable
         Assert.Equal(3 * MiB, items.Sum(static item => item.Command.Length));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Retained_entries_are_relocated_for_a_busy_neighbour(bool isOpen)
@@ -60,7 +60,7 @@ public sealed class RetentionTests : IDisposable
         Assert.Equal(0, (await RebuildAsync()).Snapshots);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_corrupt_trailer_costs_only_the_entries_before_the_snapshot()
     {
         await WriteDuplicatesAndSnapshotAsync();
@@ -77,7 +77,7 @@ public sealed class RetentionTests : IDisposable
         Assert.Equal(1, (await RebuildAsync()).Snapshots);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_corrupt_entry_is_replaced_by_a_new_snapshot()
     {
         await using Engine engine = await OpenAsync();

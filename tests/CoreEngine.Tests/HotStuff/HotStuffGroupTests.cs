@@ -41,7 +41,7 @@ public class HotStuffGroupTests
         Assert.Empty(cluster[1].Evidence);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Sessions_and_keys_survive_leader_loss_and_a_full_restart()
     {
         await using var cluster = new SignedCluster();
@@ -63,7 +63,7 @@ public class HotStuffGroupTests
         await cluster.AssertAppliedAsync([1, 2], 1, 2, 3, 4);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Idle_sessions_expire_and_pinned_ones_stay_with_their_replica()
     {
         await using var cluster = new SignedCluster();
@@ -79,7 +79,7 @@ public class HotStuffGroupTests
         Assert.Equal(Outcome.Committed, (await pinned.ProposeAsync("b"u8)).Outcome);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Unsupported_and_invalid_calls_are_refused()
     {
@@ -113,7 +113,7 @@ public class HotStuffGroupTests
         Assert.Equal(RefusalCode.TooFewReachable, (await read).Refusal.Code);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Bft_R03_Members_and_keys_change_under_load()
     {
@@ -141,7 +141,7 @@ public class HotStuffGroupTests
         Assert.Equal(cluster.Members(2, 5, 6, 7), cluster[7].Members.Members);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Bft_T6_One_approval_changes_nothing_and_can_be_withdrawn()
     {
         await using var cluster = new SignedCluster();

@@ -54,7 +54,7 @@ public class HotStuffOpeningTests
         await AssertRejectedAsync("RoundsPerLeader", OpenAsync(engine, rotating));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Adding_without_a_key_and_forced_recovery_are_refused()
     {
         await using var cluster = new SignedCluster();
@@ -69,7 +69,7 @@ public class HotStuffOpeningTests
         Assert.Equal([1, 2, 3, 4], engine.Members.Select(static member => member.Replica));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_replica_with_another_rotation_is_ignored_and_logs_why()
     {
         var log = new ConcurrentQueue<string>();

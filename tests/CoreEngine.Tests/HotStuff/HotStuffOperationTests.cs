@@ -15,7 +15,7 @@ public class HotStuffOperationTests
 {
     private readonly ConcurrentQueue<string> _log = new();
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Raft_options_are_named_in_the_log_if_they_are_set(bool areSet)
@@ -34,7 +34,7 @@ public class HotStuffOperationTests
         Assert.All(names, name => Assert.Equal(areSet, IsLogged($"{name} has no effect")));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_wiped_replica_that_catches_up_by_snapshot_retires_its_key_and_says_so()
     {
@@ -67,7 +67,7 @@ public class HotStuffOperationTests
             static text => text.EndsWith("more faults than it tolerates", StringComparison.Ordinal)));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_machine_is_replaced_in_all_groups_once_two_members_approve()
     {
@@ -96,7 +96,7 @@ public class HotStuffOperationTests
             (key, cluster.Address(5)), (group.Members.Members[^1].Key, group.Members.Members[^1].Address)));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_new_key_adds_its_replica_to_no_group_and_an_unknown_replica_is_named()
     {
@@ -119,7 +119,7 @@ public class HotStuffOperationTests
         Assert.EndsWith("Replica 44 was not a member.", typo.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_command_that_changes_nothing_leaves_an_approval_standing()
     {
         await using var cluster = new SignedCluster();

@@ -11,7 +11,7 @@ namespace CoreEngine.Tests.HotStuff;
 /// <summary>Real HotStuff replicas that lag or find their logs corrupt.</summary>
 public class HotStuffRecoveryTests
 {
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_late_replica_catches_up_from_the_disks_of_its_peers()
     {
@@ -26,7 +26,7 @@ public class HotStuffRecoveryTests
         await cluster.AssertAppliedAsync(heads, 4);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Corrupt_entries_are_fetched_again_and_the_replica_keeps_its_vote()
     {
         await using var cluster = new SignedCluster();
@@ -43,7 +43,7 @@ public class HotStuffRecoveryTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Bft_P05_After_a_corrupt_safety_record_only_a_new_key_votes()
     {
         await using var cluster = new SignedCluster();

@@ -1,7 +1,6 @@
 using System;
 using System.IO;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Tests.Support;
 using Xunit;
@@ -11,7 +10,7 @@ namespace CoreEngine.Tests.Lifecycle;
 
 public class DeleteTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task Deletion_frees_the_disk_beside_a_closed_group_and_outlives_its_segment()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
@@ -64,10 +63,10 @@ public class DeleteTests
     {
         await using var cluster = await InMemoryCluster.StartAsync(1);
         WeakReference machine = await UseAndCloseAsync(cluster[1]);
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
+        using var timeout = CancelledAfter(Cluster.Patience);
         while (machine.IsAlive)
         {
-            await Task.Delay(500, timeout.Token);
+            await Ambient.Delay(500, timeout.Token);
             GC.Collect();
         }
 
@@ -85,7 +84,7 @@ public class DeleteTests
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Groups_are_listed_across_shards_and_documents_are_left_alone()
     {
         await using var cluster = await InMemoryCluster.StartAsync(2, static options => options with { Shards = 2 });

@@ -7,7 +7,7 @@ namespace CoreEngine.Tests.Lifecycle;
 
 public sealed class ForcedRecoveryTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_follower_that_hears_its_leader_is_not_recovered()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(2);
@@ -18,7 +18,7 @@ public sealed class ForcedRecoveryTests
         Assert.Equal(RefusalCode.QuorumStands, result.Refusal.Code);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_learner_is_recovered_when_no_voter_is_left()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(2);
@@ -35,7 +35,7 @@ public sealed class ForcedRecoveryTests
         Assert.Equal(2U, await groups[1].WaitForLeaderAsync());
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_newcomer_catches_up_from_a_leader_that_was_added_after_a_recovery()
     {

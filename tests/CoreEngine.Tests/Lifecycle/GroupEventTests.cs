@@ -70,7 +70,7 @@ public class GroupEventTests
         Assert.False((await group.ProposeAsync("late"u8)).Refusal.IsTransient);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Waits_end_on_cancellation_and_disposal()
     {
         await using var cluster = await InMemoryCluster.StartAsync();
@@ -90,12 +90,12 @@ public class GroupEventTests
         await Assert.ThrowsAsync<ObjectDisposedException>(() => cluster[1].ListGroupsAsync().Soon());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_watcher_sees_its_own_removal_and_ends_with_the_group()
     {
         await using var cluster = await InMemoryCluster.StartAsync();
         var groups = await OpenAsync(cluster);
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
+        using var timeout = CancelledAfter(Cluster.Patience);
         List<Membership> seen = [];
         await foreach (Membership members in groups[3].WatchMembersAsync(timeout.Token))
         {
@@ -116,7 +116,7 @@ public class GroupEventTests
         await CommitAsync(groups[1], 1);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(4, 8)]
     [InlineData(1024, 20_000)]
     public async Task A_producer_that_waits_is_never_refused(int slots, int bytes)
@@ -136,7 +136,7 @@ public class GroupEventTests
         Assert.Equal(RefusalCode.EntryTooLarge, (await group.WaitToProposeAsync(int.MaxValue)).Code);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Waiting_producers_are_bounded_cancellable_and_released_by_closing()
     {
         await using var cluster = await InMemoryCluster.StartAsync(1);

@@ -14,7 +14,7 @@ public sealed class SurvivorTests
 {
     private static readonly GroupOptions Options = GroupOptions.Raft() with { Snapshots = new() { KeptLogBytes = 0 } };
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     [Trait("Category", "Slow")]
@@ -41,11 +41,11 @@ public sealed class SurvivorTests
             await DocumentSteps.AddAsync(cluster.Group(3), cluster, 1, default);
         }
 
-        await cluster.Group(1).WaitAsync(Frontier.Applied, missed.Coordinate.Index).WaitAsync(Cluster.Patience);
+        await cluster.Group(1).WaitAsync(Frontier.Applied, missed.Coordinate.Index).Within(Cluster.Patience);
         Assert.True(cluster.Machine(1).Heads.Count > 300_000);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_survivor_that_restarts_with_Join_knows_when_it_has_left()
     {
@@ -71,7 +71,7 @@ public sealed class SurvivorTests
     /// <summary>The snapshot must not fit into a transfer's first window.</summary>
     private static async Task EnlargeAndTrimAsync(Cluster cluster, uint replica, ulong index)
     {
-        await cluster.Group(replica).WaitAsync(Frontier.Applied, index).WaitAsync(Cluster.Patience);
+        await cluster.Group(replica).WaitAsync(Frontier.Applied, index).Within(Cluster.Patience);
         var random = new Random(1);
         for (int i = 0; i < 300_000; i++)
         {

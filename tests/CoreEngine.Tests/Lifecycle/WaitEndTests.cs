@@ -25,7 +25,7 @@ public sealed class WaitEndTests
         Disposal,
     }
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(Ending.Removal, RefusalCode.Removed)]
     [InlineData(Ending.Fault, RefusalCode.GroupFaulted)]
@@ -56,7 +56,7 @@ public sealed class WaitEndTests
         await ExpectAsync([.. Start(group, endsDocument ? documents[2] : null, ending, $"{code}")]);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_removed_replica_delivers_what_it_has_and_waits_again_once_it_is_added()
     {
@@ -81,7 +81,7 @@ public sealed class WaitEndTests
         await group.WaitAsync(Frontier.Applied, leader.Frontiers.Applied).Soon();
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_learner_that_opens_the_first_document_is_told_how_to_join()
     {
         await using var cluster = await InMemoryCluster.StartAsync();

@@ -13,7 +13,7 @@ namespace CoreEngine.Tests.Persistence;
 /// <summary>A state machine with its own database sees each command once, however it was stopped.</summary>
 public class ResumeTests
 {
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(3)]
     [InlineData(4)]
@@ -45,7 +45,7 @@ public class ResumeTests
         await Task.WhenAll(cluster.Replicas.Select(cluster.TrimAsync));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(0, 1, 3)]
     [InlineData(2, 1, 3)]
     [InlineData(3, 0, 3)]
@@ -73,7 +73,7 @@ public class ResumeTests
         Assert.Equal((restores, commands), (cluster.Machine().Restores, cluster.Machine().Commands));
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task Database_ahead_of_the_log_serves_nothing_until_the_log_catches_up()
     {
@@ -97,7 +97,7 @@ public class ResumeTests
         Assert.Equal(1, cluster.Machine().Commands);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("uncommitted")]
     [InlineData("committed")]
     public async Task Session_command_interrupted_in_its_transaction_takes_effect_once(string point)
@@ -117,7 +117,7 @@ public class ResumeTests
         await cluster.AssertRowsAsync(1);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Rebuild_can_be_interrupted_at_every_step()
     {
         await using var cluster = new SqliteCluster(1);
@@ -149,7 +149,7 @@ public class ResumeTests
         Assert.Contains("restoring", steps);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Oversized_reply_is_still_reported_as_evicted_after_a_restart()
     {
         await using var cluster = new SqliteCluster(1);
@@ -164,7 +164,7 @@ public class ResumeTests
         Assert.True(again is { IsRepeat: true, IsReplyEvicted: true });
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Records_are_pruned_after_a_snapshot()
     {
         await using var cluster = new SqliteCluster(1);
@@ -175,7 +175,7 @@ public class ResumeTests
         Assert.Equal(2, cluster.Machine().Sql<long>("SELECT count(*) FROM progress")[0]);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task The_records_of_a_long_log_are_pruned_in_steps(bool restarts)
@@ -208,7 +208,7 @@ public class ResumeTests
             static (SqliteAccount account, int _) => account.Sql<long>("SELECT min(idx) FROM progress")[0], 0)).Value;
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Disposal_cancels_a_pending_apply()
     {
         await using var cluster = new SqliteCluster(1);
@@ -220,7 +220,7 @@ public class ResumeTests
         });
         await cluster.AssertRowsAsync(0);
         Task<Receipt> pending = cluster[1].ProposeAsync(SqliteCluster.Command(1)).AsTask();
-        await entered.Task.WaitAsync(Cluster.Patience);
+        await entered.Task.Within(Cluster.Patience);
         await cluster.StopAsync(1);
         Assert.Equal(Outcome.Unknown, (await pending).Outcome);
         await cluster.StartAsync();

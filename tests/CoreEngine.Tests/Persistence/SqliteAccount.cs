@@ -21,7 +21,7 @@ internal sealed class SqliteAccount(string path) : IPersistentStateMachine, IDis
     public ulong StateDigest => (ulong)Sql<long>("SELECT coalesce(sum(rowid * amount), 0) FROM payments")[0];
 
     /// <summary>Called with the name of each point at which a crash would leave a different state.</summary>
-    internal Func<string, CancellationToken, Task> Step { get; init; } = static async (_, _) => await Task.Yield();
+    internal Func<string, CancellationToken, Task> Step { get; init; } = static async (_, _) => await YieldAsync();
 
     internal bool RepliesLate { get; init; }
 

@@ -8,7 +8,7 @@ namespace CoreEngine.Tests.Persistence;
 /// <summary>A database that does not match the log stops its group and is left unchanged.</summary>
 public class WrongDatabaseTests
 {
-    [Theory]
+    [SimulatedTheory]
     [InlineData(2, "account", false, "belongs to cluster")]
     [InlineData(2, "account", true, "belongs to cluster")]
     [InlineData(1, "other", true, "belongs to another group")]
@@ -32,7 +32,7 @@ public class WrongDatabaseTests
         await AssertRejectedAsync(cluster, expected);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Database_ahead_of_a_rolled_back_log_is_rejected()
     {
         await using var cluster = new SqliteCluster(1);
@@ -55,7 +55,7 @@ public class WrongDatabaseTests
         await AssertRejectedAsync(cluster, "not in this log");
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("DELETE FROM progress WHERE idx < (SELECT max(idx) FROM progress)", "has no progress record")]
     [InlineData("UPDATE progress SET record = substr(record, 1, 50)", "corrupt")]
     [InlineData("UPDATE progress SET idx = idx + 100", "reports index")]
@@ -74,7 +74,7 @@ public class WrongDatabaseTests
         await cluster.AssertRowsAsync(3);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Database_newer_than_a_restored_backup_is_rejected()
     {
         await using var cluster = new SqliteCluster(1);
@@ -95,7 +95,7 @@ public class WrongDatabaseTests
         await cluster.AssertRowsAsync(3);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task File_that_is_not_a_database_is_reported()
     {
         await using var cluster = new SqliteCluster(1);
@@ -103,7 +103,7 @@ public class WrongDatabaseTests
         await AssertRejectedAsync(cluster, "cannot be opened");
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Reply_that_is_missing_from_the_record_stops_the_group()
     {
         await using var cluster = new SqliteCluster(1);

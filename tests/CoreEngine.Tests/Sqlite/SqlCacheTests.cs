@@ -48,7 +48,7 @@ public sealed class SqlCacheTests : IDisposable
 
     public void Dispose() => _replicas.Dispose();
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(1)]
     [InlineData(2)]
     public async Task Replies_and_rows_are_those_of_the_driver(ulong seed)
@@ -66,7 +66,7 @@ public sealed class SqlCacheTests : IDisposable
         Assert.Equal(await driver.SnapshotAsync(), await cached.SnapshotAsync());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Values_are_stored_as_the_driver_stores_them()
     {
         object?[] values =
@@ -107,7 +107,7 @@ public sealed class SqlCacheTests : IDisposable
         Assert.Equal(["", "2067"], await replica.BatchAsync([.. Enumerable.Repeat("INSERT INTO keyed VALUES (1)", 2)]));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("command")]
     [InlineData("rejection")]
     [InlineData("failed batch")]
@@ -142,7 +142,7 @@ public sealed class SqlCacheTests : IDisposable
         _ = await Assert.ThrowsAsync<SqliteException>(() => replica.SendAsync(IntoExtra));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Queries_and_commands_keep_their_own_permissions()
     {
         const string Progress = "SELECT count(*) > 0 FROM coreengine_progress", Insert = "INSERT INTO t VALUES (1)";
@@ -155,7 +155,7 @@ public sealed class SqlCacheTests : IDisposable
         Assert.Equal("1;1", replica.Rows("SELECT * FROM t"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_statement_runs_inside_a_transaction_of_the_application()
     {
         SqlReplica replica = await OpenAsync();
@@ -169,7 +169,7 @@ public sealed class SqlCacheTests : IDisposable
         Assert.Equal("3", replica.Rows("SELECT count(*) FROM t"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_cache_is_bounded_and_spares_a_running_statement()
     {
         const string Outer = "SELECT 1 UNION ALL SELECT 2";

@@ -53,7 +53,7 @@ public sealed class SqlDeterminismTests : IDisposable
 
     public void Dispose() => _replicas.Dispose();
 
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(1)]
     [InlineData(2)]
@@ -86,7 +86,7 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Equal("ok", other.Rows("PRAGMA integrity_check"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Commands_see_the_time_of_their_entry_and_queries_the_clock()
     {
         SqlReplica replica = await _replicas.OpenAsync(Schema);
@@ -105,7 +105,7 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Equal("1,1", replica.Rows("SELECT date('now') > '2020', CURRENT_DATE > '2020'"));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("(a, b); CREATE INDEX i ON t (date(a || '') DESC)", "now")]
     [InlineData("(a, b); CREATE INDEX i ON t (b) WHERE DATE(a) > '2000'", "subsec")]
     [InlineData("(a, b); CREATE INDEX i ON t (date(b, a))", "localtime")]
@@ -126,7 +126,7 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Equal("2020-01-01,2001-09-09", replica.Rows("SELECT a, b FROM t"));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("(a, b); CREATE INDEX i ON t (date(a ->> 'due')) WHERE json_valid(a)")]
     [InlineData("(a, b); CREATE INDEX i ON t (b) WHERE length(a) = 10 AND date(a) > '2000'")]
     [InlineData("(a, b); CREATE INDEX i ON t (iif(length(a) = 10, date(a), 0))")]
@@ -139,7 +139,7 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Equal("now", await replica.SendAsync("INSERT INTO t VALUES ('now', date('now')) RETURNING a"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task The_migrations_of_one_rise_draw_different_numbers()
     {
         const string Draw = "INSERT INTO t VALUES (random())";
@@ -149,7 +149,7 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Equal("2", replica.Rows("SELECT count(DISTINCT a) FROM t"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Entries_of_an_older_engine_keep_their_effect()
     {
         const string Draw = "INSERT INTO t VALUES (random()), (trim('now'))";
@@ -173,7 +173,7 @@ public sealed class SqlDeterminismTests : IDisposable
     }
 
     /// <summary>Replicas of different releases must draw the same numbers and compute the same hash.</summary>
-    [Fact]
+    [SimulatedFact]
     public async Task Random_numbers_and_the_hash_never_change()
     {
         SqlReplica replica = await _replicas.OpenAsync("CREATE TABLE t (a, b)");
@@ -183,7 +183,7 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Equal(0xE7AAB91ADA43E474UL, replica.Hash());
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("UPDATE t SET a = 1")]
     [InlineData("UPDATE t SET id = 2")]
     [InlineData("DELETE FROM sqlite_sequence")]
@@ -204,7 +204,7 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Equal(await copy.SnapshotAsync(), await replica.SnapshotAsync());
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("DELETE FROM t")]
     [InlineData("DELETE FROM t RETURNING id")]
     [InlineData("BEGIN; DELETE FROM t; COMMIT")]
@@ -223,7 +223,7 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Equal("2", await replica.SendAsync("INSERT INTO t (a) VALUES (1) RETURNING id"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_database_keeps_its_settings_when_the_connection_string_changes()
     {
         const string Orphan = "INSERT INTO z_child VALUES (77)";
@@ -236,7 +236,7 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Contains("FOREIGN KEY", await off.SendAsync(Orphan), StringComparison.Ordinal);
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_shared_cache_and_the_pool_are_bypassed(bool factoryOpens)
@@ -259,7 +259,7 @@ public sealed class SqlDeterminismTests : IDisposable
         Assert.Equal("0", replica.Rows("SELECT count(*) FROM t"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_function_of_the_application_is_not_replaced()
     {
         SqlReplica replica = await _replicas.OpenAsync(

@@ -29,7 +29,7 @@ public sealed class SqlErrorTests : IDisposable
 
     public void Dispose() => _replicas.Dispose();
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("INSERT INTO users VALUES (2, 'bo') RETURNING Id; INSERT INTO users VALUES (3, 'ann')", "UNIQUE")]
     [InlineData("INSERT INTO child VALUES (7) RETURNING n", "FOREIGN KEY")]
     [InlineData("INSERT INTO later VALUES (7)", "deferred FOREIGN KEY")]
@@ -77,7 +77,7 @@ public sealed class SqlErrorTests : IDisposable
         Assert.Equal(await whole.SnapshotAsync(), await direct.SnapshotAsync());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_error_that_the_driver_discards_rejects_unless_the_entry_is_from_0_2_0()
     {
         const string Sql = "INSERT INTO log VALUES (NULL) RETURNING n; INSERT INTO users VALUES (2, 'ann')";
@@ -95,7 +95,7 @@ public sealed class SqlErrorTests : IDisposable
         Assert.Equal("1;2", replica.Rows("SELECT n FROM log"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_command_may_catch_a_constraint_but_cannot_go_on_after_a_rollback()
     {
         SqlReplica replica = await _replicas.OpenAsync(Schema);
@@ -110,7 +110,7 @@ public sealed class SqlErrorTests : IDisposable
         Assert.Equal("1;2", replica.Rows("SELECT n FROM log"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_full_disk_stops_the_replica_even_if_the_application_catches_it()
     {
         SqlReplica replica = await _replicas.OpenAsync(Schema, prepare: static connection =>
@@ -125,7 +125,7 @@ public sealed class SqlErrorTests : IDisposable
         Assert.Equal((13, ""), (error.SqliteErrorCode, replica.Rows("SELECT * FROM log")));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("SELECT * FROM missing")]
     [InlineData("SELECT 1; UPDATE log SET missing = 1")]
     [InlineData("SELEC 1")]
@@ -138,7 +138,7 @@ public sealed class SqlErrorTests : IDisposable
         Assert.Equal("", replica.Rows("SELECT * FROM log"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Input_cannot_put_the_current_time_in_an_index_or_store_nan()
     {
         SqlReplica replica = await _replicas.OpenAsync(Schema);
@@ -150,7 +150,7 @@ public sealed class SqlErrorTests : IDisposable
         Assert.Equal("2020-01-02;2001-09-09", replica.Rows("SELECT day FROM days"));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Dapper_rolls_back_all_rows_of_a_rejected_command()
     {
         SqlReplica replica = await _replicas.OpenAsync(Schema);
@@ -160,7 +160,7 @@ public sealed class SqlErrorTests : IDisposable
         Assert.Equal("ann;bo;cy;ed", replica.Rows("SELECT Name FROM users ORDER BY Id"));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false, "2!1")]
     [InlineData(true, "201")]
     public async Task Ef_core_saves_several_rows_atomically_with_default_settings(bool catches, string replies)

@@ -18,7 +18,7 @@ public sealed class SqlFileTests : IDisposable
 
     public void Dispose() => _replicas.Dispose();
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(1000)]
     [InlineData(0)]
     public async Task A_view_checkpoints_what_it_held_back_unless_the_application_does_that(int pages)
@@ -42,7 +42,7 @@ public sealed class SqlFileTests : IDisposable
         Assert.Equal(pages > 0 ? 2 : 0, RowsInFile());
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("PRAGMA wal_autocheckpoint = 20", true)]
     [InlineData("PRAGMA wal_autocheckpoint = 20; PRAGMA journal_size_limit = 9000000", false)]
     [InlineData("PRAGMA wal_autocheckpoint = 0", false)]
@@ -102,7 +102,7 @@ public sealed class SqlFileTests : IDisposable
         try
         {
             await started.Task.WaitAsync(patience);
-            Assert.NotSame(disposal, await Task.WhenAny(disposal, Task.Delay(100)));
+            Assert.NotSame(disposal, await Task.WhenAny(disposal, Ambient.Delay(100)));
             await stop.CancelAsync();
             await disposal.WaitAsync(patience);
             for (int view = 0; view < 5; view++)
@@ -114,7 +114,7 @@ public sealed class SqlFileTests : IDisposable
             // The writer, the running checkpoint and the next one.
             Assert.Equal(3, open);
             disposal = Task.Run(replica.Dispose);
-            Assert.NotSame(disposal, await Task.WhenAny(disposal, Task.Delay(100)));
+            Assert.NotSame(disposal, await Task.WhenAny(disposal, Ambient.Delay(100)));
         }
         finally
         {
@@ -135,7 +135,7 @@ public sealed class SqlFileTests : IDisposable
     }
 
     /// <summary>The replacement is at the same index. Windows does not let an open file go.</summary>
-    [Theory]
+    [SimulatedTheory]
     [InlineData("x.db*", null)]
     [InlineData("x.db", null)]
     [InlineData("x.db", "empty")]
@@ -173,7 +173,7 @@ public sealed class SqlFileTests : IDisposable
         Assert.Equal("1", rebuilt.Rows("SELECT n FROM t"));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("missing")]
     [InlineData("behind")]
     public async Task A_capture_that_sees_another_database_stops_the_replica(string other)
@@ -187,7 +187,7 @@ public sealed class SqlFileTests : IDisposable
         await AssertStoppedAsync(replica);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_snapshot_without_the_engines_tables_replaces_nothing()
     {
         SqlReplica source = await _replicas.OpenAsync(Schema, isStrict: false);

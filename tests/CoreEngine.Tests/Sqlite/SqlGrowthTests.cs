@@ -32,7 +32,7 @@ public sealed class SqlGrowthTests : IAsyncLifetime
         await _cluster.DisposeAsync();
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("SELECT 1")]
     [InlineData("PRAGMA journal_mode = WAL")]
     public async Task A_purge_shrinks_the_file(string factory)
@@ -50,7 +50,7 @@ public sealed class SqlGrowthTests : IAsyncLifetime
         Assert.InRange(new FileInfo($"{replicas.Root}/x.db").Length, 1, 5_000_000);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Dropping_old_data_moves_the_rest_through_a_small_WAL()
     {
         using var replicas = new SqlReplicas();
@@ -65,7 +65,7 @@ public sealed class SqlGrowthTests : IAsyncLifetime
         Assert.InRange(new FileInfo($"{replicas.Root}/x.db").Length, 30_000_000, 42_000_000);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_small_write_and_backups_take_no_snapshot_and_a_lagging_member_gets_entries()
     {
         _snapshots = _snapshots with { Age = TimeSpan.FromSeconds(2) };
@@ -77,7 +77,7 @@ public sealed class SqlGrowthTests : IAsyncLifetime
         await SendAsync(leader, "INSERT INTO t VALUES (1)");
         _ = await Task.WhenAll(
             Enumerable.Range(0, 3).Select(_ => _cluster.Engine(leader).BackupAsync(Stream.Null).AsTask()));
-        await Task.Delay(1.5 * _snapshots.Age);
+        await Ambient.Delay(1.5 * _snapshots.Age);
         Assert.Equal(taken, _cluster.Runtime(leader).Snapshots.Taken);
 
         for (int i = 0; i < 10; i++)
@@ -89,7 +89,7 @@ public sealed class SqlGrowthTests : IAsyncLifetime
         Assert.InRange((await _cluster.Group(leader).SnapshotAsync()).Certificate.Index, 0UL, needed);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_clean_start_leaves_the_snapshot_unread_and_never_restores_a_corrupt_one()
     {
         await FillAsync();
@@ -113,7 +113,7 @@ public sealed class SqlGrowthTests : IAsyncLifetime
         Assert.Equal("600", await CountAsync(3));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_view_that_costs_too_much_is_read_to_its_end_while_the_backup_waits()
     {
         using var view = new MemoryStream([1, 2, 3, 4, 5]);

@@ -31,7 +31,7 @@ public sealed class SqlMigrationTests : IDisposable
 
     public void Dispose() => _replicas.Dispose();
 
-    [Fact]
+    [SimulatedFact]
     public async Task Migrations_run_in_order_and_keep_child_rows()
     {
         SqlReplica replica = await _replicas.OpenAsync(
@@ -44,7 +44,7 @@ public sealed class SqlMigrationTests : IDisposable
         Assert.Equal("0", await replica.SendAsync("DELETE FROM users; SELECT count(*) FROM orders"));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("SELECT 1; ALTER TABLE missing ADD x", "no such table: missing")]
     [InlineData("DELETE FROM users", "A row of orders refers to a missing row of users")]
     [InlineData("INSERT OR ROLLBACK INTO users (id) VALUES (1)", "UNIQUE")]
@@ -64,7 +64,7 @@ public sealed class SqlMigrationTests : IDisposable
         Assert.Equal("5", replica.Rows("SELECT credit FROM users"));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData("'a b'", 2, AddCredit, "Schema was edited")]
     [InlineData("'a  b'", 2, AddCredit + "0", "Migration 2 was edited")]
     [InlineData("'a  b'", 4, AddCredit, "Migration 2 has run, but this release lacks it")]
@@ -84,7 +84,7 @@ public sealed class SqlMigrationTests : IDisposable
         }
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_release_below_a_recorded_migration_opens_and_restores_without_a_change()
     {
         SqlReplica newer = await _replicas.OpenAsync(Schema, "x", migrations: new() { [1] = Rebuild, [2] = AddCredit });
@@ -100,7 +100,7 @@ public sealed class SqlMigrationTests : IDisposable
         Assert.Equal(before, await oldest.SnapshotAsync());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_file_of_another_schema_is_created_again_only_if_it_has_had_no_command()
     {
         const string Faulty = $"""
@@ -123,7 +123,7 @@ public sealed class SqlMigrationTests : IDisposable
         Assert.Equal(await (await _replicas.OpenAsync(Schema)).SnapshotAsync(), await replica.SnapshotAsync());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_refused_restore_does_not_block_the_right_release()
     {
         SqlReplica source = await _replicas.OpenAsync(Schema);
@@ -138,7 +138,7 @@ public sealed class SqlMigrationTests : IDisposable
         Assert.Equal(source.Hash(), replica.Hash());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Whitespace_and_comments_may_change()
     {
         string formatted = $"-- it's new\r\n{Schema.Replace(", ", "/* ' */,\r\n\t", StringComparison.Ordinal)} -- end";
@@ -149,7 +149,7 @@ public sealed class SqlMigrationTests : IDisposable
         Assert.Equal(hash, (await _replicas.OpenAsync(formatted)).Hash());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Data_of_0_2_0_opens_with_any_schema_and_is_recorded_from_then_on()
     {
         const string Edited = "CREATE TABLE other (n)";
@@ -169,7 +169,7 @@ public sealed class SqlMigrationTests : IDisposable
     }
 
     /// <summary>The expected hash is that of the snapshot which 0.2.0 writes for this schema.</summary>
-    [Fact]
+    [SimulatedFact]
     public async Task Snapshots_have_the_bytes_of_0_2_0_until_the_group_is_strict()
     {
         SqlReplica replica = await _replicas.OpenAsync(

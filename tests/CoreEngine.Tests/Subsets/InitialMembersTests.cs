@@ -12,7 +12,7 @@ namespace CoreEngine.Tests.Subsets;
 
 public sealed class InitialMembersTests
 {
-    [Fact]
+    [SimulatedFact]
     public async Task A_group_forms_while_only_its_members_are_up_and_keeps_them_after_a_restart()
     {
         await using InMemoryCluster cluster =
@@ -22,17 +22,17 @@ public sealed class InitialMembersTests
         await cluster[3].DisposeAsync();
         IReadOnlyDictionary<uint, Group> groups = await cluster
             .OpenGroupAsync("orders", static () => new RecordingMachine(), new() { InitialMembers = [5, 2, 4] })
-            .WaitAsync(Cluster.Patience);
+            .Within(Cluster.Patience);
         Receipt receipt = await CommitAsync(groups[2]);
 
         Engine restarted = await cluster.RestartAsync(4);
         Group reopened = await restarted.OpenGroupAsync("orders", new RecordingMachine(), new());
-        await reopened.WaitAsync(Frontier.Applied, receipt.Coordinate.Index).WaitAsync(Cluster.Patience);
+        await reopened.WaitAsync(Frontier.Applied, receipt.Coordinate.Index).Within(Cluster.Patience);
 
         Assert.Equal([2u, 4u, 5u], IdsOf(reopened));
     }
 
-    [Theory]
+    [SimulatedTheory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_running_replica_joins_a_group_that_it_had_no_connection_for(bool usesJoin)
@@ -52,13 +52,13 @@ public sealed class InitialMembersTests
         var learner = new Member { Replica = 2, Kind = MemberKind.Learner, IsPromoted = true };
         await UntilAsync(async () => IdsOf(member).Length == 2
             || (await member.ChangeMembersAsync(new() { Set = [learner] })).Outcome == Outcome.Committed);
-        await joiner.WaitAsync(Frontier.Applied, receipt.Coordinate.Index).WaitAsync(Cluster.Patience);
+        await joiner.WaitAsync(Frontier.Applied, receipt.Coordinate.Index).Within(Cluster.Patience);
 
         _ = await CommitAsync(joiner);
         Assert.Equal([1u, 2u], IdsOf(joiner));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Overlapping_lists_form_no_group_and_are_explained()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(4);
@@ -76,13 +76,13 @@ public sealed class InitialMembersTests
         Assert.All(groups, static group => Assert.Empty(IdsOf(group)));
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_replica_that_omits_the_list_learns_that_the_group_exists_without_it()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(3);
         IReadOnlyDictionary<uint, Group> groups = await cluster
             .OpenGroupAsync("orders", static () => new RecordingMachine(), new() { InitialMembers = [1, 2] })
-            .WaitAsync(Cluster.Patience);
+            .Within(Cluster.Patience);
 
         Group outsider = await OpenAsync(cluster[3], new());
 
@@ -92,7 +92,7 @@ public sealed class InitialMembersTests
         Assert.Equal(0UL, outsider.Frontiers.Appended);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task A_group_in_bootstrap_keeps_its_list_and_can_be_deleted()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(2);
@@ -109,7 +109,7 @@ public sealed class InitialMembersTests
         Assert.Empty(await engine.ListGroupsAsync());
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task An_invalid_list_is_refused_and_stores_nothing()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);

@@ -38,7 +38,7 @@ public sealed class PeerCallTests
         await EchoUnderLoadAsync(cluster);
     }
 
-    [Fact]
+    [SimulatedFact]
     public async Task Replicas_that_share_no_group_any_more_reconnect_for_calls()
     {
         await using Cluster cluster = await Cluster.OpenAsync(2, group: new() { Join = true });
@@ -118,7 +118,7 @@ public sealed class PeerCallTests
         await cluster[2].DisposeAsync();
 
         // The cancellation reaches a handler on the thread pool, so that its callbacks cannot block the disposal.
-        await Assert.ThrowsAsync<TaskCanceledException>(() => Task.Delay(Timeout, handlerToken));
+        await Assert.ThrowsAsync<TaskCanceledException>(() => Ambient.Delay(Timeout, handlerToken));
     }
 
     [Fact]

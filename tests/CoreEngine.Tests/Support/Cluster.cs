@@ -3,7 +3,6 @@ using System.Collections.Concurrent;
 using System.Linq;
 using System.Net;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Cluster;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using Xunit;
@@ -20,7 +19,7 @@ internal sealed class Cluster(int size) : DiskCluster(size)
 
     internal GroupOptions GroupOptions { get; set; } = GroupOptions.Raft();
 
-    internal static IPEndPoint FreeAddress() => FreePorts.Addresses(1)[0];
+    internal static IPEndPoint FreeAddress() => Ports.NextAddress();
 
     internal static Cluster Unformatted(int replicas, Func<EngineOptions, EngineOptions> options) =>
         new(replicas) { Options = options };
@@ -53,7 +52,7 @@ internal sealed class Cluster(int size) : DiskCluster(size)
     /// <summary>Proposes until the first proposal commits: from then on there is a leader.</summary>
     internal async Task<uint> LeaderAsync(uint through = 1)
     {
-        using var patience = new System.Threading.CancellationTokenSource(Patience);
+        using var patience = CancelledAfter(Patience);
         Receipt receipt;
         do
         {
@@ -69,13 +68,13 @@ internal sealed class Cluster(int size) : DiskCluster(size)
     {
         // The first election may outlast a proposal's wait for a leader. Any later refusal fails the test.
         bool isBootstrapping = Group(replica).Frontiers.Committed == 0;
-        long deadline = Environment.TickCount64 + 60_000;
+        long deadline = Ambient.TickCount + 60_000;
         Receipt receipt;
         do
         {
             receipt = await Group(replica).ProposeAsync(RecordingMachine.Command(head, length));
         }
-        while (isBootstrapping && receipt.Refusal.Code == RefusalCode.NoLeader && Environment.TickCount64 < deadline);
+        while (isBootstrapping && receipt.Refusal.Code == RefusalCode.NoLeader && Ambient.TickCount < deadline);
 
         Assert.True(receipt.Outcome == Outcome.Committed, receipt.ToString());
         return receipt;

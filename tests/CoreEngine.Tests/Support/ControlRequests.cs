@@ -81,7 +81,7 @@ internal static class ControlRequests
             }
 
             // A refusal can be immediate, so pause to avoid a busy loop.
-            await Task.Delay(pause, cancellationToken);
+            await Ambient.Delay(pause, cancellationToken);
         }
     }
 

@@ -39,13 +39,13 @@ internal sealed class ScriptedReplica : IAsyncDisposable
 
     internal async Task CommitAsync(int count)
     {
-        await Group.WaitAsync(Frontier.Applied, 1).WaitAsync(Cluster.Patience);
+        await Group.WaitAsync(Frontier.Applied, 1).Within(Cluster.Patience);
         Receipt[] receipts = await Task.WhenAll(
-            Enumerable.Range(0, count).Select(_ => Group.ProposeAsync([1]).AsTask())).WaitAsync(Cluster.Patience);
+            Enumerable.Range(0, count).Select(_ => Group.ProposeAsync([1]).AsTask())).Within(Cluster.Patience);
         Assert.All(receipts, static receipt => Assert.Equal(Outcome.Committed, receipt.Outcome));
     }
 
-    internal Task<SnapshotResult> SnapshotAsync() => Group.SnapshotAsync().AsTask().WaitAsync(Cluster.Patience);
+    internal Task<SnapshotResult> SnapshotAsync() => Group.SnapshotAsync().AsTask().Within(Cluster.Patience);
 
     /// <summary>Restarts, and returns how many commands were recovered.</summary>
     internal async Task<int> RecoverAsync(ScriptedMachine? machine = null)

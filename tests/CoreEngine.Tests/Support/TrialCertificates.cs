@@ -9,12 +9,12 @@ namespace CoreEngine.Tests.Support;
 internal sealed class TrialCertificates(ClusterId cluster) : IDisposable
 {
     private readonly ScratchDirectory _scratch = new();
-    private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
+    private readonly DateTimeOffset _now = Ambient.UtcNow;
 
     internal TestAuthority Authority { get; } = NewAuthority();
 
     internal static TestAuthority NewAuthority() => TestAuthority.Create(
-        "trial", DateTimeOffset.UtcNow.AddDays(-2), DateTimeOffset.UtcNow.AddDays(60));
+        "trial", Ambient.UtcNow.AddDays(-2), Ambient.UtcNow.AddDays(60));
 
     /// <summary>Writes a replica's files, one after the other, as an operator's tool does.</summary>
     internal TransportSecurity Write(uint replica, TestAuthority authority, string trust)

@@ -26,7 +26,7 @@ internal sealed class ViewMachine(Action<PipeWriter> write, Action? dispose = nu
         public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
         {
             write(writer);
-            await Task.Yield();
+            await YieldAsync();
             _ = await writer.FlushAsync(cancellationToken);
         }
 

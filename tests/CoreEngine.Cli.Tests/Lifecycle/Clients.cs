@@ -17,8 +17,14 @@ internal sealed class Clients(IDeployment deployment)
     private readonly ConcurrentDictionary<int, (CancellationTokenSource Stop, Task Work)> _writers = new();
     private int _last;
 
-    internal Parts[] Kinds { get; } =
-        [.. Enum.GetValues<Parts>().Where(it => it < Parts.Job && deployment.Parts.HasFlag(it))];
+    /// <summary>Is told how long a replica has taken no change with one copy, which needs no other replica.</summary>
+    internal Func<int, TimeSpan, Task> Stalled { get; init; } = static (_, _) => Task.CompletedTask;
+
+    /// <summary>The parts that are open.</summary>
+    internal Parts[] Kinds => [.. AllKinds.Where(it => !deployment.Closed.HasFlag(it))];
+
+    private IEnumerable<Parts> AllKinds =>
+        Enum.GetValues<Parts>().Where(it => it < Parts.Job && deployment.Parts.HasFlag(it));
 
     /// <summary>The numbers acknowledged so far.</summary>
     internal int[] Acknowledged => [.. _writes.Keys];
@@ -26,12 +32,18 @@ internal sealed class Clients(IDeployment deployment)
     internal void Start(int id, int disk, TimeSpan pause)
     {
         var stop = new CancellationTokenSource();
-        _writers[id] = (stop, Task.WhenAll(Kinds.Select(part => Task.Run(async () =>
+        _writers[id] = (stop, Task.WhenAll(AllKinds.Select(part => Task.Run(async () =>
         {
-            while (!stop.IsCancellationRequested)
+            for (DateTimeOffset lastDone = Ambient.UtcNow; !stop.IsCancellationRequested;)
             {
                 bool isDone = await TryWriteAsync(id, disk, part, stop.Token);
-                await Task.Delay(isDone ? pause : TimeSpan.FromMilliseconds(250), stop.Token)
+                lastDone = isDone ? Ambient.UtcNow : lastDone;
+                if (!isDone && part == Parts.Named && !stop.IsCancellationRequested)
+                {
+                    await Stalled(id, Ambient.UtcNow - lastDone);
+                }
+
+                await Ambient.Delay(isDone ? pause : TimeSpan.FromMilliseconds(250), stop.Token)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }))));
@@ -50,11 +62,11 @@ internal sealed class Clients(IDeployment deployment)
     internal async Task<bool> TryWriteAsync(int id, int disk, Parts part, CancellationToken stop = default)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        timeout.CancelAfter(CallTimeout);
+        Ambient.CancelAfter(timeout, CallTimeout);
         int number = Interlocked.Increment(ref _last);
         Task<bool> write = deployment.WriteAsync(id, part, number, timeout.Token);
         return await Record.ExceptionAsync(() => write) is null && await write
-            && _writes.TryAdd(number, new(part, part is Parts.Named or Parts.Rooms ? disk : 0));
+            && _writes.TryAdd(number, new(part, part is Parts.Named or Parts.Rooms ? disk : 0, disk, Ambient.UtcNow));
     }
 
     /// <summary>A change with one copy may go with its disk.</summary>
@@ -72,12 +84,20 @@ internal sealed class Clients(IDeployment deployment)
     internal void MarkReplicated(int[] numbers) =>
         Array.ForEach(numbers, number => _writes[number] = _writes[number] with { OnlyDisk = 0 });
 
+    /// <summary>The writes that were acknowledged before a time, and that are on one of these disks for certain.
+    /// </summary>
+    internal int[] AcknowledgedBefore(DateTimeOffset time, IEnumerable<int> disks) =>
+    [
+        .. _writes.Where(it => it.Value.At < time && (it.Value.IsOrdered || disks.Contains(it.Value.Disk)))
+            .Select(static it => it.Key),
+    ];
+
     /// <summary>Says what a replica lacks or cannot read, or returns null.</summary>
     internal async Task<string?> FindLackAsync(int id, int[] numbers)
     {
         foreach (Parts part in Kinds)
         {
-            using var timeout = new CancellationTokenSource(CallTimeout);
+            using var timeout = CancelledAfter(CallTimeout);
             int[] wanted = [.. numbers.Where(it => _writes.GetValueOrDefault(it)?.Part == part)];
             Task<IEnumerable<int>> read = deployment.ReadAsync(id, part, wanted, timeout.Token);
             if (await Record.ExceptionAsync(() => read) is { } error)
@@ -95,5 +115,9 @@ internal sealed class Clients(IDeployment deployment)
     }
 
     /// <param name="OnlyDisk">The one disk that is known to have it, or 0 if there are several.</param>
-    private sealed record Write(Parts Part, int OnlyDisk);
+    /// <param name="Disk">That of the replica that acknowledged it.</param>
+    private sealed record Write(Parts Part, int OnlyDisk, int Disk, DateTimeOffset At)
+    {
+        internal bool IsOrdered => Part is not (Parts.Document or Parts.Named or Parts.Rooms);
+    }
 }

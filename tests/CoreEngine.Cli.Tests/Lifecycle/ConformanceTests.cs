@@ -11,33 +11,33 @@ namespace CoreEngine.Cli.Tests.Lifecycle;
 /// a service that has only that kind, so that no other can hide a fault. Mutants name these tests.</summary>
 public abstract class ConformanceTests(Parts? parts)
 {
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public Task New_disks_for_one_ready_replica_after_another_lose_nothing() => RunAsync(Act.RollNewDisks);
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public Task A_replaced_directory_acknowledges_nothing_until_it_is_taken_back() => RunAsync(Act.MountLate);
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public Task A_retirement_under_writes_loses_nothing() => RunAsync(Act.Retire);
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public Task Recovery_needs_a_lost_quorum_and_leaves_the_others_outside() =>
         RunAsync(Act.SendCommands, Act.LoseMajority);
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Long")]
     public Task Restarts_a_restore_and_a_rollback_end_healthy() =>
         RunAsync(Act.RollRestarts, Act.Restore, Act.RollGrowthBack);
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Long")]
     public Task An_interrupted_healing_continues() => RunAsync(Act.KillCoordinator, Act.CutLinks);
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_majority_is_enough_to_heal()
     {
@@ -47,7 +47,7 @@ public abstract class ConformanceTests(Parts? parts)
         await staff.RunAsync(Act.HealWithOneDown);
     }
 
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task An_empty_founder_finds_the_cluster_that_cannot_dial_it()
     {
@@ -75,7 +75,7 @@ public sealed class DocumentConformance() : ConformanceTests(Parts.Document | Pa
 
 public sealed class FarmConformance
 {
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Long")]
     [InlineData(Act.RollNewDisks, Act.Restore)]
     [InlineData(Act.Resize, Act.Retire, Act.LoseMajority)]
@@ -93,13 +93,13 @@ public sealed class FarmConformance
 
 public sealed class RangeConformance() : ConformanceTests(Parts.Store);
 
-[Trait("Category", "Long")]
+[RealTime]
 public sealed class ServerConformance() : ConformanceTests(null);
 
 /// <summary>The cases that need more than an operator's commands, or that apply to one kind only.</summary>
 public sealed class SpecialConformance
 {
-    [Theory]
+    [SimulatedTheory]
     [Trait("Category", "Slow")]
     [InlineData(Parts.Group, "numbers")]
     [InlineData(Parts.Document, "document")]
@@ -114,7 +114,7 @@ public sealed class SpecialConformance
     }
 
     /// <summary>A lost disk needs a new key and the approval of other members, so nothing heals by itself.</summary>
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task HotStuff_restarts_stops_and_retires_alike()
     {
@@ -134,7 +134,7 @@ public sealed class SpecialConformance
     }
 
     /// <summary>Three of five zones commit, and an election needs four.</summary>
-    [Fact]
+    [SimulatedFact]
     [Trait("Category", "Slow")]
     public async Task A_grid_that_cannot_elect_heals_under_its_leader()
     {
@@ -186,11 +186,16 @@ public sealed class SpecialConformance
             (await site.Deployment.AdminAsync(id, "status")).Reply.Contains(text, StringComparison.Ordinal);
     }
 
-    /// <summary>The server's other cases start too many processes for every commit.</summary>
+    /// <summary>Load has exposed faults that no simulation did.</summary>
     [Fact]
     [Trait("Category", "Slow")]
-    public Task A_server_hands_its_documents_over() =>
-        new ServerConformance().A_retirement_under_writes_loses_nothing();
+    public async Task Hosts_with_every_kind_of_state_heal_in_real_time()
+    {
+        await using var site = new Site(new HostedDeployment(Parts.All));
+        var staff = new Operator(site, new(1));
+        await staff.FormAsync();
+        await staff.RunAsync(Act.RollNewDisks);
+    }
 
     private static async Task StopAndRestartAsync(Site site, HostedDeployment hosts, string name)
     {

@@ -56,7 +56,7 @@ internal static class FarmPart
         var hubs = hosts.Select(static it => it.GetRequiredService<HubLifetimeManager<ChatHub>>()).ToList();
         foreach (HubLifetimeManager<ChatHub> receiver in hubs)
         {
-            var client = new RecordingClient($"{Guid.NewGuid()}");
+            var client = new RecordingClient($"{Ambient.NewGuid()}");
             await receiver.OnConnectedAsync(client);
             await Task.WhenAll(hubs.Select(it => it.SendConnectionAsync(client.ConnectionId, "m", [0])));
 

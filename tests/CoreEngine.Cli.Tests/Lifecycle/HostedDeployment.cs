@@ -1,7 +1,9 @@
 using System;
+using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using System.Net;
 using System.Net.Http;
 using System.Net.Http.Json;
 using System.Text;
@@ -13,6 +15,7 @@ using CoreEngine.Hosting.Tests;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Storage;
+using CoreEngine.Simulation.Engines;
 using CoreEngine.Yjs;
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Caching.Distributed;
@@ -25,8 +28,10 @@ namespace CoreEngine.Cli.Tests.Lifecycle;
 internal sealed class HostedDeployment : IDeployment
 {
     private const string Token = "0123456789abcdef";
+    private const uint TenantId = 77;
 
-    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
+    private readonly ConcurrentDictionary<int, Machine> _running = new();
+    private readonly ConcurrentDictionary<int, IGroup<Numbers>> _tenants = new();
     private int _jobs;
 
     internal HostedDeployment(Parts parts, bool isHotStuff = false)
@@ -47,10 +52,16 @@ internal sealed class HostedDeployment : IDeployment
         };
         Hosts.Settings["FormatIfEmpty"] = Hosts.Settings["ProposalTimeout"] = null;
         File.WriteAllText(Hosts.Settings["AdminTokenFile"] = Path.Combine(Hosts.Root, "token"), Token);
-        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
+        if (Ambient.IsSimulated)
+        {
+            // No load makes a simulation late, so it can have the defaults.
+            Hosts.Settings["CloseTimeout"] = Hosts.Settings["DiskStall"] = null;
+        }
     }
 
     public Parts Parts { get; }
+
+    public Parts Closed { get; private set; }
 
     public int RunningJobs => Volatile.Read(ref _jobs);
 
@@ -58,40 +69,54 @@ internal sealed class HostedDeployment : IDeployment
 
     internal HostCluster Hosts { get; }
 
-    public ValueTask DisposeAsync()
-    {
-        _http.Dispose();
-        return Hosts.DisposeAsync();
-    }
+    /// <summary>Adds registrations to the hosts that start from now on.</summary>
+    internal Action<CoreEngineBuilder>? Extend { get; set; }
+
+    public ValueTask DisposeAsync() => Hosts.DisposeAsync();
 
     public string DirectoryOf(int id) => Hosts.DirectoryOf(id);
 
-    public Task StartAsync(Machine machine) => Task.Run(() => Hosts.Peers is null
-        ? Hosts.StartAsync(machine.Id)
-        : Hosts.StartWithAsync(machine.Id, new()
+    public async Task StartAsync(Machine machine)
+    {
+        _ = Ambient.IsSimulated ? VirtualEnvironment.Current.VolumeAt(DirectoryOf(machine.Id)) : null;
+        try
         {
-            ["Replicas"] = $"{machine.Replicas}",
-            ["Address"] = machine.Address,
-            ["Listen"] = $"{machine.Listen}",
-            ["Zone"] = machine.Zone,
-            ["GridFailures"] = machine.GridFailures is { } failures ? $"{failures}" : null,
-            ["RestoreFrom"] = machine.RestoreFrom,
-        }));
+            await Task.Run(() => Hosts.StartWithAsync(machine.Id, Hosts.Peers is null ? [] : SettingsOf(machine)));
+        }
+        catch (EngineOpenException)
+        {
+            await Hosts.DiscardAsync(machine.Id);
+            throw;
+        }
 
-    public Task KillAsync(int id) => Hosts.StopAsync(id);
+        _running[machine.Id] = machine;
+        await UpdateTenantAsync(machine.Id);
+    }
+
+    public Task EndAsync(int id, Ending ending)
+    {
+        _ = _running.TryRemove(id, out Machine? machine);
+        _ = _tenants.TryRemove(id, out _);
+        IPEndPoint address = Hosts.Peers is null ? (IPEndPoint)Hosts.PeerOf(id).EndPoint : machine!.Listen;
+        return !Ambient.IsSimulated || ending == Ending.Stop
+            ? Hosts.StopAsync(id)
+            : VirtualEnvironment.Current.CrashAsync(
+                DirectoryOf(id), address, ending == Ending.PowerCut, () => Hosts.StopAsync(id));
+    }
 
     public async Task<Health> CheckAsync(int id)
     {
-        HealthReportEntry entry = await Hosts.CheckAsync(id, "ready");
-        return new(entry.Status, entry.Description ?? "");
+        HealthReport report = await Get<HealthCheckService>(id).CheckHealthAsync(it => it.Tags.Contains("ready"));
+        return new(report.Status, string.Join("; ", report.Entries.Values.Select(static it => it.Description)));
     }
 
     public Task<bool> CoordinatesAsync(int id) => Task.FromResult(Get<Engine>(id).PendingReplicaChange is not null);
 
     public async Task<(bool IsDone, string Reply)> AdminAsync(int id, params string[] words)
     {
-        using HttpResponseMessage response =
-            await _http.PostAsJsonAsync(new Uri(Hosts.UrlOf(id), $"/coreengine/admin/{words[0]}"), words[1..]);
+        using HttpClient http = Hosts.CreateClient(id);
+        http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
+        using HttpResponseMessage response = await http.PostAsJsonAsync($"/coreengine/admin/{words[0]}", words[1..]);
         string last = (await response.Content.ReadAsStringAsync()).TrimEnd().Split('\n')[^1];
         return (last.StartsWith("{\"result\"", StringComparison.Ordinal), last);
     }
@@ -108,6 +133,8 @@ internal sealed class HostedDeployment : IDeployment
         {
             case Parts.Group:
                 return (await Hosts.Group<Numbers>(id).ProposeAsync(number, token)).Status == CommandStatus.Applied;
+            case Parts.Tenant:
+                return (await _tenants[id].ProposeAsync(number, token)).Status == CommandStatus.Applied;
             case Parts.Sqlite:
                 return (await Hosts.Group<Rows>(id).ProposeAsync(number, token)).Status == CommandStatus.Applied;
             case Parts.Store:
@@ -133,6 +160,8 @@ internal sealed class HostedDeployment : IDeployment
         {
             case Parts.Group:
                 return Granted(await Hosts.Group<Numbers>(id).QueryAsync(it => it.State.ToArray(), default, token));
+            case Parts.Tenant:
+                return Granted(await _tenants[id].QueryAsync(it => it.State.ToArray(), default, token));
             case Parts.Sqlite:
                 return Granted(await Hosts.Group<Rows>(id).QueryAsync(it => it.ReadAll(), default, token));
             case Parts.Store:
@@ -154,6 +183,40 @@ internal sealed class HostedDeployment : IDeployment
 
     internal T Get<T>(int id)
         where T : notnull => Hosts[id].GetRequiredService<T>();
+
+    /// <summary>Opens or closes the tenant on every replica, also on those that start later.</summary>
+    internal async Task SetTenantAsync(bool isOpen)
+    {
+        Closed = isOpen ? 0 : Parts.Tenant;
+        foreach (int id in _running.Keys.Order())
+        {
+            await UpdateTenantAsync(id);
+        }
+    }
+
+    private static Dictionary<string, string?> SettingsOf(Machine machine)
+    {
+        Dictionary<string, string?> settings = new()
+        {
+            ["Listen"] = $"{machine.Listen}",
+            ["Zone"] = machine.Zone,
+            ["GridFailures"] = machine.GridFailures is { } failures ? $"{failures}" : null,
+            ["RestoreFrom"] = machine.RestoreFrom,
+        };
+        if (!machine.IsListed)
+        {
+            (settings["Replicas"], settings["Address"]) = ($"{machine.Replicas}", machine.Address);
+            return settings;
+        }
+
+        (settings["FormatIfEmpty"], settings["Join"]) = ("true", $"{machine.HasNewDisk}");
+        for (int id = 1; id <= machine.Replicas; id++)
+        {
+            settings[$"Peers:{id}"] = machine.Address.Replace("{id}", $"{id}", StringComparison.Ordinal);
+        }
+
+        return settings;
+    }
 
     private static int[] Granted(QueryResult<int[]> result) =>
         result.Point.IsGranted ? result.Value! : throw new IOException($"{result.Point.Refusal}");
@@ -184,12 +247,26 @@ internal sealed class HostedDeployment : IDeployment
         return [.. stream.ToArray(), 0];
     }
 
+    private async Task UpdateTenantAsync(int id)
+    {
+        if (Closed == Parts.Tenant && _tenants.TryRemove(id, out _))
+        {
+            await Get<Engine>(id).CloseGroupAsync(TenantId);
+        }
+        else if (Closed == 0 && Parts.HasFlag(Parts.Tenant) && _tenants.TryAdd(id, null!))
+        {
+            GroupOptions options = GroupOptions.Raft() with { Group = TenantId };
+            _tenants[id] = (await Get<Engine>(id).OpenGroupAsync("tenant", new Numbers(), options)).As<Numbers>();
+        }
+    }
+
     private async Task<DocumentSet> SetOfAsync(int id, Parts part, CancellationToken token) => part == Parts.Document
         ? (await Get<HostedDocument>(id).GetAsync(token)).Set("numbers")
         : (await Get<Engine>(id).Documents.OpenAsync("named", token)).Set("numbers");
 
     private void Add(CoreEngineBuilder engine)
     {
+        Extend?.Invoke(engine);
         engine.Services.AddSingleton(new JobCount(change => Interlocked.Add(ref _jobs, change)));
         foreach (Parts part in Enum.GetValues<Parts>().Where(it => Parts.HasFlag(it)))
         {

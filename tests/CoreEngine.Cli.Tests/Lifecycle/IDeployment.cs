@@ -26,9 +26,20 @@ public enum Parts
     /// <summary>The hybrid cache, a rate limit and the SignalR backplane.</summary>
     Farm = 128,
 
+    /// <summary>A group that the application opens and closes itself.</summary>
+    Tenant = 256,
+
     /// <summary>A leader service, which stores nothing.</summary>
-    Job = 256,
-    All = 511,
+    Job = 512,
+    All = 1023,
+}
+
+/// <summary>How a replica ends. In real time, all are a kill.</summary>
+internal enum Ending
+{
+    Kill,
+    PowerCut,
+    Stop,
 }
 
 /// <summary>The settings of one start.</summary>
@@ -39,6 +50,12 @@ internal sealed record Machine(int Id, int Replicas, string Address, IPEndPoint 
     internal int? GridFailures { get; init; }
 
     internal string? RestoreFrom { get; init; }
+
+    /// <summary>The machine has a list of peers in place of a count, so only commands change the members.</summary>
+    internal bool IsListed { get; init; }
+
+    /// <summary>Its disk is not the one with which the cluster was formed.</summary>
+    internal bool HasNewDisk { get; init; }
 }
 
 internal sealed record Health(HealthStatus Status, string Text)
@@ -51,6 +68,9 @@ internal interface IDeployment : IAsyncDisposable
 {
     Parts Parts { get; }
 
+    /// <summary>The parts that the application has closed on every replica.</summary>
+    Parts Closed => 0;
+
     int RunningJobs { get; }
 
     IEnumerable<string> Log { get; }
@@ -59,8 +79,7 @@ internal interface IDeployment : IAsyncDisposable
 
     Task StartAsync(Machine machine);
 
-    /// <summary>Ends a replica without a handover.</summary>
-    Task KillAsync(int id);
+    Task EndAsync(int id, Ending ending);
 
     Task<Health> CheckAsync(int id);
 

@@ -1,9 +1,12 @@
 using System;
 using System.Collections.Generic;
+using System.Globalization;
 using System.IO;
 using System.Linq;
+using System.Text.RegularExpressions;
 using System.Threading.Tasks;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Xunit;
 
 namespace CoreEngine.Cli.Tests.Lifecycle;
 
@@ -22,9 +25,12 @@ public enum Act
     HealWithOneDown,
     LoseMajority,
     Restore,
+
+    /// <summary>All disks are lost, and a start says which scheduled backup to restore.</summary>
+    RestoreAdvised,
 }
 
-/// <summary>Carries out the steps. The seed fixes their choices, but not their timing.</summary>
+/// <summary>Carries out the steps. The seed fixes their choices, and in a simulation their timing too.</summary>
 internal sealed class Operator(Site site, Random random)
 {
     private const string NoMember = "(not|no longer) a member";
@@ -40,6 +46,16 @@ internal sealed class Operator(Site site, Random random)
         await site.AuditAsync();
     }
 
+    /// <summary>The clients come only when the cluster is Healthy.</summary>
+    internal async Task FormIdleAsync()
+    {
+        site.IsIdle = true;
+        _ = site.Facts.Add("Idle");
+        await FormAsync();
+        site.IsIdle = false;
+        Array.ForEach(site.Running, site.StartClients);
+    }
+
     /// <summary>A founder that still has Replicas 1 loses its disk, and nobody can dial it at first.</summary>
     internal async Task FormFromOneAsync()
     {
@@ -48,12 +64,12 @@ internal sealed class Operator(Site site, Random random)
         await site.StartAsync(2, 3);
         await site.ReachAsync(HealthStatus.Degraded);
         await site.WipeAsync([1]);
-        site.Proxies[0].Block();
+        site.Links.Block(1);
         site.Replicas = 1;
         await site.StartAsync(1);
         Health health = await Deployment.CheckAsync(1);
         site.Require(!health.IsReady, $"the founder has started a second cluster: {health}");
-        site.Proxies[0].Unblock();
+        site.Links.Unblock();
         site.Replicas = 3;
         await RestartAsync(1);
         await site.AuditAsync();
@@ -62,6 +78,10 @@ internal sealed class Operator(Site site, Random random)
     internal async Task RunAsync(Act act)
     {
         site.Say($"== {act}");
+        _ = site.Facts.Add($"{act}");
+
+        // A disaster does not wait for permission.
+        await (act == Act.RestoreAdvised ? Ambient.Delay(random.Next(3000)) : site.ReachAsync(HealthStatus.Degraded));
         await (act switch
         {
             Act.RollRestarts => RollAsync(Shuffle(site.Running)),
@@ -75,8 +95,10 @@ internal sealed class Operator(Site site, Random random)
             Act.CutLinks => CutLinksAsync(Pick()),
             Act.HealWithOneDown => HealWithOneDownAsync(),
             Act.LoseMajority => LoseMajorityAsync(Shuffle(site.Running)),
-            _ => RestoreAsync(),
+            Act.Restore => RestoreAsync(),
+            _ => RestoreAdvisedAsync(),
         });
+        site.Troubles?.EndLasting();
         await site.AuditAsync();
     }
 
@@ -119,10 +141,10 @@ internal sealed class Operator(Site site, Random random)
     {
         string directory = Deployment.DirectoryOf(id);
         int volume = site.Disks[id];
-        Array.ForEach(site.Proxies, static proxy => proxy.Block());
+        site.Links.Block(Links.All);
         await Task.WhenAll(SingleCopyParts.Select(part => site.WriteAsync(id, part)));
         await site.KillAsync(id);
-        Array.ForEach(site.Proxies, static proxy => proxy.Unblock());
+        site.Links.Unblock();
         Directory.Move(directory, $"{directory}.volume");
         site.MountNewDisk(id);
         await site.StartAsync(id);
@@ -142,7 +164,7 @@ internal sealed class Operator(Site site, Random random)
     private async Task RequireOutsideAsync(int id)
     {
         await site.UntilUnreadyAsync(id, NoMember);
-        Array.ForEach(site.Proxies, static proxy => proxy.Block());
+        site.Links.Block(Links.All);
         await RestartAsync(id);
         await site.UntilUnreadyAsync(id, NoMember);
         foreach (Parts part in SingleCopyParts)
@@ -151,7 +173,7 @@ internal sealed class Operator(Site site, Random random)
             site.Require(!isTaken, $"replica {id} is outside, and acknowledges a write to {part}");
         }
 
-        Array.ForEach(site.Proxies, static proxy => proxy.Unblock());
+        site.Links.Unblock();
     }
 
     /// <summary>The links have a delay, so that the leaving replica always has changes that the others lack.</summary>
@@ -160,10 +182,10 @@ internal sealed class Operator(Site site, Random random)
         int at = Shuffle(site.Running.Except([id]))[0];
         await site.Clients.StopAsync(id);
         site.Clients.Start(id, site.Disks[id], TimeSpan.FromMilliseconds(10));
-        Array.ForEach(site.Proxies, static proxy => proxy.Delay = TimeSpan.FromMilliseconds(10));
+        site.Links.Delay(TimeSpan.FromMilliseconds(10));
         await site.UntilAsync(async () => await site.AdminAsync(at, "remove", $"{id}") ? null : "the removal fails");
         await site.UntilUnreadyAsync(id, NoMember);
-        Array.ForEach(site.Proxies, static proxy => proxy.Delay = default);
+        site.Links.Delay(default);
         await site.WipeAsync([id], mayLose: false);
         await site.StartAsync(id);
     }
@@ -205,7 +227,7 @@ internal sealed class Operator(Site site, Random random)
         await ResizeAsync(3);
         site.Replicas = 5;
         await site.StartAsync(4);
-        await (random.Next(2) == 0 ? Task.Delay(random.Next(2000)) : site.ReachAsync(HealthStatus.Degraded));
+        await (random.Next(2) == 0 ? Ambient.Delay(random.Next(2000)) : site.ReachAsync(HealthStatus.Degraded));
         await site.WipeAsync([4]);
         site.Replicas = 3;
     }
@@ -221,10 +243,10 @@ internal sealed class Operator(Site site, Random random)
     private async Task CutLinksAsync(int id)
     {
         _ = await BeginHealingAsync(id);
-        Array.ForEach(site.Proxies, static proxy => proxy.Block());
-        await Task.Delay(random.Next(3000));
+        site.Links.Block(Links.All);
+        await Ambient.Delay(random.Next(3000));
         await RestartAsync(Pick());
-        Array.ForEach(site.Proxies, static proxy => proxy.Unblock());
+        site.Links.Unblock();
     }
 
     /// <summary>Returns the coordinator at some point of its change, or null if the change was missed or needs a
@@ -237,7 +259,7 @@ internal sealed class Operator(Site site, Random random)
         for (int look = 0; look < 200; look++)
         {
             bool[] coordinates = await Task.WhenAll(site.Running.Select(Deployment.CoordinatesAsync));
-            await Task.Delay(coordinates.Contains(true) ? delayMs : 20);
+            await Ambient.Delay(coordinates.Contains(true) ? delayMs : 20);
             if (coordinates.Contains(true))
             {
                 return site.Running[Array.IndexOf(coordinates, true)];
@@ -297,8 +319,30 @@ internal sealed class Operator(Site site, Random random)
         string file = $"{Deployment.DirectoryOf(1)}-{random.Next()}.backup";
         int[] saved = site.Clients.Acknowledged;
         await site.AuditWritesAsync();
-        await Deployment.BackUpAsync(Pick(), file);
+        await site.UntilAsync(async () =>
+        {
+            string? refusal = (await Record.ExceptionAsync(() => Deployment.BackUpAsync(Pick(), file)))?.Message;
+            await (site.Troubles?.FollowAsync(refusal ?? "") ?? Task.CompletedTask);
+            return refusal;
+        });
         await site.WipeAsync(site.Running);
+        await RestoreAsync(file, saved);
+    }
+
+    /// <summary>The file's name says when the backup began.</summary>
+    private async Task RestoreAdvisedAsync()
+    {
+        await site.WipeAsync(site.Running, mayLose: false);
+        Exception? refusal = await Record.ExceptionAsync(() => site.StartOnceAsync(1));
+        Match advice = Regex.Match(refusal?.Message ?? "", @"RestoreFrom (\S*/(\w{16})-r\S*\.backup)");
+        site.Require(advice.Success, $"the start advises no backup: {refusal}");
+        site.Say($"restore {Path.GetFileName(advice.Groups[1].Value)}");
+        await RestoreAsync(advice.Groups[1].Value, site.OwedAt(DateTimeOffset.ParseExact(
+            advice.Groups[2].Value, "yyyyMMdd'T'HHmmss'Z'", null, DateTimeStyles.AssumeUniversal)));
+    }
+
+    private async Task RestoreAsync(string file, int[] saved)
+    {
         site.Clients.Forget(site.Clients.Acknowledged.Except(saved));
         Func<Machine, Machine> usual = site.Configure;
         site.Configure = machine => usual(machine) with { RestoreFrom = file };

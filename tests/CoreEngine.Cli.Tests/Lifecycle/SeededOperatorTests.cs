@@ -1,34 +1,57 @@
 using System;
+using System.Collections.Generic;
 using System.Diagnostics;
 using System.IO;
+using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Simulation.Engines;
 using Xunit;
 using Xunit.Abstractions;
 
 namespace CoreEngine.Cli.Tests.Lifecycle;
 
-/// <summary>Goal: no sequence of an operator's steps loses a write or ends unhealthy. Method: a seed chooses the
-/// entry point, the kinds of state, the zones and the steps. "./build.sh operator" sets the variables.</summary>
+/// <summary>Goal: no sequence of an operator's steps loses a write or ends unhealthy. Method: a seed chooses the kinds
+/// of state, the settings, the troubles and the steps. "./build.sh operator" sets the variables.</summary>
 public sealed class SeededOperatorTests(ITestOutputHelper output)
 {
     private const int Steps = 5;
 
+    private static readonly TimeSpan Limit = TimeSpan.FromHours(2);
+
+    private readonly SortedDictionary<string, List<int>> _seedsByFault = [];
+    private int _steps;
+
+    [Theory]
+    [Trait("Category", "Slow")]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    [InlineData(4)]
+    public Task A_simulated_site_shows_only_the_known_faults(int seed) => SimulateAsync(seed);
+
     [Fact]
     [Trait("Category", "Long")]
-    public async Task FreshSeeds_LoseNothing_AndEndHealthy()
+    public async Task FreshSeeds_ShowOnlyTheKnownFaults()
     {
         int first = Setting("SEED") ?? Random.Shared.Next(1 << 30);
         int next = first;
         TimeSpan duration = TimeSpan.FromMinutes(Setting("MINUTES") ?? 0);
+        bool isReal = Setting("REAL") == 1;
         var watch = Stopwatch.StartNew();
+        List<string> failures = [];
         do
         {
-            output.WriteLine($"seed {next} at {watch.Elapsed.TotalSeconds:F0} s");
-            await RunAsync(next++);
+            int seed = next++;
+            output.WriteLine($"seed {seed} at {watch.Elapsed.TotalSeconds:F0} s");
+            if (await Record.ExceptionAsync(() => isReal ? RunAsync(seed) : SimulateAsync(seed)) is { } error)
+            {
+                failures.Add($"seed {seed}: {error}");
+            }
         }
         while (watch.Elapsed < duration);
-        await File.WriteAllTextAsync(
-            Path.Combine(AppContext.BaseDirectory, "report.txt"), $"operator: seeds {first} to {next - 1} passed\n");
+
+        await ReportAsync($"seeds {first} to {next - 1} in {(isReal ? "real" : "virtual")} time", failures.Count);
+        Assert.True(failures.Count == 0, string.Join("\n\n", failures));
     }
 
     private static int? Setting(string name) =>
@@ -36,26 +59,91 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
             ? int.Parse(text, null)
             : null;
 
-    private static async Task RunAsync(int seed)
+    /// <summary>The servers are processes, so they need real time.</summary>
+    private static IDeployment DrawDeployment(Random random) => random.Next(4) switch
+    {
+        0 when !Ambient.IsSimulated => new ServerDeployment(),
+        1 => new HostedDeployment(Parts.All),
+        2 => new HostedDeployment((Parts)(1 << random.Next(10))),
+        _ => new HostedDeployment((Parts)random.Next(1, (int)Parts.All)),
+    };
+
+    private static Act[] ActsOf(bool isListed, Backups backups) =>
+        isListed ? [Act.RollRestarts, Act.RollNewDisks, Act.SendCommands]
+        : backups == Backups.Directory ? [.. Enum.GetValues<Act>(), Act.RollNewDisks, Act.RestoreAdvised]
+        : [.. Enum.GetValues<Act>().Except([Act.RestoreAdvised]), Act.RollNewDisks];
+
+    private Task SimulateAsync(int seed) => new VirtualEnvironment((ulong)seed).RunAsync(() => RunAsync(seed), Limit);
+
+    private async Task RunAsync(int seed)
     {
         // The first numbers of consecutive seeds would be alike.
         var random = new Random(unchecked((int)new Model.Prng((ulong)seed).Next()));
-        await using var site = new Site(random.Next(4) switch
+        await using var site = new Site(DrawDeployment(random));
+        try
         {
-            0 => new ServerDeployment(),
-            1 => new HostedDeployment(Parts.All),
-            2 => new HostedDeployment((Parts)(1 << random.Next(9))),
-            _ => new HostedDeployment((Parts)random.Next(1, (int)Parts.All)),
-        });
+            await OperateAsync(site, random);
+        }
+        catch (FindingException error)
+        {
+            site.Findings.Add(error.Finding);
+        }
+
+        foreach (Finding finding in site.Findings)
+        {
+            Assert.True(finding.Fault is not null, $"seed {seed}: {finding}");
+            _ = _seedsByFault.TryAdd(finding.Fault.Name, []);
+            _seedsByFault[finding.Fault.Name].Add(seed);
+        }
+    }
+
+    private async Task OperateAsync(Site site, Random random)
+    {
         bool hasZones = random.Next(3) == 0;
-        site.Configure = machine => machine with { Zone = hasZones ? $"eu/{machine.Id % 3}" : null };
-        Act[] acts = random.GetItems(Enum.GetValues<Act>(), Steps);
-        site.Say($"seed {seed}: {site.Deployment.GetType().Name} with {site.Deployment.Parts}; zones {hasZones}");
-        var staff = new Operator(site, random);
-        await (random.Next(4) == 0 ? staff.FormFromOneAsync() : staff.FormAsync());
-        foreach (Act act in acts)
+        bool isListed = Ambient.IsSimulated && random.Next(6) == 0;
+        Backups backups = Ambient.IsSimulated && random.Next(3) > 0 ? (Backups)random.Next(1, 3) : Backups.None;
+        site.Configure = it => it with { Zone = hasZones ? $"eu/{it.Id % 3}" : null, IsListed = isListed };
+        site.Say($"{site.Deployment.GetType().Name} with {site.Deployment.Parts}; zones {hasZones}; backups {backups}");
+        site.Facts.UnionWith(isListed ? ["Listed"] : []);
+        if (Ambient.IsSimulated)
         {
+            site.ChooseEnding = () => random.GetItems(Enum.GetValues<Ending>(), 1)[0];
+            site.Troubles = new Troubles(site, (HostedDeployment)site.Deployment, random);
+            site.Troubles.Prepare(backups, hasBursts: random.Next(2) == 0);
+        }
+
+        var staff = new Operator(site, random);
+        await (random.Next(4) switch
+        {
+            0 when !isListed && backups != Backups.Directory => staff.FormFromOneAsync(),
+            1 when Ambient.IsSimulated => staff.FormIdleAsync(),
+            _ => staff.FormAsync(),
+        });
+        foreach (Act act in random.GetItems(ActsOf(isListed, backups), Steps))
+        {
+            _steps++;
+            await (site.Troubles?.RunAsync() ?? Task.CompletedTask);
             await staff.RunAsync(act);
         }
+
+        if (site.Deployment is HostedDeployment { Closed: not 0 } hosts)
+        {
+            await hosts.SetTenantAsync(isOpen: true);
+            await site.AuditAsync();
+        }
+    }
+
+    /// <summary>The CPU time includes that of the servers, once they have ended.</summary>
+    private Task ReportAsync(string run, int failures)
+    {
+        // Fields 14 to 17 of proc_pid_stat(5), in hundredths of a second.
+        double minutes = File.ReadAllText("/proc/self/stat").Split(") ")[^1].Split(' ')[11..15].Sum(long.Parse) / 6e3;
+        return File.WriteAllLinesAsync(
+            Path.Combine(AppContext.BaseDirectory, "report.txt"),
+            [
+                $"operator: {run}, {failures} failed",
+                $"{_steps} steps in {minutes:F1} CPU minutes: {_steps / minutes:F0} steps per CPU minute",
+                .. _seedsByFault.Select(it => $"known fault '{it.Key}': seeds {string.Join(' ', it.Value.Distinct())}"),
+            ]);
     }
 }

@@ -64,7 +64,7 @@ internal sealed class ServerDeployment : IDeployment
         await server.StartAsync();
     }
 
-    public Task KillAsync(int id) => Servers[id].KillAsync();
+    public Task EndAsync(int id, Ending ending) => Servers[id].KillAsync();
 
     /// <summary>The probe that the manual recommends. A server of 0.4.0 has no standing.</summary>
     public async Task<Health> CheckAsync(int id)

@@ -1,12 +1,11 @@
 using System;
 using System.Collections.Concurrent;
-using System.Diagnostics;
+using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using System.Net;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Cluster;
+using CoreEngine.Simulation.Engines;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
 
@@ -24,26 +23,46 @@ internal sealed class Site : IAsyncDisposable
     /// <summary>An operator acts on advice only once it has stood for this long.</summary>
     private static readonly TimeSpan Hesitation = TimeSpan.FromSeconds(2);
 
-    private readonly int _port = FreePorts.Find(1)[0];
-    private readonly IPEndPoint[] _listens = FreePorts.Addresses(MachinesMax);
+    /// <summary>How long a change may take to reach the other replicas while all are ready.</summary>
+    private static readonly TimeSpan Lag = TimeSpan.FromSeconds(2);
+
+    /// <summary>A replica that is ready must not refuse changes for this long.</summary>
+    private static readonly TimeSpan StallMax = TimeSpan.FromSeconds(10);
+
     private readonly ConcurrentDictionary<int, bool> _running = new();
     private readonly ConcurrentQueue<string> _story = new();
-    private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private readonly ConcurrentQueue<(int Disk, DateTimeOffset At, bool IsUp)> _uptimes = new();
+
+    /// <summary>By replica, when it was last seen to be unready.</summary>
+    private readonly ConcurrentDictionary<int, DateTimeOffset> _unready = new();
+    private readonly DateTimeOffset _began = Ambient.UtcNow;
     private int _lastDisk = MachinesMax;
 
     internal Site(IDeployment deployment)
     {
         Deployment = deployment;
-        Clients = new Clients(deployment);
-        Proxies = [.. _listens.Select((target, index) => new TcpProxy(target, IPEndPoint.Parse(AddressOf(index + 1))))];
+        Clients = new Clients(deployment) { Stalled = CheckStallAsync };
     }
 
     internal IDeployment Deployment { get; }
 
     internal Clients Clients { get; }
 
-    /// <summary>Each carries the connections to one machine.</summary>
-    internal TcpProxy[] Proxies { get; }
+    internal Links Links { get; } = new();
+
+    /// <summary>What has gone wrong beside the operator's steps. Null unless the site is simulated.</summary>
+    internal Troubles? Troubles { get; set; }
+
+    /// <summary>What has happened since the last audit of all parts.</summary>
+    internal HashSet<string> Facts { get; } = [];
+
+    /// <summary>The findings that lose nothing, and so do not end the run.</summary>
+    internal List<Finding> Findings { get; } = [];
+
+    /// <summary>Replicas that start get no clients.</summary>
+    internal bool IsIdle { get; set; }
+
+    internal Func<Ending> ChooseEnding { get; set; } = static () => Ending.Kill;
 
     /// <summary>By replica ID, a number for the disk that is mounted.</summary>
     internal int[] Disks { get; } = [.. Enumerable.Range(0, MachinesMax + 1)];
@@ -60,34 +79,58 @@ internal sealed class Site : IAsyncDisposable
     {
         await KillAsync(Running);
         await Deployment.DisposeAsync();
-        Array.ForEach(Proxies, static proxy => proxy.Dispose());
+        Links.Dispose();
     }
 
-    internal void Say(string line) => _story.Enqueue($"{_clock.Elapsed.TotalSeconds:F1} {line}");
+    internal void Say(string line) => _story.Enqueue($"{(Ambient.UtcNow - _began).TotalSeconds:F1} {line}");
 
     internal void Require(bool holds, string? failure)
     {
         if (!holds)
         {
-            Assert.Fail(string.Join('\n', [failure, .. _story, .. Deployment.Log.TakeLast(200)]));
+            throw new FindingException(FindingOf(failure!));
         }
     }
 
-    internal Task StartAsync(params int[] ids) => Task.WhenAll(ids.Select(async id =>
+    /// <summary>A replica that refuses to start while no member answers is started again, as an orchestrator does.
+    /// </summary>
+    internal Task StartAsync(params int[] ids) => Task.WhenAll(ids.Select(id => UntilAsync(async () =>
+        await Record.ExceptionAsync(() => StartOnceAsync(id)) is not { } error ? null
+        : error is EngineOpenException && error.Message.Contains("Start the members", StringComparison.Ordinal)
+            ? error.Message
+        : throw error)));
+
+    internal async Task StartOnceAsync(int id)
     {
         Say($"start {id} of {Replicas}");
-        await Deployment.StartAsync(Configure(new(id, Replicas, $"127.0.0.{{id}}:{_port}", _listens[id - 1])));
+        var machine = new Machine(id, Replicas, Links.AddressPattern, Links.ListenOf(id));
+        await Deployment.StartAsync(Configure(machine with { HasNewDisk = Disks[id] != id }));
         _running[id] = true;
-        Clients.Start(id, Disks[id], WritePause);
-    }));
+        _uptimes.Enqueue((Disks[id], Ambient.UtcNow, true));
+        if (!IsIdle)
+        {
+            StartClients(id);
+        }
+    }
+
+    internal void StartClients(int id) => Clients.Start(id, Disks[id], WritePause);
 
     internal Task KillAsync(params int[] ids) => Task.WhenAll(ids.Intersect(Running).Select(async id =>
     {
-        Say($"kill {id}");
+        Ending ending = ChooseEnding();
+        Say($"{ending} {id}");
         _ = _running.TryRemove(id, out _);
+        _uptimes.Enqueue((Disks[id], Ambient.UtcNow, false));
         await Clients.StopAsync(id);
-        await Deployment.KillAsync(id);
+        await Deployment.EndAsync(id, ending);
     }));
+
+    /// <summary>The writes that a backup of that time must have: the others could not have been passed on.</summary>
+    internal int[] OwedAt(DateTimeOffset time) => Clients.AcknowledgedBefore(
+        time - Lag,
+        [.. _uptimes.Where(it => it.At <= time + Lag).GroupBy(static it => it.Disk)
+            .Where(it => it.Last().IsUp && it.All(change => change.IsUp || change.At < time - Lag))
+            .Select(static it => it.Key)]);
 
     /// <param name="mayLose">False if the replicas have handed everything over.</param>
     internal async Task WipeAsync(int[] ids, bool mayLose = true)
@@ -96,6 +139,7 @@ internal sealed class Site : IAsyncDisposable
         foreach (int id in ids)
         {
             Say($"wipe {id}");
+            _ = Facts.Add("Wipe");
             Directory.Delete(Deployment.DirectoryOf(id), recursive: true);
             if (mayLose)
             {
@@ -106,21 +150,34 @@ internal sealed class Site : IAsyncDisposable
         }
     }
 
-    internal void MountNewDisk(int id) => Disks[id] = ++_lastDisk;
+    internal void MountNewDisk(int id)
+    {
+        Disks[id] = ++_lastDisk;
+        if (Ambient.IsSimulated)
+        {
+            Volume volume = VirtualEnvironment.Current.VolumeAt(Deployment.DirectoryOf(id));
+            volume.SyncAll();
+            volume.FreeBytes = null;
+        }
+    }
 
     internal async Task<bool> AdminAsync(int id, params string[] words)
     {
         (bool isDone, string reply) = await Deployment.AdminAsync(id, words);
         Say($"admin {string.Join(' ', words)} at {id}: {reply}");
+        await (isDone ? Task.CompletedTask : Troubles?.FollowAsync(reply) ?? Task.CompletedTask);
         return isDone;
     }
 
     /// <summary>Repeats a check until it finds nothing.</summary>
     internal async Task UntilAsync(Func<Task<string?>> find)
     {
-        for (var watch = Stopwatch.StartNew(); await find() is { } left; await Task.Delay(50))
+        for (DateTimeOffset start = Ambient.UtcNow; await find() is { } left;)
         {
-            Require(watch.Elapsed < Timeout, left);
+            TimeSpan waited = Ambient.UtcNow - start;
+            start = Troubles?.TryEndLasting(waited) == true ? Ambient.UtcNow : start;
+            Require(Ambient.UtcNow - start < Timeout, left);
+            await Ambient.Delay(waited < 2 * Hesitation ? 50 : 500);
         }
     }
 
@@ -134,25 +191,26 @@ internal sealed class Site : IAsyncDisposable
     {
         foreach (int id in Running)
         {
-            (string Command, TimeSpan Since) advice = ("", default);
+            (string Advice, DateTimeOffset Since) last = ("", default);
             await UntilAsync(async () =>
             {
                 Health health = await Deployment.CheckAsync(id);
-                string command = Regex.Match(health.Text, "run 'coreengine admin ([^']*)'").Groups[1].Value;
-                if (command != advice.Command)
+                string advice = Regex.Match(health.Text, "run 'coreengine admin ([^']*)'").Groups[1].Value;
+                if (advice != last.Advice || last.Since == default)
                 {
-                    advice = (command, _clock.Elapsed);
+                    last = (advice, Ambient.UtcNow);
                 }
-                else if (command is not "" && health.Status < wanted && _clock.Elapsed > advice.Since + Hesitation)
+                else if (health.Status < wanted && Ambient.UtcNow > last.Since + Hesitation)
                 {
-                    Say($"replica {id} is {health}");
-                    await FollowAsync(command.Replace("--", "", StringComparison.Ordinal).Split(' '));
-                    advice = ("", default);
+                    await FollowAsync(id, health, advice);
+                    last = ("", default);
                 }
 
                 return health.Status >= wanted ? null : $"replica {id} stays {health}";
             });
         }
+
+        await BelieveReadinessAsync();
     }
 
     /// <summary>All end Healthy, take writes, have every acknowledged one, and run one job between them.</summary>
@@ -161,6 +219,7 @@ internal sealed class Site : IAsyncDisposable
         // The replica that is not ready has the remedy for what degrades the others.
         await ReachAsync(HealthStatus.Degraded);
         await ReachAsync(HealthStatus.Healthy);
+        await (IsIdle ? CheckFirstWritesAsync(Running[0]) : Task.CompletedTask);
         await Task.WhenAll(Running.SelectMany(_ => Clients.Kinds, WriteAsync));
         await AuditWritesAsync();
         if (Deployment is HostedDeployment hosts && hosts.Parts.HasFlag(Parts.Farm))
@@ -170,6 +229,7 @@ internal sealed class Site : IAsyncDisposable
 
         int jobs = Deployment.Parts.HasFlag(Parts.Job) ? 1 : 0;
         await UntilAsync(() => Task.FromResult(Deployment.RunningJobs == jobs ? null : "the job does not run once"));
+        _ = Facts.RemoveWhere(fact => Deployment.Closed == 0 && fact != "Listed");
     }
 
     internal async Task AuditWritesAsync()
@@ -182,13 +242,67 @@ internal sealed class Site : IAsyncDisposable
     internal Task WriteAsync(int id, Parts part) => UntilAsync(async () =>
         await Clients.TryWriteAsync(id, Disks[id], part) ? null : $"replica {id} takes no write to {part}");
 
-    private string AddressOf(int id) => $"127.0.0.{id}:{_port}";
+    private Finding FindingOf(string text) =>
+        new(text, Facts.ToHashSet(), string.Join('\n', [.. _story, .. Deployment.Log.TakeLast(200)]));
 
-    private async Task FollowAsync(string[] words)
+    /// <summary>Ready is permission to destroy the next replica, so no single disk excuses a loss any longer. Real
+    /// time cannot bound the lag.</summary>
+    private async Task BelieveReadinessAsync()
     {
+        if (Ambient.IsSimulated && Running.Length > 1 && Running.SequenceEqual(Wanted)
+            && (await Task.WhenAll(Running.Select(Deployment.CheckAsync))).All(static it => it.IsReady))
+        {
+            int[] disks = [.. Running.Select(id => Disks[id])];
+            Clients.MarkReplicated(Clients.AcknowledgedBefore(Ambient.UtcNow - Lag, disks));
+        }
+    }
+
+    /// <summary>A load balancer may send the first calls to one replica.</summary>
+    private async Task CheckFirstWritesAsync(int id)
+    {
+        foreach (Parts part in Clients.Kinds)
+        {
+            DateTimeOffset start = Ambient.UtcNow;
+            while (!await Clients.TryWriteAsync(id, Disks[id], part))
+            {
+                if (Ambient.UtcNow - start >= StallMax)
+                {
+                    Findings.Add(FindingOf($"all replicas are Healthy, but replica {id} takes no write to {part}"));
+                    break;
+                }
+
+                await Ambient.Delay(WritePause);
+            }
+        }
+    }
+
+    private async Task CheckStallAsync(int id, TimeSpan stall)
+    {
+        if (Troubles is null || Troubles.IsFull(id) || !(await Deployment.CheckAsync(id)).IsReady)
+        {
+            _unready[id] = Ambient.UtcNow;
+        }
+        else if (stall >= StallMax && Ambient.UtcNow - _unready.GetValueOrDefault(id) >= StallMax + Lag)
+        {
+            Findings.Add(FindingOf($"replica {id} is ready, but takes no change for {stall.TotalSeconds:F0} s"));
+            _unready[id] = Ambient.UtcNow;
+        }
+    }
+
+    /// <param name="command">The administrative command that the text advises, or an empty string.</param>
+    private async Task FollowAsync(int adviser, Health health, string command)
+    {
+        Say($"replica {adviser} is {health}");
+        await (Troubles?.FollowAsync(health.Text) ?? Task.CompletedTask);
+        if (command is "")
+        {
+            return;
+        }
+
+        string[] words = command.Replace("--", "", StringComparison.Ordinal).Split(' ');
         if (words is [.., var named, "ADDRESS"])
         {
-            words[^1] = AddressOf(int.Parse(named, null));
+            words[^1] = $"{Links.AddressOf(int.Parse(named, null))}";
         }
 
         foreach (int at in Running.Where(id => !words.Contains($"{id}")))

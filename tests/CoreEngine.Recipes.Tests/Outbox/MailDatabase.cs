@@ -15,6 +15,8 @@ using Xunit;
 namespace CoreEngine.Recipes.Tests.Outbox;
 
 /// <summary>A SQLite file with one row per applied effect, and no constraint that would hide a duplicate.</summary>
+/// <remarks>Declare it before the cluster, so that it is disposed last: an idle dispatcher still probes its sink, and
+/// each connection creates the file if it is missing.</remarks>
 [SuppressMessage("Security", "CA2100", Justification = "the tests' own SQL")]
 internal sealed class MailDatabase : IDisposable
 {

@@ -51,8 +51,8 @@ public class OperationTests
     [SimulatedFact]
     public async Task A_rewind_after_a_purge_sends_only_what_was_delivered()
     {
-        await using OutboxCluster cluster = await StartAsync();
         using var database = new MailDatabase { OnApply = effect => Assert.NotEqual("a-bad", effect.Text) };
+        await using OutboxCluster cluster = await StartAsync();
         cluster.Dispatch(database.CreateSink(cluster.Id));
         await cluster.SendAsync("b1");
         _ = await cluster.DrainAsync();

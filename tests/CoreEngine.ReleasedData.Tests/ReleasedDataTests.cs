@@ -42,6 +42,7 @@ public sealed class ReleasedDataTests : IDisposable
     [Trait("Category", "Slow")]
     [MemberData(nameof(Archives), "typed sql-scripts documents replay recipes signed-raft hotstuff")]
     [MemberData(nameof(Archives), "versions transactions web-farm zones raised-shards healed")]
+    [MemberData(nameof(Archives), "packed-names tags-and-limits")]
     public Task A_crashed_application_opens_with_the_same_state(string archive) =>
         CheckAsync(archive, static () => { });
 
@@ -62,7 +63,7 @@ public sealed class ReleasedDataTests : IDisposable
 
     [FakeTimeTheory]
     [Trait("Category", "Slow")]
-    [MemberData(nameof(Archives), "typed documents recipes versions transactions raised-shards")]
+    [MemberData(nameof(Archives), "typed documents recipes versions transactions raised-shards packed-names")]
     public Task A_backup_restores_to_the_same_state(string archive) => CheckAsync(archive, DeleteData);
 
     [FakeTimeTheory]

@@ -20,6 +20,8 @@ internal interface ISample
     /// <summary>The snapshot policy of named documents.</summary>
     SnapshotOptions Snapshots => new() { LogBytes = 1 << 16 };
 
+    long? MemoryBudgetBytes => null;
+
     /// <summary>Opens the sample's groups and leaves them open.</summary>
     Task OpenAsync(IReadOnlyList<Replica> replicas);
 
@@ -151,6 +153,7 @@ internal static class SampleCluster
             SegmentBytes = SegmentBytes,
             Shards = File.Exists(Path.Combine(root, MoreShardsFile)) ? 3 : 1,
             NamedDocuments = new() { Snapshots = sample.Snapshots },
+            MemoryBudgetBytes = sample.MemoryBudgetBytes,
             ProposalTimeout = TimeSpan.FromMinutes(1),
             Log = line => Console.Error.WriteLine($"{self.Replica}: {line}"),
         });

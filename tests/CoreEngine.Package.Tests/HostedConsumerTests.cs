@@ -47,6 +47,30 @@ public class HostedConsumerTests(Feed feed)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    public async Task The_simulation_of_hosts_passes_and_finds_tickets_that_are_sold_twice()
+    {
+        await feed.PackAsync();
+        string directory = CopySample(SourceTree.Root, NewDirectory("tickets"), "*.csproj");
+        string project = Path.Combine(directory, "Orders.csproj");
+        await File.WriteAllTextAsync(project, Regex.Replace(
+            await File.ReadAllTextAsync(project),
+            "(<PackageReference Include=\"CoreEngine.)Hosting(.*)",
+            "$0 ${1}Simulation$2"));
+        string program = ReadmeExample.Read("hosts", "docs/host-simulation.md");
+        Assert.Matches(@"(?m)^10 seeds, \d+ simulated seconds, .*: passed", await RunAsync(program));
+
+        string wrapping = program.Replace("State += count", "State = (State % 200) + count", StringComparison.Ordinal);
+        Assert.Matches(@"seed 1 failed: .* was sold twice", await RunAsync(wrapping));
+
+        async Task<string> RunAsync(string text)
+        {
+            await File.WriteAllTextAsync(Path.Combine(directory, "Program.cs"), text);
+            return (await feed.DotnetAsync(directory, "run", "-c", "Release")).Output;
+        }
+    }
+
+    [Fact]
     public async Task The_tutorial_gives_the_results_that_it_shows()
     {
         using var web = new WebCluster(feed, await BuildAsync("docs/getting-started.md", "stock", "service"), size: 3);

@@ -4,6 +4,7 @@ using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
 
@@ -17,7 +18,8 @@ internal sealed class SingleKeyCall
     private const int PooledMax = 2048;
     private const int PooledBytesMax = 8 * 1024;
 
-    private static readonly ConcurrentQueue<SingleKeyCall> Pool = new();
+    /// <summary>A pooled call keeps its timer, which belongs to one clock.</summary>
+    private static readonly PerProcess<ConcurrentQueue<SingleKeyCall>> Pool = new(static () => new());
 
     /// <summary>A resumed caller usually makes its next call at once, on the same thread.</summary>
     [ThreadStatic]
@@ -50,7 +52,7 @@ internal sealed class SingleKeyCall
 
     private static SingleKeyCall Rent()
     {
-        SingleKeyCall call = _kept ?? (Pool.TryDequeue(out SingleKeyCall? pooled) ? pooled : new());
+        SingleKeyCall call = _kept ?? (Pool.Value.TryDequeue(out SingleKeyCall? pooled) ? pooled : new());
         _kept = null;
         call._request.ResetWrittenCount();
         call._reply.ResetWrittenCount();
@@ -65,9 +67,9 @@ internal sealed class SingleKeyCall
         {
             _kept = this;
         }
-        else if (_request.Capacity + _reply.Capacity <= PooledBytesMax && Pool.Count < PooledMax)
+        else if (_request.Capacity + _reply.Capacity <= PooledBytesMax && Pool.Value.Count < PooledMax)
         {
-            Pool.Enqueue(this);
+            Pool.Value.Enqueue(this);
         }
         else
         {

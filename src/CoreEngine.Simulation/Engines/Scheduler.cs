@@ -19,10 +19,12 @@ internal sealed class Scheduler(IEnvironment environment, Prng random, Trace tra
     private const long WorkDelayNsMax = 20_000;
     private const int BlockedSecondsMax = 15;
 
-    /// <summary>Flows to everything that a step starts, and so notices when it continues on a foreign thread.</summary>
+    /// <summary>Flows to everything that a step starts, and so notices when it continues on the thread pool.</summary>
+    /// <remarks>A thread of its own, such as the console logger's, does no harm until it touches the simulation.
+    /// </remarks>
     private static readonly AsyncLocal<Scheduler?> Owner = new(static change =>
     {
-        if (change.ThreadContextChanged)
+        if (change.ThreadContextChanged && Thread.CurrentThread.IsThreadPoolThread)
         {
             _ = change.CurrentValue?.IsOwnThread();
         }

@@ -15,6 +15,9 @@ internal sealed class VirtualConnection(VirtualNetwork network, TransportState s
 {
     private const long RetransmitNs = 200_000_000;
 
+    /// <summary>Frames that are due within this time arrive in one read.</summary>
+    private const long CoalescingNs = 40_000;
+
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Sent and not delivered, oldest first.</summary>
@@ -23,6 +26,9 @@ internal sealed class VirtualConnection(VirtualNetwork network, TransportState s
 
     /// <summary>When the last byte that was queued will have left.</summary>
     private long _busyUntilNs;
+
+    /// <summary>The frames of one turn leave together, and so share their latency.</summary>
+    private (long AtNs, long Ns) _latency;
 
     public ConnectionIdentity Identity { get; } = new(hello.Replica, hello.Lane, hello.Incarnation, hello.Session);
 
@@ -110,7 +116,8 @@ internal sealed class VirtualConnection(VirtualNetwork network, TransportState s
     {
         long now = network.Scheduler.NowNs;
         _busyUntilNs = long.Max(_busyUntilNs, now) + ((frame?.Length ?? 0) * 1_000_000_000L / network.BytesPerSecond);
-        _outgoing.Enqueue(new Packet(header, frame, _busyUntilNs + network.NextLatencyNs(Machine, Remote.Machine)));
+        _latency = _latency.AtNs == now ? _latency : (now, network.NextLatencyNs(Machine, Remote.Machine));
+        _outgoing.Enqueue(new Packet(header, frame, _busyUntilNs + _latency.Ns));
         if (_outgoing.Count == 1)
         {
             DeliverLater(_outgoing.Peek().DueNs - now);
@@ -134,7 +141,7 @@ internal sealed class VirtualConnection(VirtualNetwork network, TransportState s
         }
 
         long now = network.Scheduler.NowNs;
-        while (_outgoing.TryPeek(out Packet packet) && packet.DueNs <= now)
+        while (_outgoing.TryPeek(out Packet packet) && packet.DueNs <= now + CoalescingNs)
         {
             Remote.Receive(_outgoing.Dequeue());
         }

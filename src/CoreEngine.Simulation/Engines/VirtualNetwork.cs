@@ -97,7 +97,7 @@ internal sealed class VirtualNetwork(Scheduler scheduler, Prng random, Trace tra
         Listener? listener =
             Array.Find(shards, it => it.Options.Shard == dialer.State.Options.Shard) ?? shards.FirstOrDefault();
         Machine? target = listener is null ? null : MachineOf(listener.Inbound.State);
-        if (target is null or { IsBlocked: true } || !source.Reaches(target))
+        if (target is null or { IsBlocked: true } || !source.Reaches(target) || !target.Reaches(source))
         {
             bool isSilent = target is { IsBlocked: false };
             await Ambient.Delay(isSilent ? ConnectTimeout : TimeSpan.Zero).ConfigureAwait(false);
@@ -156,6 +156,9 @@ internal sealed class VirtualNetwork(Scheduler scheduler, Prng random, Trace tra
         /// <summary>Machines reach each other only within a partition. Packets wait, as TCP repeats them.</summary>
         internal int Partition { get; set; }
 
+        /// <summary>The machines to which its packets wait, although theirs arrive.</summary>
+        internal HashSet<Machine> Cuts { get; } = [];
+
         /// <summary>Nothing enters or leaves, as after a power cut.</summary>
         internal bool IsOff { get; set; }
 
@@ -165,7 +168,8 @@ internal sealed class VirtualNetwork(Scheduler scheduler, Prng random, Trace tra
         /// <summary>Refuses the connections that others dial.</summary>
         internal bool IsBlocked { get; private set; }
 
-        internal bool Reaches(Machine other) => !IsOff && !other.IsOff && Partition == other.Partition;
+        internal bool Reaches(Machine other) =>
+            !IsOff && !other.IsOff && Partition == other.Partition && !Cuts.Contains(other);
 
         /// <summary>Resets the connections that others have dialed, and refuses new ones.</summary>
         internal void Block()

@@ -29,6 +29,14 @@ internal sealed class Volume(Prng random, bool canLosePower)
     /// <summary>While set, operations start but do not complete.</summary>
     internal bool IsStalled { get; set; }
 
+    /// <summary>How many writes succeed before one fails with an I/O error, or null if none fails.</summary>
+    internal int? WritesUntilFailure { get; set; }
+
+    internal long FailedWrites { get; private set; }
+
+    /// <summary>How many unsynced writes the power cuts have met.</summary>
+    internal long TornWrites { get; private set; }
+
     /// <summary>From a crash until <see cref="Attach"/>, every operation fails without any effect.</summary>
     internal bool IsDetached { get; private set; }
 
@@ -46,6 +54,7 @@ internal sealed class Volume(Prng random, bool canLosePower)
         foreach (UnsyncedWrite write in Enumerable.Reverse(_writes).Where(static it => File.Exists(it.Path)))
         {
             Tear(write);
+            TornWrites++;
         }
 
         int kept = (int)random.Between(0, _names.Count + 1);
@@ -73,6 +82,15 @@ internal sealed class Volume(Prng random, bool canLosePower)
         FreeBytes -= fits ? long.Max(0, bytes) : 0;
         Overflows += fits ? 0 : 1;
         return fits;
+    }
+
+    /// <summary>Counts a write, and returns false if it is the one that fails.</summary>
+    internal bool TryWrite()
+    {
+        bool fails = WritesUntilFailure == 0;
+        WritesUntilFailure = fails ? null : WritesUntilFailure - 1;
+        FailedWrites += fails ? 1 : 0;
+        return !fails;
     }
 
     /// <summary>Call it before the bytes change.</summary>

@@ -213,7 +213,7 @@ internal sealed class VolumeRing : IIoRing
                 _volume.Synced(file.Path);
                 return 0;
             default:
-                return Write(op, file);
+                return _volume.TryWrite() ? Write(op, file) : -Errno.Io;
         }
     }
 

@@ -186,7 +186,12 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
         }
     }
 
-    private static EndPoint? AddressIn(ConfigurationMember member) => MemberAddress.Parse(member.Address);
+    /// <summary>A group stores no addresses until its first change, and a lowered Replicas omits the founders that
+    /// leave. Without the layout's address, two of those could not meet to retire each other.</summary>
+    private EndPoint? AddressIn(ConfigurationMember member) => MemberAddress.Parse(member.Address)
+        ?? (shard.Options.Layout is { } layout && layout.HasAddress(member.Replica)
+            ? layout.PeerOf(member.Replica).EndPoint
+            : null);
 
     private void Leave(Configuration configuration, uint replica)
     {

@@ -1,17 +1,18 @@
 using System;
 using System.Collections.Generic;
-using System.IO;
 using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Autopilot;
 using CoreEngine.Model;
+using CoreEngine.Peers;
 using CoreEngine.Simulation.Byzantine;
-using CoreEngine.Simulation.Scripting;
 using CoreEngine.Simulation.Tests.Restores;
 
 namespace CoreEngine.Simulation.Tests.Layouts;
 
 /// <summary>Disks are lost and Replicas changes, under load and faults. After each step the site heals, and must reach
 /// the wanted members with every acknowledged write. At the end, a majority of the disks is lost.</summary>
-internal sealed class LayoutSimulation(Site site, string home, bool hasInSyncSet)
+internal sealed class LayoutSimulation(Site site, bool hasInSyncSet)
 {
     private const long Second = Site.Second;
     private const int Steps = 5;
@@ -21,286 +22,278 @@ internal sealed class LayoutSimulation(Site site, string home, bool hasInSyncSet
     private readonly MembershipMonitor _monitor = new(site);
 
     /// <summary>The replicas that should be members.</summary>
-    private readonly List<Node> _members = [];
+    private readonly List<EngineServer> _members = [];
 
-    private Node[] Running => [.. _monitor.Nodes.Where(static node => node.Server.IsRunning)];
-
-    /// <param name="writer">Gets each event of the site as a line.</param>
-    /// <param name="script">Replaces the random steps.</param>
-    internal static RestoreResult Run(
-        ulong seed, SimulationMemory memory, Action<string>? writer = null, Action<LayoutSimulation>? script = null)
-    {
-        using var site = new Site(seed, memory);
-        site.Trace.Writer = writer;
-        DirectoryInfo home = Directory.CreateTempSubdirectory("coreengine-layout-");
-        var simulation = new LayoutSimulation(site, home.FullName, hasInSyncSet: seed % 2 == 0);
-        string? failure = null;
-        try
-        {
-            script ??= static it => it.Run();
-            script(simulation);
-        }
-        catch (Exception error) when (error is ScenarioException or InvariantException or EngineOpenException)
-        {
-            failure = $"{(error is ScenarioException ? error.Message : error)}\n{site}\n"
-                + string.Join<Node>('\n', simulation.Running);
-        }
-        finally
-        {
-            home.Delete(recursive: true);
-        }
-
-        return new(failure, site.Trace.Hash, site.Reached);
-    }
+    internal static Task<SiteResult> RunAsync(ulong seed) =>
+        Site.RunAsync(seed, site => new LayoutSimulation(site, hasInSyncSet: seed % 2 == 0).RunAsync());
 
     /// <summary>The members list a wiped replica before its start has looked at what they said.</summary>
-    internal void StartSlowly()
+    internal async Task StartSlowlyAsync()
     {
-        Grow(3);
-        Audit();
-        StartEmpty(3, replicas: 3);
-        Node slow = _members[^1];
-        slow.IsStartDelayed = true;
-        Run(10 * Second, site.Heal);
-        MembershipMonitor.Require(!_members[0].Roster.Excludes(slow.Id, slow.Incarnation), "it is not being added");
-        slow.IsStartDelayed = false;
-        slow.Tick();
-        MembershipMonitor.Require(slow.Options.Join, "it takes itself for a founder");
-        Audit();
-    }
-
-    private void Run()
-    {
-        Grow(_random.Pick([1, 3, 3, 3, 5]));
-        Audit();
-        for (int step = 0; step < Steps || _members.Count == 1; step++)
+        // The coordinator would open the documents' control group on it, which alone shows that it is no founder.
+        site.HasDocument = false;
+        await GrowAsync(3);
+        await RunAsync(10 * Second, site.Heal);
+        EngineServer slow = await WipeAsync(3, replicas: 3);
+        slow.Format();
+        await using (Engine engine = await Engine.OpenAsync(slow.Options))
         {
-            _random.Pick<Action>(_members.Count == 1 ? [Resize] : [Resize, Resize, Wipe, Wipe, Stop, Remove])();
-            RunUnderFaults(4 * Second);
-            Audit();
+            await RunAsync(10 * Second, site.Heal);
+            Site.Require(!_members[0].Engine!.Host.Roster.Excludes(3, engine.Incarnation), "it is not being added");
+            StartStep step = StartPlan.Next(engine.Host, LoneStart.DefaultWait(slow.Options));
+            Site.Require(step == StartStep.Join, "it takes itself for a founder");
         }
 
-        LoseMajority();
+        LoneStart.RememberCluster(slow.Options);
+        site.HasDocument = true;
+        await Task.WhenAll(site.Servers.Select(static node => node.KillAsync()));
+        site.Servers.Add(slow);
+        await AuditAsync();
     }
 
-    private void Resize()
+    /// <summary>All founders restart with Replicas 1. The one that stays lags, so one of the others must lead.
+    /// </summary>
+    internal async Task ShrinkAtOnceAsync()
+    {
+        await GrowAsync(3);
+        await AuditAsync();
+        EngineServer kept = _members.Find(static node => node.Id == 1)!;
+        await kept.KillAsync();
+        await RunAsync(3 * Second, static () => { });
+        await Task.WhenAll(_members.Select(static node => RestartAsync(node, replicas: 1)));
+        _ = _members.RemoveAll(node => node != kept);
+        await AuditAsync();
+    }
+
+    private static bool Leads(EngineServer node) => node.Journal?.Status.Leader == node.Id;
+
+    private static bool Says(EngineServer node, string text) =>
+        node.Engine?.Host.Standing.Obstacle?.Contains(text, StringComparison.Ordinal) == true;
+
+    private static bool IsSettled(EngineServer node) => node.Engine is
+    {
+        Host.Standing: { Asks: false, Obstacle: null, IsExcluded: false },
+        PendingReplicaChange: null,
+    };
+
+    private static async Task RestartAsync(EngineServer node, int replicas)
+    {
+        node.Replicas = replicas;
+        await node.KillAsync();
+        node.Heal();
+    }
+
+    private async Task RunAsync()
+    {
+        await GrowAsync(_random.Pick([1, 3, 3, 3, 5]));
+        await AuditAsync();
+        for (int step = 0; step < Steps || _members.Count == 1; step++)
+        {
+            await _random.Pick<Func<Task>>(_members.Count == 1
+                ? [ResizeAsync]
+                : [ResizeAsync, ResizeAsync, WipeMinorityAsync, WipeMinorityAsync, StopAsync, RemoveAsync])();
+            await RunUnderFaultsAsync(4 * Second);
+            await AuditAsync();
+        }
+
+        // Few runs would otherwise end with founders that have their old settings.
+        if (_members.Count == 3 && _random.Chance(1, 2))
+        {
+            await GrowAsync(5);
+            await AuditAsync();
+        }
+
+        await LoseMajorityAsync();
+    }
+
+    private async Task ResizeAsync()
     {
         int replicas = _members.Count == 3 ? _random.Pick([1, 5, 5, 5]) : 3;
         bool grows = replicas > _members.Count;
         site.Reach(grows ? "growth" : "shrinking");
 
         // The members of a growing cluster may keep their old settings.
-        foreach (Node node in Shuffle(grows && _random.Chance(1, 2) ? [] : _members))
+        foreach (EngineServer node in Shuffle(grows && _random.Chance(1, 2) ? [] : _members))
         {
-            node.Restart(replicas);
-            RunUnderFaults(Second);
+            await RestartAsync(node, replicas);
+            await RunUnderFaultsAsync(Second);
         }
 
         _ = _members.RemoveAll(node => node.Id > replicas);
-        Grow(replicas);
+        await GrowAsync(replicas);
     }
 
-    private void Grow(int replicas)
+    private async Task GrowAsync(int replicas)
     {
         foreach (int id in Shuffle(Enumerable.Range(1, replicas).Skip(_members.Count)))
         {
-            StartEmpty((uint)id, replicas);
-            RunUnderFaults(2 * Second);
+            await StartEmptyAsync((uint)id, replicas);
+            await RunUnderFaultsAsync(2 * Second);
         }
     }
 
     /// <summary>A minority loses its disks, and one may do so again while it is being replaced.</summary>
-    private void Wipe()
+    private async Task WipeMinorityAsync()
     {
-        Node[] lost = [.. Shuffle(_members).Take(1 + _random.Below(_members.Count / 2))];
+        EngineServer[] lost = [.. Shuffle(_members).Take(1 + _random.Below(_members.Count / 2))];
         site.Reach(lost.Length > 1 ? "two wipes" : lost.Any(Leads) ? "wiped leader" : "wiped follower");
-        Array.ForEach(lost, Lose);
-        foreach (Node node in lost.Concat(lost.Take(_random.Below(2))))
+        await Task.WhenAll(lost.Select(LoseAsync));
+        foreach (EngineServer node in lost.Concat(lost.Take(_random.Below(2))))
         {
-            RunUnderFaults(3 * Second);
-            Return(node);
+            await RunUnderFaultsAsync(3 * Second);
+            await ReturnAsync(node);
         }
     }
 
-    private void Return(Node lost)
+    private async Task ReturnAsync(params EngineServer[] lost)
     {
-        // A founder that still has Replicas 1 can learn of its cluster only if that reaches it.
-        long quietNs = lost.Replicas == 1 ? 3 * Second : 0;
-        Run(quietNs, site.Heal);
-        StartEmpty(lost.Id, lost.Replicas);
-        Run(quietNs, site.Heal);
+        foreach (EngineServer node in lost)
+        {
+            // A founder that still has Replicas 1 can learn of its cluster only if that reaches it.
+            long quiet = node.Replicas == 1 ? 3 * Second : 0;
+            await RunAsync(quiet, site.Heal);
+            await StartEmptyAsync(node.Id, node.Replicas);
+            await RunAsync(quiet, site.Heal);
+        }
     }
 
     /// <summary>The last member is away, while the others run with a number that leaves it out.</summary>
-    private void Stop()
+    private async Task StopAsync()
     {
         site.Reach("absence");
-        Node absent = _members.MaxBy(static node => node.Id)!;
-        (Node Node, int Replicas)[] others = [.. _members.Except([absent]).Select(static it => (it, it.Replicas))];
-        Unplug(absent);
-        Array.ForEach(others, it => it.Node.Restart(others.Length));
-        RunUnderFaults(10 * Second);
-        Array.ForEach(others, static it => it.Node.Restart(it.Replicas));
-        site.Servers.Add(absent.Server);
+        EngineServer absent = _members.MaxBy(static node => node.Id)!;
+        (EngineServer Node, int Replicas)[] others =
+            [.. _members.Except([absent]).Select(static it => (it, it.Replicas))];
+        await site.UnplugAsync(absent);
+        await Task.WhenAll(others.Select(it => RestartAsync(it.Node, others.Length)));
+        await RunUnderFaultsAsync(10 * Second);
+        await Task.WhenAll(others.Select(static it => RestartAsync(it.Node, it.Replicas)));
+        site.Servers.Add(absent);
     }
 
     /// <summary>An operator removes a member. It stays out until its directory is emptied.</summary>
-    private void Remove()
+    private async Task RemoveAsync()
     {
         site.Reach("removal");
-        Node removed = _random.Pick(_members);
+        EngineServer removed = _random.Pick(_members);
         _ = _members.Remove(removed);
         _ = _monitor.Removed.Add(removed);
-        Run(Second, site.Heal);
-        _members[0].Changes.Submit(new([], [removed.Id]));
-        Run(Second / 4, site.Heal);
-        RunUnderFaults(2 * Second);
-        Audit();
-        removed.Restart(removed.Replicas);
-        RunUnderFaults(6 * Second);
-        Audit();
-        Return(removed);
+        await RunAsync(Second, site.Heal);
+        site.Spawn(() => _members[0].TryChangeAsync([], [removed.Id]));
+        await RunAsync(Second / 4, site.Heal);
+        await RunUnderFaultsAsync(2 * Second);
+        await AuditAsync();
+        await RestartAsync(removed, removed.Replicas);
+        await RunUnderFaultsAsync(6 * Second);
+        await AuditAsync();
+        await ReturnAsync(removed);
     }
 
-    private void LoseMajority()
+    private async Task LoseMajorityAsync()
     {
-        Node[] lost = [.. _members.Where(node => node.Id <= (_members.Count / 2) + 1)];
-        Array.ForEach(lost, Lose);
+        EngineServer[] lost = [.. _members.Where(node => node.Id <= (_members.Count / 2) + 1)];
+        await Task.WhenAll(lost.Select(LoseAsync));
         if (lost.All(node => node.Replicas == lost.Length))
         {
-            ReturnFounders(lost);
+            await ReturnFoundersAsync(lost);
         }
         else
         {
             site.Reach("lost majority");
-            Array.ForEach(lost, Return);
+            await ReturnAsync(lost);
         }
 
-        RunUnderFaults(8 * Second);
-        Run(8 * Second, site.Heal);
-        MembershipMonitor.Require(
-            _members.TrueForAll(static node => Says(node, "force-recover")), "health does not name the recovery");
+        await RunUnderFaultsAsync(8 * Second);
+        await RunAsync(8 * Second, site.Heal);
+        Site.Require(_members.TrueForAll(static it => Says(it, "force-recover")), "health does not name the recovery");
     }
 
     /// <summary>All founders of a grown cluster return with their old settings. That looks like a first start, unless
     /// a survivor reaches one of them before they all meet.</summary>
-    private void ReturnFounders(Node[] lost)
+    private async Task ReturnFoundersAsync(EngineServer[] lost)
     {
         uint reached = _random.Pick(lost).Id;
-        Array.ForEach(lost, node => site.Network.Isolate(node.Id));
-        Array.ForEach(lost, Return);
-        Run(_random.Between(0, 8 * Second), static () => { });
-        site.Reach(_members[^1].Server.HasGroups ? "founder reached late" : "founder reached while listening");
+        Array.ForEach(lost, node => site.Isolate(node.Id));
+
+        // A simulated probe of an address crosses partitions, and would find the survivors.
+        _members.ForEach(node => site.MachineOf(node.Id).Block());
+        await ReturnAsync(lost);
+        await RunAsync(_random.Between(0, 8 * Second), static () => { });
+        site.Reach(_members[^1].Journal is null ? "founder reached while listening" : "founder reached late");
         site.Heal();
-        Array.ForEach([.. lost.Select(static node => node.Id).Except([reached])], site.Network.Isolate);
-        Run(4 * Second, static () => { });
-        Run(2 * Second, site.Heal);
+        Array.ForEach([.. lost.Select(static node => node.Id).Except([reached])], site.Isolate);
+        await RunAsync(4 * Second, static () => { });
+        await RunAsync(2 * Second, site.Heal);
     }
-
-    private static bool Leads(Node node) => node.Groups.FirstOrDefault()?.Status.Leader == node.Id;
-
-    private static bool Says(Node node, string text) =>
-        node.Standing.Obstacle?.Contains(text, StringComparison.Ordinal) == true;
 
     private T[] Shuffle<T>(IEnumerable<T> items) => [.. items.OrderBy(_ => _random.Next())];
 
-    private void StartEmpty(uint id, int replicas)
+    private async Task StartEmptyAsync(uint id, int replicas)
     {
-        _monitor.Nodes.FindAll(node => node.Id == id).ForEach(Lose);
-        site.Trace.Say(site.Now, id, $"starts empty with Replicas {replicas}");
-        var node = new Node(site, _monitor, id, replicas, Path.Combine(home, $"{_monitor.Nodes.Count}"))
-        {
-            HasInSyncSet = hasInSyncSet,
-        };
+        EngineServer node = await WipeAsync(id, replicas);
+        site.Servers.Add(node);
+        node.Heal();
+    }
+
+    /// <returns>A member without data in the place of any server with this ID. It is not plugged in yet.</returns>
+    private async Task<EngineServer> WipeAsync(uint id, int replicas)
+    {
+        await Task.WhenAll(_monitor.Nodes.FindAll(node => node.Id == id).Select(LoseAsync));
+        site.Say(id, $"is empty, with Replicas {replicas}");
+        var node = new EngineServer(site, id) { Replicas = replicas, HasInSyncSet = hasInSyncSet };
         _monitor.Nodes.Add(node);
         _members.Add(node);
-        site.Servers.Add(node.Server);
-        node.Server.Heal();
+        return node;
     }
 
-    private void Lose(Node node)
+    private async Task LoseAsync(EngineServer node)
     {
-        Unplug(node);
         _ = _members.Remove(node);
-        _writers.Monitor.LoseDisk(node.Server);
+        await site.UnplugAsync(node);
+        _writers.Monitor.LoseDisk(node);
     }
 
-    private void Unplug(Node node)
+    private async Task AuditAsync()
     {
-        node.Server.Dispose();
-        _ = site.Servers.Remove(node.Server);
-        _writers.Poll();
-    }
-
-    private void Audit()
-    {
-        Run(Second / 4, site.Heal);
-        for (long start = site.Now; _members.Select(FindLack).FirstOrDefault(static it => it is not null) is { } lack;)
+        await RunAsync(Second / 4, site.Heal);
+        for (long start = site.Now; await FindLackAsync() is { } lack; ReplaceByCommand())
         {
-            MembershipMonitor.Require(site.Now < start + (90 * Second), lack);
-            Run(Second / 4, site.Heal, writes: false);
+            Site.Require(site.Now < start + (90 * Second), lack);
+            site.Heal();
+            await site.RunForAsync(Second / 4);
 
             // An operator's removal does not wait for a replica that is unreachable. Shrinking excuses nothing.
-            Array.ForEach([.. _monitor.Removed], node => _writers.Monitor.LoseDisk(node.Server));
-            ReplaceByCommand();
+            Array.ForEach([.. _monitor.Removed], _writers.Monitor.LoseDisk);
         }
 
         _writers.Monitor.MarkReplicated();
-        _monitor.Removed.UnionWith(Running.Except(_members));
+        _monitor.Removed.UnionWith(site.Servers.Where(static node => node.IsRunning).Except(_members));
     }
 
     /// <summary>Follows the advice for a replica that has returned empty too often.</summary>
     private void ReplaceByCommand()
     {
-        if (_members.Find(Leads) is { Changes.Pending: null } leader
+        if (_members.Find(Leads) is { Engine.PendingReplicaChange: null } leader
             && _members.Find(it => Says(it, $"replica {it.Id} keeps coming back")) is { } node)
         {
-            leader.Changes.Submit(new([node.Layout.PeerOf(node.Id)], [node.Id]));
+            site.Spawn(() => leader.TryChangeAsync([EngineServer.PeerOf(node.Id)], [node.Id]));
         }
     }
 
-    private string? FindLack(Node member) =>
-        !member.Server.HasGroups || !member.Groups.All(HasAllMembers) ? $"progress: replica {member.Id} lacks members"
-        : member is not { Standing: { Asks: false, Obstacle: null, IsExcluded: false }, Changes.Pending: null }
-        ? $"progress: {member}"
-        : !_writers.IsIdle ? "progress: a call does not end"
-        : _writers.ReadChanges(member.Server) is not { } changes ? $"progress: replica {member.Id} does not serve"
-        : _writers.Monitor.Audit(member.Server, changes) is { } write ? $"lost write: replica {member.Id} lacks {write}"
-        : null;
+    private async Task<string?> FindLackAsync() =>
+        _members.Find(it => !it.HasMembers(_members) || !IsSettled(it)) is { } member
+            ? $"progress: {member}"
+            : await _writers.FindLackAsync(_members);
 
-    private bool HasAllMembers(Group group) => group.Runtime.Configuration is { IsJoint: false, Epoch: > 0 } now
-        && group.Frontiers.Committed >= now.Epoch && now.Members.Length == _members.Count
-        && _members.TrueForAll(it => now.Find(it.Id) is { IsVoter: true } row && row.Incarnation == it.Incarnation);
+    private Task RunUnderFaultsAsync(long durationMax) =>
+        RunAsync(_random.Between(1, durationMax), () => site.DrawFault(ticks: 30));
 
-    private void RunUnderFaults(long durationNsMax) => Run(_random.Between(1, durationNsMax), () =>
+    private async Task RunAsync(long duration, Action eachTick)
     {
-        if (_random.Chance(1, 30))
-        {
-            site.InjectFault(null);
-        }
-        else if (_random.Chance(1, 25))
-        {
-            site.Heal();
-        }
-    });
-
-    private void Run(long durationNs, Action eachTick, bool writes = true)
-    {
-        for (long end = site.Now + durationNs; site.Now < end;)
+        for (long end = site.Now + duration; site.Now < end; await site.TickAsync())
         {
             eachTick();
-            foreach (Node node in Running)
-            {
-                node.Tick();
-                _monitor.CheckMembers(node);
-                if (writes && node.Server.HasGroups && _random.Chance(1, 6))
-                {
-                    _writers.CallAt(node.Server);
-                }
-            }
-
-            site.RunFor(_random.Between(1, Second / 20));
-            _writers.Poll();
+            _writers.DrawCalls(ticks: 6);
         }
     }
 }

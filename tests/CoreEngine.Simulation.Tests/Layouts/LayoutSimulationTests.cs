@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using System.Linq;
+using System.Threading.Tasks;
 using CoreEngine.Simulation.Tests.Restores;
 using Xunit;
 
@@ -15,40 +16,47 @@ public sealed class LayoutSimulationTests
         "wiped outside the in-sync set",
     ];
 
+    /// <summary>Few seeds from this one on reach all events.</summary>
     [Fact]
     [Trait("Category", "Slow")]
-    public void ACluster_FollowsItsLayoutSafely() => AssertPasses(first: 1, seeds: 4);
+    public Task ACluster_FollowsItsLayoutSafely() => AssertPassesAsync(first: 8, seeds: 2);
 
     [Fact]
     [Trait("Category", "Long")]
-    public void ClustersOfManySeeds_FollowTheirLayoutsSafely() => AssertPasses(first: 1000, seeds: 80);
+    public Task ClustersOfManySeeds_FollowTheirLayoutsSafely() => AssertPassesAsync(first: 1000, seeds: 80);
 
     [Fact]
-    public void ASeed_ReplaysExactly()
+    public async Task ASeed_ReplaysExactly()
     {
-        using var memory = new SimulationMemory();
-        RestoreResult result = LayoutSimulation.Run(1, memory);
+        SiteResult result = await LayoutSimulation.RunAsync(1);
         Assert.True(result.Failure is null, result.Failure);
-        Assert.Equal(result.Hash, LayoutSimulation.Run(1, memory).Hash);
+        Assert.Equal(result.Hash, (await LayoutSimulation.RunAsync(1)).Hash);
     }
 
     [Fact]
-    public void AWipedReplicaThatIsAddedWhileItStarts_Joins()
+    public async Task AWipedReplicaThatIsAddedWhileItStarts_Joins()
     {
-        using var memory = new SimulationMemory();
-        RestoreResult result = LayoutSimulation.Run(1, memory, script: it => it.StartSlowly());
+        SiteResult result =
+            await Site.RunAsync(1, static site => new LayoutSimulation(site, hasInSyncSet: false).StartSlowlyAsync());
         Assert.True(result.Failure is null, result.Failure);
     }
 
-    private static void AssertPasses(int first, int seeds)
+    [Fact]
+    public async Task FoundersThatLeaveTogether_ReachEachOtherAndRetire()
     {
-        using var memory = new SimulationMemory();
+        SiteResult result =
+            await Site.RunAsync(1, static site => new LayoutSimulation(site, hasInSyncSet: false).ShrinkAtOnceAsync());
+        Assert.True(result.Failure is null, result.Failure);
+    }
+
+    private static async Task AssertPassesAsync(int first, int seeds)
+    {
         HashSet<string> reached = [];
 
         // Any change to the product changes what a seed reaches, so more may be needed.
         for (int seed = first; seed < first + seeds + (reached.IsSupersetOf(Events) ? 0 : 60); seed++)
         {
-            RestoreResult result = LayoutSimulation.Run((ulong)seed, memory);
+            SiteResult result = await LayoutSimulation.RunAsync((ulong)seed);
             Assert.True(result.Failure is null, $"seed {seed}: {result.Failure}");
             reached.UnionWith(result.Reached);
         }

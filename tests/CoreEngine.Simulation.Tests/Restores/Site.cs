@@ -1,116 +1,218 @@
 using System;
 using System.Collections.Generic;
+using System.IO;
 using System.Linq;
+using System.Net;
+using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Simulation.Byzantine;
+using CoreEngine.Simulation.Engines;
 using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Tests.Restores;
 
-/// <summary>The servers, their network and their faults, in virtual time. It outlives every history.</summary>
-internal sealed class Site : IDisposable
+/// <summary>The result of one seed. <paramref name="Failure"/> is null if no check failed.</summary>
+internal sealed record SiteResult(string? Failure, ulong Hash, IReadOnlySet<string> Reached);
+
+/// <summary>The servers, their network and their faults. It outlives every history. Times are virtual milliseconds.
+/// </summary>
+internal sealed class Site
 {
-    internal const long Second = 1_000_000_000;
+    internal const long Second = 1000;
     internal const int ServersMax = 5;
 
-    private const int StepsPerInstantMax = 10_000;
+    /// <summary>Shorter than the pause between two passes of a change of replicas.</summary>
+    private const int WatchPeriod = 10;
 
-    internal Site(ulong seed, SimulationMemory memory)
+    /// <summary>A thread that never sleeps takes about 100,000 steps.</summary>
+    private const int EventsPerSecondMax = 50_000;
+
+    private const int ReportedLines = 100;
+
+    private readonly string _root;
+    private readonly List<string> _log = [];
+    private int _directories;
+    private Exception? _failure;
+
+    private Site(ulong seed, string root)
     {
-        (Random, Memory) = (new Prng(seed), memory);
+        _root = root;
+        Random = new Prng(seed);
+        Environment = new VirtualEnvironment(Random.Next());
         Cluster = new ClusterId(Random.Next(), Random.Next());
-        Network = new SimulatedNetwork(Random.Next(), ServersMax, () => Now, Trace);
     }
+
+    /// <summary>Raised often, also while the scenario waits for something else.</summary>
+    internal event Action? Watching;
 
     internal Prng Random { get; }
 
-    internal SimulationMemory Memory { get; }
+    internal VirtualEnvironment Environment { get; }
 
     internal ClusterId Cluster { get; }
 
-    internal SimulatedNetwork Network { get; }
-
-    internal Trace Trace { get; } = new();
-
     /// <summary>All that have a disk, whether or not they are members.</summary>
-    internal List<Server> Servers { get; } = [];
+    internal List<EngineServer> Servers { get; } = [];
 
     /// <summary>The notable events that the run has reached.</summary>
     internal HashSet<string> Reached { get; } = [];
 
-    internal long Now { get; private set; } = Second;
+    /// <summary>Whether the servers that start from now on open their document.</summary>
+    internal bool HasDocument { get; set; } = true;
 
-    internal long WallNs => 1_700_000_000_000_000_000 + Now;
+    internal long Now => (long)Environment.Elapsed.TotalMilliseconds;
 
-    public override string ToString() => $"at {Now / 1_000_000} ms\n{string.Join('\n', Servers)}";
-
-    public void Dispose()
+    internal static async Task<SiteResult> RunAsync(ulong seed, Func<Site, Task> scenario)
     {
-        Servers.ForEach(static server => server.Dispose());
-        Memory.Reset();
+        using var root = new ScratchDirectory();
+        var site = new Site(seed, root.Path);
+        string? failure = null;
+        await site.Environment.RunAsync(async () => failure = await site.PlayAsync(scenario), TimeSpan.FromHours(1));
+        return new(failure, site.Environment.Trace.Hash, site.Reached);
     }
+
+    internal static void Require(bool holds, string violation)
+    {
+        if (!holds)
+        {
+            throw new ScenarioException(violation);
+        }
+    }
+
+    internal static IPEndPoint AddressOf(uint replica) => new(IPAddress.Loopback, 7100 + (int)replica);
+
+    internal VirtualNetwork.Machine MachineOf(uint replica) => Environment.Network.MachineAt(AddressOf(replica));
+
+    internal string NextDirectory() => Path.Combine(_root, $"{++_directories}");
+
+    internal void Say(uint replica, string text) => _log.Add($"{Now,7} ms, replica {replica}: {text}");
 
     internal void Reach(string what)
     {
         _ = Reached.Add(what);
-        Trace.Say(Now, 0, what);
+        Say(0, what);
     }
 
-    internal void RunFor(long durationNs)
+    /// <summary>Runs work beside the scenario. Its failure fails the run.</summary>
+    internal void Spawn(Func<Task> work) => _ = GuardAsync(work);
+
+    internal async Task RunForAsync(long duration)
     {
-        Servers.ForEach(server => Network.Redial(server.Id));
-        int steps = 0;
-        for (long end = Now + durationNs; Now < end;)
-        {
-            long next = long.Min(end, Servers.Min(static server => server.NextInstant));
-            (steps, Now) = next > Now ? (0, next) : (steps + 1, Now);
-            if (steps > StepsPerInstantMax)
-            {
-                throw new ScenarioException("busy loop: a replica never sleeps");
-            }
-
-            Servers.ForEach(static server => server.TurnIfDue());
-        }
+        await Ambient.Delay((int)duration);
+        Require(_failure is null, "a check beside the scenario has failed");
     }
+
+    /// <summary>Some ticks end while the writes of their calls are in flight.</summary>
+    internal Task TickAsync() => RunForAsync(Random.Between(1, Random.Chance(1, 4) ? 3 : 66));
+
+    internal Task UnplugAsync(EngineServer server)
+    {
+        _ = Servers.Remove(server);
+        return server.KillAsync();
+    }
+
+    internal void Isolate(uint replica) => MachineOf(replica).Partition = (int)replica;
 
     internal void Heal()
     {
-        Network.Heal();
-        Network.Faults = new NetworkFaults();
+        for (uint id = 1; id <= ServersMax; id++)
+        {
+            VirtualNetwork.Machine machine = MachineOf(id);
+            machine.Partition = 0;
+            machine.Delay = TimeSpan.Zero;
+            machine.Cuts.Clear();
+            machine.Unblock();
+        }
+
         Servers.ForEach(static server => server.Heal());
     }
 
-    /// <param name="spared">Only its network fails.</param>
-    internal void InjectFault(Server? spared)
+    /// <summary>Injects a fault or ends all faults, each about once in <paramref name="ticks"/> calls.</summary>
+    internal void DrawFault(int ticks)
     {
-        Server server = Random.Pick(Servers);
-        switch (Random.Below(server.IsRunning && server != spared ? 7 : 3))
+        if (Random.Chance(1, ticks))
+        {
+            InjectFault(Random.Pick(Servers));
+        }
+        else if (Random.Chance(1, 25))
+        {
+            Heal();
+        }
+        else if (Random.Chance(1, 20) && Servers.Find(static it => it.Disk.IsStalled) is { } stalled)
+        {
+            // Other disks are so fast that a power cut seldom meets a write.
+            Spawn(() => stalled.KillAsync(cutsPower: true));
+        }
+    }
+
+    private void InjectFault(EngineServer server)
+    {
+        VirtualNetwork.Machine machine = MachineOf(server.Id);
+        int kind = Random.Below(server.IsRunning ? 8 : 4);
+        Say(server.Id, $"gets fault {kind}");
+        switch (kind)
         {
             case 0:
                 Reach("partition");
-                Network.Isolate(server.Id);
+                Isolate(server.Id);
                 break;
             case 1:
-                Network.Cut(server.Id, Random.Pick(Servers).Id);
+                _ = machine.Cuts.Add(MachineOf(Random.Pick(Servers).Id));
                 break;
             case 2:
-                Network.Faults = new(LossPercent: 10, DuplicatePercent: 5, SlowPercent: 20, SlowMaxNs: Second / 10);
+                machine.Delay = TimeSpan.FromMilliseconds(Random.Between(1, Second / 10));
                 break;
             case 3:
-                server.Ring.Kill();
-                server.Dispose();
+                machine.Reset();
                 break;
-            case 4:
-                Reach(server.Ring.IsWriting ? "torn write" : "power loss");
-                server.Ring.PowerCut();
-                server.Dispose();
+            case 4 or 5:
+                Spawn(() => server.KillAsync(cutsPower: kind == 5));
                 break;
-            case 5:
-                server.Ring.FailAfter = Random.Below(8);
+            case 6:
+                server.Disk.WritesUntilFailure = Random.Below(8);
                 break;
             default:
-                server.Ring.IsHeld = true;
+                server.Disk.IsStalled = true;
                 break;
+        }
+    }
+
+    /// <returns>The first failure, or null.</returns>
+    private async Task<string?> PlayAsync(Func<Site, Task> scenario)
+    {
+        Spawn(WatchAsync);
+        await GuardAsync(() => scenario(this));
+        string state = $"{string.Join('\n', Servers)}\n{string.Join('\n', _log.TakeLast(ReportedLines))}";
+        await Task.WhenAll(Servers.Select(static server => server.KillAsync()));
+        return _failure is null ? null : $"{(_failure is ScenarioException ? _failure.Message : _failure)}\n{state}";
+    }
+
+    private async Task GuardAsync(Func<Task> work)
+    {
+        try
+        {
+            await work();
+        }
+        catch (Exception error)
+        {
+            // The run's result reports it, with the state of the servers.
+            _failure ??= error;
+        }
+    }
+
+    private async Task WatchAsync()
+    {
+        while (_failure is null)
+        {
+            long events = Environment.Trace.Events;
+            for (long end = Now + Second; Now < end; await Ambient.Delay(WatchPeriod))
+            {
+                Servers.ForEach(static server => server.EndIfStopped());
+                Watching?.Invoke();
+            }
+
+            Require(Environment.Trace.Events - events < EventsPerSecondMax, "busy loop: a replica never sleeps");
         }
     }
 }

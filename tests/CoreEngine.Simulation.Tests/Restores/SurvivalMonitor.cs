@@ -1,7 +1,6 @@
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Model;
-using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Tests.Restores;
 
@@ -17,11 +16,13 @@ internal enum WriteKind
 /// <summary>An acknowledged write. Its value is unique in the run.</summary>
 /// <param name="Index">Its log index; 0 for a change of the document.</param>
 /// <param name="OnlyCopy">The server with which its guarantee allows it to be lost, if any.</param>
-internal sealed record Write(ulong Value, WriteKind Kind, uint Replica, ulong Index = 0, Server? OnlyCopy = null)
+internal sealed record Write(
+    ulong Value, WriteKind Kind, uint Replica, long Began, ulong Index = 0, EngineServer? OnlyCopy = null)
 {
     internal bool IsChange => Kind is WriteKind.Change or WriteKind.OrderedChange;
 
-    public override string ToString() => $"{Kind} {Value} (index {Index}), acknowledged by replica {Replica}";
+    public override string ToString() =>
+        $"{Kind} {Value} (index {Index}), begun at {Began} ms and acknowledged by replica {Replica}";
 }
 
 /// <summary>What one history must and may contain, judged only by receipts and by what restores reported.</summary>
@@ -50,16 +51,16 @@ internal sealed class SurvivalMonitor(Site site)
     internal void CheckResumption(Write opening, Session resumed)
     {
         bool isAlive = _owed.ContainsKey(opening.Value);
-        Require(isAlive || !resumed.IsOpen, $"a session of a lost history was resumed: {opening}");
+        Site.Require(isAlive || !resumed.IsOpen, $"a session of a lost history was resumed: {opening}");
         if (resumed.Opening.Refusal.Code == RefusalCode.SessionExpired)
         {
-            Require(!isAlive, $"lost session: {opening}");
+            Site.Require(!isAlive, $"lost session: {opening}");
             _ = site.Reached.Add("lost session refused");
         }
     }
 
     /// <summary>Excuses the changes that were promised to be on this disk only.</summary>
-    internal void LoseDisk(Server server) =>
+    internal void LoseDisk(EngineServer server) =>
         _owed.Values.Where(write => write.OnlyCopy == server).ToList().ForEach(write => _owed.Remove(write.Value));
 
     /// <summary>Every member has every write, so no single disk excuses a loss from now on.</summary>
@@ -68,11 +69,11 @@ internal sealed class SurvivalMonitor(Site site)
 
     /// <summary>What a backup that begins now must contain.</summary>
     /// <param name="changes">The changes that have reached the server.</param>
-    internal Write[] PromiseOfBackup(Server server, bool allowStale, HashSet<ulong> changes) =>
+    internal Write[] PromiseOfBackup(EngineServer server, bool allowStale, HashSet<ulong> changes) =>
     [
         .. _owed.Values.Where(write => write.IsChange
             ? changes.Contains(write.Value) || (write.Kind == WriteKind.OrderedChange && !allowStale)
-            : !allowStale || write.Index <= server.Journal.Frontiers.Applied),
+            : !allowStale || write.Index <= server.Journal!.Frontiers.Applied),
     ];
 
     /// <summary>The monitor of the next history, which begins empty.</summary>
@@ -88,7 +89,7 @@ internal sealed class SurvivalMonitor(Site site)
     {
         ulong last = report.Items.Single(static item => item.Name == "journal").Index;
         Write? omitted = promised.FirstOrDefault(write => write.Index > last);
-        Require(omitted is null, $"the backup ends at index {last}, but began after {omitted}");
+        Site.Require(omitted is null, $"the backup ends at index {last}, but began after {omitted}");
         ILookup<bool, Write> byLoss = source._owed.Values.Where(static write => !write.IsChange)
             .ToLookup(write => write.Index > last);
         foreach (Write write in promised.Concat(byLoss[false]))
@@ -102,29 +103,21 @@ internal sealed class SurvivalMonitor(Site site)
 
     /// <summary>Checks that a member has nothing that it must not have.</summary>
     /// <returns>An acknowledged write that it lacks, or null.</returns>
-    internal Write? Audit(Server member, HashSet<ulong> changes)
+    internal Write? Audit(EngineServer member, HashSet<ulong> changes)
     {
         ulong[] values =
-            [.. ((JournalMachine)member.Journal.Runtime.Machine).Entries.Select(static it => it.Value), .. changes];
+            [.. ((JournalMachine)member.Journal!.Runtime.Machine).Entries.Select(static it => it.Value), .. changes];
         HashSet<ulong> present = [.. values];
-        Require(present.Count == values.Length, $"replica {member.Id} has applied a command twice");
+        Site.Require(present.Count == values.Length, $"replica {member.Id} has applied a command twice");
         ulong stray = values.FirstOrDefault(value => !_possible.Contains(value));
-        Require(stray == 0, $"replica {member.Id} has write {stray}, which was refused or reported as lost");
+        Site.Require(stray == 0, $"replica {member.Id} has write {stray}, which was refused or reported as lost");
         return _owed.Values.FirstOrDefault(it => it.Kind != WriteKind.SessionOpening && !present.Contains(it.Value));
     }
 
     /// <summary>Clients learn of a restore or a new format by the history ID in their receipts.</summary>
     internal void CheckHistory(ulong id)
     {
-        Require(!_endedHistoryIds.Contains(id), $"unreported loss: a new history has the old ID {id}");
+        Site.Require(!_endedHistoryIds.Contains(id), $"unreported loss: a new history has the old ID {id}");
         _ = _historyIds.Add(id);
-    }
-
-    private static void Require(bool holds, string violation)
-    {
-        if (!holds)
-        {
-            throw new ScenarioException(violation);
-        }
     }
 }

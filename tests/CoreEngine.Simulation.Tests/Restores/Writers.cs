@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
-using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Simulation.Byzantine;
 
@@ -22,9 +21,49 @@ internal sealed class Writers(Site site)
     /// <summary>The monitor of the current history.</summary>
     internal SurvivalMonitor Monitor { get; set; } = new(site);
 
-    internal bool IsIdle => _calls.Count == 0;
+    /// <returns>The changes that have reached a server, or null if it cannot be read now.</returns>
+    internal static async Task<HashSet<ulong>?> ReadChangesAsync(EngineServer server)
+    {
+        if (server.Document is not { } document)
+        {
+            return null;
+        }
 
-    internal void CallAt(Server server)
+        Reading<IReadOnlyList<byte[]>> read = await document.GrowingSet(SetName).ReadBytesAsync();
+        return read is { IsGranted: true, Value: { } elements } && server.Document == document
+            ? [.. elements.Select(static element => BitConverter.ToUInt64(element))]
+            : null;
+    }
+
+    /// <summary>Calls at each server that has its journal, about once in <paramref name="ticks"/> times.</summary>
+    internal void DrawCalls(int ticks) =>
+        site.Servers.FindAll(it => it.Journal is not null && site.Random.Chance(1, ticks)).ForEach(CallAt);
+
+    /// <returns>Why a member does not have all that is owed yet, or null.</returns>
+    internal async Task<string?> FindLackAsync(List<EngineServer> members)
+    {
+        if (_calls.Exists(static call => call.IsAlive))
+        {
+            return "progress: a call does not end";
+        }
+
+        foreach (EngineServer member in members)
+        {
+            if (await ReadChangesAsync(member) is not { } changes)
+            {
+                return $"progress: replica {member.Id} does not serve";
+            }
+
+            if (Monitor.Audit(member, changes) is { } write)
+            {
+                return $"lost write: replica {member.Id} lacks {write}";
+            }
+        }
+
+        return null;
+    }
+
+    private void CallAt(EngineServer server)
     {
         switch (site.Random.Below(6))
         {
@@ -37,54 +76,29 @@ internal sealed class Writers(Site site)
             case 2 when _sessions.Count > 0:
                 Resume(server, site.Random.Pick(_sessions));
                 break;
-            case 3 when server.Document is { } document && !IsOrdering(server):
+            case 3 when server.Document is { } document:
                 ChangeInOrder(server, document);
                 break;
             case > 3 when server.Document is { } document:
-                Change(server, document, copies: int.Min(site.Random.Pick([1, 2]), server.Part.Replication!.Members));
+                Change(server, document, copies: int.Min(site.Random.Pick([1, 2]), document.MemberCount));
                 break;
             default:
                 break;
         }
     }
 
-    /// <summary>Handles the replies that have arrived, and drops the calls whose process has ended.</summary>
-    internal void Poll()
-    {
-        foreach (Call call in _calls.FindAll(static call => call.Task.IsCompleted || !call.IsAlive))
-        {
-            _ = _calls.Remove(call);
-            if (call.Task.IsCompleted)
-            {
-                call.OnReply();
-            }
-        }
-    }
-
-    /// <returns>The changes that have reached a server, or null if it cannot be read now.</returns>
-    internal HashSet<ulong>? ReadChanges(Server server)
-    {
-        Task<Reading<IReadOnlyList<byte[]>>>? read = server.Document?.GrowingSet(SetName).ReadBytesAsync().AsTask();
-        server.Wake();
-        site.RunFor(1);
-        Poll();
-        return read is { IsCompleted: true, Result: { IsGranted: true, Value: { } elements } } && server.IsRunning
-            ? [.. elements.Select(static element => BitConverter.ToUInt64(element))]
-            : null;
-    }
-
-    private void Propose(Server server, Session? session)
+    private void Propose(EngineServer server, Session? session)
     {
         Write write = Begin(session is null ? WriteKind.Command : WriteKind.SessionWrite, server);
         byte[] command = BitConverter.GetBytes(write.Value);
-        Task<Receipt> call = session?.ProposeAsync(command).AsTask() ?? server.Journal.ProposeAsync(command).AsTask();
+        Task<Receipt> call = session?.ProposeAsync(command).AsTask() ?? server.Journal!.ProposeAsync(command).AsTask();
         Await(server, call, receipt => Complete(write, receipt));
     }
 
-    private void OpenSession(Server server)
+    private void OpenSession(EngineServer server)
     {
         Write write = Begin(WriteKind.SessionOpening, server);
-        Await(server, server.Journal.OpenSessionAsync(Sessions).AsTask(), session =>
+        Await(server, server.Journal!.OpenSessionAsync(Sessions).AsTask(), session =>
         {
             Complete(write, session.Opening);
             if (session.IsOpen)
@@ -95,13 +109,13 @@ internal sealed class Writers(Site site)
     }
 
     /// <summary>A session has one user at a time, so it is not among the saved ones meanwhile.</summary>
-    private void Resume(Server server, SavedSession saved)
+    private void Resume(EngineServer server, SavedSession saved)
     {
         _ = _sessions.Remove(saved);
-        Await(server, server.Journal.ResumeSessionAsync(saved.Number, saved.Next, Sessions).AsTask(), session =>
+        Await(server, server.Journal!.ResumeSessionAsync(saved.Number, saved.Next, Sessions).AsTask(), session =>
         {
             Monitor.CheckResumption(saved.Opening, session);
-            if (session.IsOpen && server.IsRunning)
+            if (session.IsOpen)
             {
                 Propose(server, session);
             }
@@ -110,12 +124,11 @@ internal sealed class Writers(Site site)
         });
     }
 
-    private void Change(Server server, Document document, int copies)
+    private void Change(EngineServer server, Document document, int copies)
     {
         // A replica that knows of its removal knows that its disk reaches nobody.
-        bool isRetired = server.Control.HasLeft;
+        bool isRetired = document.Control.HasLeft;
         Write write = Begin(WriteKind.Change, server) with { OnlyCopy = copies == 1 && !isRetired ? server : null };
-        site.Trace.Say(site.Now, server.Id, $"change {write.Value} asks for {copies} copies");
         _ = isRetired && site.Reached.Add("change at a retired replica");
         Await(
             server,
@@ -123,21 +136,17 @@ internal sealed class Writers(Site site)
             receipt => Monitor.Complete(write, receipt.Outcome));
     }
 
-    /// <summary>A second ordered change would wait for the first on the thread pool.</summary>
-    private bool IsOrdering(Server server) => _calls.Exists(call => call.Server == server && call.IsOrdered);
-
-    private void ChangeInOrder(Server server, Document document)
+    private void ChangeInOrder(EngineServer server, Document document)
     {
         Write write = Begin(WriteKind.OrderedChange, server);
         var change = new DocumentChange().Add(document.GrowingSet(SetName), BitConverter.GetBytes(write.Value));
         Await(server, document.CommitInOrderAsync(change).AsTask(), it => Monitor.Complete(write, it.Outcome));
-        _calls[^1] = _calls[^1] with { IsOrdered = true };
     }
 
-    private Write Begin(WriteKind kind, Server server)
+    private Write Begin(WriteKind kind, EngineServer server)
     {
         Monitor.Submit(++_lastValue);
-        return new Write(_lastValue, kind, server.Id);
+        return new Write(_lastValue, kind, server.Id, site.Now);
     }
 
     private void Complete(Write write, Receipt receipt)
@@ -149,16 +158,23 @@ internal sealed class Writers(Site site)
         }
     }
 
-    private void Await<T>(Server server, Task<T> task, Action<T> onReply)
+    /// <summary>No client gets the reply of a process that has been killed.</summary>
+    private void Await<T>(EngineServer server, Task<T> task, Action<T> onReply) => site.Spawn(async () =>
     {
-        server.Wake();
-        _calls.Add(new Call(server, server.Loop, task, () => onReply(task.GetAwaiter().GetResult())));
-    }
+        var call = new Call(server, server.Engine!);
+        _calls.Add(call);
+        _ = await Task.WhenAny(task);
+        _ = _calls.Remove(call);
+        if (call.IsAlive)
+        {
+            onReply(await task);
+        }
+    });
 
     private sealed record SavedSession(Write Opening, ulong Number, ulong Next);
 
-    private sealed record Call(Server Server, EngineLoop Loop, Task Task, Action OnReply, bool IsOrdered = false)
+    private sealed record Call(EngineServer Server, Engine Engine)
     {
-        internal bool IsAlive => Server.IsRunning && Server.Loop == Loop;
+        internal bool IsAlive => Server.Engine == Engine;
     }
 }

@@ -15,7 +15,7 @@ namespace CoreEngine.Autopilot;
 
 /// <summary>Keeps this replica's intent current and, if it leads, carries out the <see cref="MembershipPlan"/>, one
 /// change at a time.</summary>
-internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, ClusterLayout layout)
+internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, ClusterLayout layout)
 {
     private const long RetryNs = 2_000_000_000;
     private const long SlowNs = 5_000_000_000;
@@ -63,7 +63,7 @@ internal sealed class ClusterPilot(IEngineHost host, IReplicaChanges changes, Cl
     private Group[] SpanningGroups() =>
         [.. GroupSteps.GroupsOf(host).Where(static it => Roster.Spans(it.Runtime.Options))];
 
-    internal async Task StepAsync()
+    private async Task StepAsync()
     {
         if (Asks)
         {

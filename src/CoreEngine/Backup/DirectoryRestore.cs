@@ -19,9 +19,6 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
     /// <summary>Throws if the application cannot use these items.</summary>
     internal Action<IReadOnlyList<ItemHeader>>? Validate { get; init; }
 
-    /// <summary>Draws the directory's incarnation ID. A simulation seeds it.</summary>
-    internal Func<ClusterId, uint, LogIdentity> NewIdentity { get; init; } = ShardStorage.NewIdentity;
-
     internal async Task<BackupSummary> RunAsync(Stream backup)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(options.Directory);
@@ -55,7 +52,7 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
         RequireUnused();
         try
         {
-            LogIdentity identity = NewIdentity(options.Cluster ?? info.Cluster, options.Replica);
+            LogIdentity identity = ShardStorage.NewIdentity(options.Cluster ?? info.Cluster, options.Replica);
             ulong id = Convert.ToUInt64(info.Id[..16], 16);
             using var snapshots = new RestoredSnapshots(options.Directory, id, identity.Incarnation)
             {

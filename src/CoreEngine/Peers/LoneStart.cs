@@ -39,6 +39,6 @@ internal static class LoneStart
         DurableFile.Write(options.Directory, JoinFile, "This replica belongs to a cluster, and starts no new one.");
 
     /// <summary>Whether a member may yet say that it knows this replica. A caller may also be a newcomer.</summary>
-    internal static bool MustListen(PeerIncarnations peers, TimeSpan wait, TimeSpan uptime) =>
+    private static bool MustListen(PeerIncarnations peers, TimeSpan wait, TimeSpan uptime) =>
         peers.KnownBy == 0 && uptime < wait * (peers.HasSeenAny ? WaitsForQuestion : 1);
 }

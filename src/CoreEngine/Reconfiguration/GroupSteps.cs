@@ -19,7 +19,7 @@ namespace CoreEngine.Reconfiguration;
 /// left, and the leader takes the next step, conditional on the epoch. Any request can therefore be repeated.</remarks>
 internal sealed class GroupSteps(
     IEngineHost host,
-    IReplicaChanges changes,
+    ReplicaChanges changes,
     DocumentOpenings documents,
     ChangeRequest request,
     CancellationToken cancellationToken)

@@ -7,7 +7,7 @@ using CoreEngine.Lifecycle;
 
 namespace CoreEngine.Reconfiguration;
 
-/// <summary>All that a <see cref="ChangeRun"/> waits for, so that a simulation can run it without threads.</summary>
+/// <summary>All that a <see cref="ChangeRun"/> waits for, so that a test can delay or alter the replies.</summary>
 internal interface IChangePort
 {
     Task<CallResult> CallAsync(uint replica, byte[] request, TimeSpan timeout);

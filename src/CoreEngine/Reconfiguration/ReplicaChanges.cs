@@ -16,7 +16,7 @@ namespace CoreEngine.Reconfiguration;
 
 /// <summary>Runs the change that this replica coordinates in the background, and stores it until it has finished.
 /// Thread-safe.</summary>
-internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings documents) : IReplicaChanges
+internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings documents)
 {
     internal const string FileName = "replica-change.json";
 
@@ -33,7 +33,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     private volatile Running? _running;
     private volatile bool _isStopped;
 
-    public ReplicaChange? Pending => _running is not { } running ? null : running.Change with
+    internal ReplicaChange? Pending => _running is not { } running ? null : running.Change with
     {
         Status = running.Latest.Text,
         HasBegun = running.Run?.HasBegun == true,
@@ -87,7 +87,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         }
     }
 
-    public async Task<ReplicaChangeResult> ChangeAsync(
+    internal async Task<ReplicaChangeResult> ChangeAsync(
         ReplicaChange change, IProgress<string>? progress, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -148,7 +148,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     }
 
     /// <param name="abandons">False if the engine is closing: the change is then resumed by the next one.</param>
-    public async Task<bool> StopAsync(bool abandons)
+    internal async Task<bool> StopAsync(bool abandons)
     {
         Running? running;
         lock (_gate)

@@ -98,12 +98,16 @@ internal sealed class Writers(Site site)
     private void OpenSession(EngineServer server)
     {
         Write write = Begin(WriteKind.SessionOpening, server);
-        Await(server, server.Journal!.OpenSessionAsync(Sessions).AsTask(), session =>
+        Group journal = server.Journal!;
+        bool knowsAll = journal.Runtime.KnowHistories(journal.Members.Members.Select(static it => it.Replica)) == true;
+        SurvivalMonitor? endsWith = knowsAll ? null : Monitor;
+        Await(server, journal.OpenSessionAsync(Sessions).AsTask(), session =>
         {
             Complete(write, session.Opening);
             if (session.IsOpen)
             {
-                _sessions.Add(new(write with { Index = session.Opening.Coordinate.Index }, session.Number, Next: 1));
+                Write opening = write with { Index = session.Opening.Coordinate.Index };
+                _sessions.Add(new(opening, session.Number, Next: 1, endsWith));
             }
         });
     }
@@ -114,7 +118,7 @@ internal sealed class Writers(Site site)
         _ = _sessions.Remove(saved);
         Await(server, server.Journal!.ResumeSessionAsync(saved.Number, saved.Next, Sessions).AsTask(), session =>
         {
-            Monitor.CheckResumption(saved.Opening, session);
+            Monitor.CheckResumption(saved.Opening, session, mayEnd: (saved.EndsWith ?? Monitor) != Monitor);
             if (session.IsOpen)
             {
                 Propose(server, session);
@@ -171,7 +175,8 @@ internal sealed class Writers(Site site)
         }
     });
 
-    private sealed record SavedSession(Write Opening, ulong Number, ulong Next);
+    /// <param name="EndsWith">Its history, if some member had not connected to the replica that opened it.</param>
+    private sealed record SavedSession(Write Opening, ulong Number, ulong Next, SurvivalMonitor? EndsWith);
 
     private sealed record Call(EngineServer Server, Engine Engine)
     {

@@ -125,6 +125,8 @@ internal sealed class PilotedStart(EngineOptions options)
     }
 
     /// <summary>The newest file that is the cluster's backup, or that cannot be read and so may be one.</summary>
+    /// <remarks>A service that opens its state on demand can take a backup of nothing. Restoring that would leave the
+    /// directory empty, and the start would advise the same file again.</remarks>
     private async Task<string?> FindBackupAsync(string? directory)
     {
         string? unreadable = null;
@@ -134,7 +136,8 @@ internal sealed class PilotedStart(EngineOptions options)
             try
             {
                 using FileStream stream = File.OpenRead(file);
-                if ((await Engine.VerifyBackupAsync(stream).ConfigureAwait(false)).Cluster == options.Cluster)
+                BackupSummary summary = await Engine.VerifyBackupAsync(stream).ConfigureAwait(false);
+                if (summary.Cluster == options.Cluster && summary.Items.Count > 0)
                 {
                     return file;
                 }

@@ -147,6 +147,22 @@ public sealed class AutopilotTests
         await ExpectAsync(cluster, 2, [1]);
     }
 
+    [SimulatedFact]
+    public async Task A_backup_of_nothing_does_not_keep_a_cluster_from_starting()
+    {
+        await using HostCluster cluster = Create(1, static _ => { });
+        await cluster.StartAsync(1);
+        string backup = Path.Combine(cluster.Settings["Backups:Directory"] = cluster.Root, "a.backup");
+        await using (FileStream file = File.Create(backup))
+        {
+            Assert.Empty((await cluster.Engine(1).BackupAsync(file)).Items);
+        }
+
+        await cluster.StopAsync(1);
+        await cluster.StartAsync(1);
+        Assert.Equal("first", (await cluster.Engine(1).Documents.OpenAsync("first")).Name);
+    }
+
     [Fact]
     [Trait("Category", "Slow")]
     public async Task A_newcomer_joins_a_member_that_answers_while_it_reads_a_backup()

@@ -14,6 +14,8 @@ using CoreEngine.Hosting;
 using CoreEngine.Hosting.Tests;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
+using CoreEngine.Recipes.Locks;
+using CoreEngine.Recipes.Outbox;
 using CoreEngine.Recipes.Storage;
 using CoreEngine.Simulation.Engines;
 using CoreEngine.Yjs;
@@ -32,6 +34,7 @@ internal sealed class HostedDeployment : IDeployment
 
     private readonly ConcurrentDictionary<int, Machine> _running = new();
     private readonly ConcurrentDictionary<int, IGroup<Numbers>> _tenants = new();
+    private readonly OutsideParts _outside = new();
     private int _jobs;
 
     internal HostedDeployment(Parts parts, bool isHotStuff = false)
@@ -135,6 +138,12 @@ internal sealed class HostedDeployment : IDeployment
                 return (await Hosts.Group<Numbers>(id).ProposeAsync(number, token)).Status == CommandStatus.Applied;
             case Parts.Tenant:
                 return (await _tenants[id].ProposeAsync(number, token)).Status == CommandStatus.Applied;
+            case Parts.Locks:
+                return await _outside.LockAsync(Get<LockProvider>(id), token);
+            case Parts.Outbox:
+                var emitted = await Hosts.Group<OutsideParts.Emitter>(id)
+                    .ProposeAsync(new OutboxCommand<int>(number), token);
+                return emitted.Status == CommandStatus.Applied;
             case Parts.Sqlite:
                 return (await Hosts.Group<Rows>(id).ProposeAsync(number, token)).Status == CommandStatus.Applied;
             case Parts.Store:
@@ -162,6 +171,8 @@ internal sealed class HostedDeployment : IDeployment
                 return Granted(await Hosts.Group<Numbers>(id).QueryAsync(it => it.State.ToArray(), default, token));
             case Parts.Tenant:
                 return Granted(await _tenants[id].QueryAsync(it => it.State.ToArray(), default, token));
+            case Parts.Locks or Parts.Outbox:
+                return _outside.Read(part, numbers);
             case Parts.Sqlite:
                 return Granted(await Hosts.Group<Rows>(id).QueryAsync(it => it.ReadAll(), default, token));
             case Parts.Store:
@@ -279,6 +290,8 @@ internal sealed class HostedDeployment : IDeployment
                 Parts.Cache => engine.AddDistributedCache(),
                 Parts.Document => engine.AddDocument("document"),
                 Parts.Farm => FarmPart.Add(engine),
+                Parts.Locks => engine.AddLocks(),
+                Parts.Outbox => engine.AddOutbox<OutsideParts.Emitter>("outbox", _ => _outside),
                 Parts.Job => engine.AddLeaderService<Job>(),
                 _ => engine,
             };

@@ -28,10 +28,12 @@ public enum Parts
 
     /// <summary>A group that the application opens and closes itself.</summary>
     Tenant = 256,
+    Locks = 512,
+    Outbox = 1024,
 
     /// <summary>A leader service, which stores nothing.</summary>
-    Job = 512,
-    All = 1023,
+    Job = 2048,
+    All = 4095,
 }
 
 /// <summary>How a replica ends. In real time, all are a kill.</summary>

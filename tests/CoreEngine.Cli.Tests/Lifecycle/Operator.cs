@@ -102,7 +102,11 @@ internal sealed class Operator(Site site, Random random)
         await site.AuditAsync();
     }
 
-    private int[] Shuffle(IEnumerable<int> ids) => [.. ids.OrderBy(_ => random.Next())];
+    /// <summary>Usually begins with the replicas that the troubles have spared, because the others depend on them.
+    /// </summary>
+    private int[] Shuffle(IEnumerable<int> ids) => site.Troubles is { } troubles && random.Next(4) > 0
+        ? troubles.Order(ids)
+        : [.. ids.OrderBy(_ => random.Next())];
 
     private int Pick() => Shuffle(site.Running)[0];
 
@@ -329,19 +333,30 @@ internal sealed class Operator(Site site, Random random)
         await RestoreAsync(file, saved);
     }
 
-    /// <summary>The file's name says when the backup began.</summary>
+    /// <summary>Without advice the cluster begins empty, which is right only if the newest file owes nothing.
+    /// </summary>
     private async Task RestoreAdvisedAsync()
     {
         await site.WipeAsync(site.Running, mayLose: false);
-        Exception? refusal = await Record.ExceptionAsync(() => site.StartOnceAsync(1));
-        Match advice = Regex.Match(refusal?.Message ?? "", @"RestoreFrom (\S*/(\w{16})-r\S*\.backup)");
-        site.Require(advice.Success, $"the start advises no backup: {refusal}");
-        site.Say($"restore {Path.GetFileName(advice.Groups[1].Value)}");
-        await RestoreAsync(advice.Groups[1].Value, site.OwedAt(DateTimeOffset.ParseExact(
-            advice.Groups[2].Value, "yyyyMMdd'T'HHmmss'Z'", null, DateTimeStyles.AssumeUniversal)));
+        string folder = Path.GetFullPath("../backups", Deployment.DirectoryOf(1));
+        string? newest = Directory.Exists(folder) ? Directory.GetFiles(folder, "*.backup").Max() : null;
+        if (await Record.ExceptionAsync(() => site.StartOnceAsync(1)) is not { } refusal)
+        {
+            await site.WipeAsync([1], mayLose: false);
+            await RestoreAsync(null, newest is null ? [] : site.OwedAt(TimeOf(newest)));
+            return;
+        }
+
+        string file = Regex.Match(refusal.Message, @"RestoreFrom (\S*\.backup)").Groups[1].Value;
+        site.Require(file is not "", $"the start advises no backup: {refusal}");
+        site.Say($"restore {Path.GetFileName(file)}");
+        await RestoreAsync(file, site.OwedAt(TimeOf(file)));
+
+        static DateTimeOffset TimeOf(string backup) => DateTimeOffset.ParseExact(
+            Path.GetFileName(backup).Split('-')[0], "yyyyMMdd'T'HHmmss'Z'", null, DateTimeStyles.AssumeUniversal);
     }
 
-    private async Task RestoreAsync(string file, int[] saved)
+    private async Task RestoreAsync(string? file, int[] saved)
     {
         site.Clients.Forget(site.Clients.Acknowledged.Except(saved));
         Func<Machine, Machine> usual = site.Configure;

@@ -30,6 +30,15 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
     public Task A_simulated_site_shows_only_the_known_faults(int seed) => SimulateAsync(seed);
 
     [Fact]
+    public async Task A_seed_gives_the_same_trace_twice_and_another_seed_does_not()
+    {
+        ulong[] traces = await Task.WhenAll(TraceAsync(1), TraceAsync(1), TraceAsync(2));
+        output.WriteLine($"trace {traces[0]:x16}");
+        Assert.Equal(traces[0], traces[1]);
+        Assert.NotEqual(traces[0], traces[2]);
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task FreshSeeds_ShowOnlyTheKnownFaults()
     {
@@ -59,14 +68,42 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
             ? int.Parse(text, null)
             : null;
 
-    /// <summary>The servers are processes, so they need real time.</summary>
-    private static IDeployment DrawDeployment(Random random) => random.Next(4) switch
+    /// <summary>Takes every kind of state through a wipe, a resize and a power cut of all machines.</summary>
+    /// <returns>A hash of the time of every step, and of every frame's bytes.</returns>
+    private static async Task<ulong> TraceAsync(ulong seed)
     {
-        0 when !Ambient.IsSimulated => new ServerDeployment(),
-        1 => new HostedDeployment(Parts.All),
-        2 => new HostedDeployment((Parts)(1 << random.Next(10))),
-        _ => new HostedDeployment((Parts)random.Next(1, (int)Parts.All)),
+        var environment = new VirtualEnvironment(seed);
+        await environment.RunAsync(OperateAsync, Limit);
+        return environment.Trace.Hash;
+
+        static async Task OperateAsync()
+        {
+            await using var site = new Site(new HostedDeployment(Parts.All));
+            var staff = new Operator(site, new(1));
+            await staff.FormAsync();
+            await site.WipeAsync([2]);
+            await site.StartAsync(2);
+            await staff.RunAsync(Act.Resize);
+            site.ChooseEnding = static () => Ending.PowerCut;
+            await site.KillAsync(site.Running);
+            await site.StartAsync(site.Wanted);
+            await site.AuditAsync();
+        }
+    }
+
+    /// <summary>The servers are processes, so they need real time.</summary>
+    private static IDeployment DrawDeployment(Random random) => random.Next(12) switch
+    {
+        < 3 when !Ambient.IsSimulated => new ServerDeployment(),
+        3 => new HostedDeployment(Parts.All),
+        _ => new HostedDeployment(DrawParts(random)),
     };
+
+    /// <summary>A step costs in proportion to the groups, so most sites have few. Parts that the application opens
+    /// on demand have more states than the others, and are drawn more often.</summary>
+    private static Parts DrawParts(Random random) => Enum.GetValues<Parts>()
+        .Where(part => part != Parts.All && random.Next(part is Parts.Named or Parts.Tenant ? 2 : 8) == 0)
+        .DefaultIfEmpty(Parts.Group).Aggregate(static (all, part) => all | part);
 
     private static Act[] ActsOf(bool isListed, Backups backups) =>
         isListed ? [Act.RollRestarts, Act.RollNewDisks, Act.SendCommands]
@@ -104,12 +141,13 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
         Backups backups = Ambient.IsSimulated && random.Next(3) > 0 ? (Backups)random.Next(1, 3) : Backups.None;
         site.Configure = it => it with { Zone = hasZones ? $"eu/{it.Id % 3}" : null, IsListed = isListed };
         site.Say($"{site.Deployment.GetType().Name} with {site.Deployment.Parts}; zones {hasZones}; backups {backups}");
+        site.WritePause = TimeSpan.FromMilliseconds(random.GetItems([250, 1000, 2000, 4000], 1)[0]);
         site.Facts.UnionWith(isListed ? ["Listed"] : []);
         if (Ambient.IsSimulated)
         {
             site.ChooseEnding = () => random.GetItems(Enum.GetValues<Ending>(), 1)[0];
             site.Troubles = new Troubles(site, (HostedDeployment)site.Deployment, random);
-            site.Troubles.Prepare(backups, hasBursts: random.Next(2) == 0);
+            site.Troubles.Prepare(backups, hasBursts: random.Next(4) > 0);
         }
 
         var staff = new Operator(site, random);

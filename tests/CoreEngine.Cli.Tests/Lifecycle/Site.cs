@@ -18,7 +18,6 @@ internal sealed class Site : IAsyncDisposable
     internal const int MachinesMax = 5;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(45);
-    private static readonly TimeSpan WritePause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>An operator acts on advice only once it has stood for this long.</summary>
     private static readonly TimeSpan Hesitation = TimeSpan.FromSeconds(2);
@@ -58,6 +57,9 @@ internal sealed class Site : IAsyncDisposable
 
     /// <summary>The findings that lose nothing, and so do not end the run.</summary>
     internal List<Finding> Findings { get; } = [];
+
+    /// <summary>Between two writes of one client. There is one for each part at each replica.</summary>
+    internal TimeSpan WritePause { get; set; } = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Replicas that start get no clients.</summary>
     internal bool IsIdle { get; set; }

@@ -24,15 +24,21 @@ internal enum Backups
 /// ended, or the operator has waited for long. The tenant stays closed until a message names it.</remarks>
 internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
 {
-    private const int BallastValues = 160;
+    private const int BallastValues = 180;
     private const int BallastBytes = 75_000;
 
     private static readonly TimeSpan Forbearance = TimeSpan.FromSeconds(20);
 
     private readonly HashSet<int> _full = [];
     private readonly HashSet<int> _hung = [];
+
+    /// <summary>All machines. Troubles hit the last ones, and bursts go to the first.</summary>
+    private readonly int[] _order = [.. Links.All];
     private Backups _backups;
     private bool _hasBursts;
+
+    /// <summary>How many bytes of a backup a hung destination still takes.</summary>
+    private long _hangsAt;
 
     /// <summary>Call it before the first start.</summary>
     /// <param name="hasBursts">Whether clients sometimes write more than memory keeps and a link carries at once.
@@ -53,31 +59,41 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
 
     internal bool IsFull(int id) => _full.Contains(id);
 
+    /// <summary>Puts the replicas first that the troubles hit last.</summary>
+    internal int[] Order(IEnumerable<int> ids) => [.. _order.Intersect(ids)];
+
     internal async Task RunAsync()
     {
+        if (random.Next(3) == 0)
+        {
+            random.Shuffle(_order);
+        }
+
         if (hosts.Parts.HasFlag(Parts.Tenant) && Draw("Closed", 3))
         {
             await hosts.SetTenantAsync(isOpen: hosts.Closed != 0);
         }
 
-        _full.UnionWith(DrawReplicas("FullDisks", 4));
+        _full.UnionWith(DrawReplicas("FullDisks", 3));
         _full.ToList().ForEach(id => VolumeOf(id).FreeBytes = 0);
         _hung.UnionWith(_backups == Backups.Upload ? DrawReplicas("HungBackups", 2) : []);
-        await Ambient.Delay(_hung.Count > 0 ? random.Next(15_000) : 0);
+        _hangsAt = random.Next(4) == 0 ? 0 : random.Next(1_000_000);
+        await Ambient.Delay(_hung.Count > 0 ? random.Next(5_000, 20_000) : 0);
 
         int[] down = DrawReplicas("Outage", 3);
         await site.KillAsync(down);
-        int[] isolated = DrawReplicas("Isolation", 5);
+        int[] isolated = DrawReplicas("Isolation", 4);
         Array.ForEach(isolated, id => site.Links.MachineOf(id).Partition = 1);
-        if (_hasBursts && site.Running.Length > 0 && Draw("Burst", 2))
+        bool bursts = _hasBursts && site.Running.Length > 0 && random.Next(3) > 0;
+        if (bursts)
         {
-            await BurstAsync(random.GetItems(site.Running, 1)[0]);
+            await BurstAsync(Order(site.Running)[0]);
         }
 
-        await Ambient.Delay(site.Facts.Overlaps(["Outage", "Isolation", "Burst"]) ? random.Next(5_000, 15_000) : 0);
+        await Ambient.Delay(bursts || down.Length + isolated.Length > 0 ? random.Next(5_000, 15_000) : 0);
         Array.ForEach(isolated, id => site.Links.MachineOf(id).Partition = 0);
         await site.StartAsync(down);
-        await Ambient.Delay(_hung.Count > 0 ? random.Next(30_000) : 0);
+        await Ambient.Delay(_hung.Count > 0 ? random.Next(10_000, 30_000) : 0);
     }
 
     /// <summary>Does what a message asks for, apart from commands.</summary>
@@ -135,8 +151,10 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
 
     private int[] DrawReplicas(string trouble, int oneIn)
     {
-        int[] order = [.. site.Running.OrderBy(_ => random.Next())];
-        int[] chosen = order.Length > 0 && Draw(trouble, oneIn) ? order[..random.Next(1, order.Length + 1)] : [];
+        // One, all but one, or any number.
+        int[] order = Order(site.Running);
+        int count = random.GetItems([1, order.Length - 1, order.Length - 1, random.Next(order.Length) + 1], 1)[0];
+        int[] chosen = count > 0 && count <= order.Length && Draw(trouble, oneIn) ? order[^count..] : [];
         Array.ForEach(chosen, id => site.Say($"{trouble} at {id}"));
         return chosen;
     }
@@ -164,21 +182,25 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
         UploadAs = async (name, write, stop) =>
         {
             int id = int.Parse(name.Split('-')[1][1..], null);
-            await using var destination = new Destination(() => _hung.Contains(id), stop);
+            await using var destination = new Destination(at => at >= _hangsAt && _hung.Contains(id), stop);
             _ = await write(destination);
         },
     };
 
     /// <summary>Discards a backup, and waits while it hangs.</summary>
-    private sealed class Destination(Func<bool> hangs, CancellationToken stop) : MemoryStream
+    private sealed class Destination(Func<long, bool> hangs, CancellationToken stop) : MemoryStream
     {
+        private long _written;
+
         public override async ValueTask WriteAsync(
             ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
         {
-            while (hangs())
+            while (hangs(_written))
             {
                 await Ambient.Delay(500, stop);
             }
+
+            _written += buffer.Length;
         }
     }
 }

@@ -22,8 +22,9 @@
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
-#   ./build.sh operator [MINUTES [SEED]]
-#                               wipes, resizes, recovers and restores real clusters, in steps drawn from seeds
+#   ./build.sh operator [--real] [MINUTES [SEED]]
+#                               wipes, resizes, recovers and restores hosts on virtual time, in steps drawn from seeds;
+#                               --real: in real time, and servers too
 #   ./build.sh acceptance [orders] [kubernetes] [systemd] [machines]
 #                               orders: takes the sample through releases, rollbacks, crashes and a restore; needs root
 #                               kubernetes, systemd: wipes and resizes it with that recipe's settings; need root

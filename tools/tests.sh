@@ -6,6 +6,10 @@
 simulated_time=(CoreEngine.Simulation.Tests CoreEngine.Mutants.Tests CoreEngine.HotStuff.Tests CoreEngine.Protocol.Tests
     CoreEngine.Tidy CoreEngine.Crypto.Tests CoreEngine.Model.Tests)
 
+# The projects that also have tests with the trait Time=Virtual. Those run as a job of their own, named PROJECT.virtual,
+# at the lowest priority. The longest come first.
+partly_virtual=(CoreEngine.Cli.Tests CoreEngine.Recipes.Tests CoreEngine.Hosting.Tests CoreEngine.Tests)
+
 # The projects whose tests are all of category Slow. The default run does not build them.
 slow_projects=(CoreEngine.Mutants.Tests CoreEngine.Nemesis CoreEngine.Package.Tests CoreEngine.Tidy)
 
@@ -49,23 +53,42 @@ find_test_project() {
     stop "unknown test project \"$1\"; one of: $(test_projects | xargs)"
 }
 
-# Runs one project; its output goes to the screen and to the log. Its exit code is the runner's.
+# Sets "arguments" to those after the first, with the first joined to their filter.
+narrow_filter() {
+    local condition=$1 previous='' argument
+    shift
+    arguments=()
+    for argument in "$@"; do
+        [ "$previous" != --filter ] || argument="($argument)&$condition"
+        arguments+=("$argument")
+        previous=$argument
+    done
+}
+
+# Runs one job; its output goes to the screen and to the log. Its exit code is the runner's.
 run_project() {
-    local name=$1 log=$2 report built status TIMEFORMAT='  took %0R s, and %0U s + %0S s of CPU'
+    local job=$1 name=${1%.virtual} log=$2 report built status arguments=("${@:3}")
+    local TIMEFORMAT='  took %0R s, and %0U s + %0S s of CPU'
     shift 2
     built=$root/tests/$name/bin/$configuration/$framework
     report=$built/report.txt
-    rm -f "$report" "$root/out/test-results/$name.trx"
-    printf '%s\n' "== $name"
+    if [ "$job" != "$name" ]; then
+        narrow_filter Time=Virtual "$@"
+        report=$built/report.virtual.txt
+    elif contains "$jobs" "$job.virtual"; then
+        narrow_filter 'Time!=Virtual' "$@"
+    fi
+    rm -f "$report" "$root/out/test-results/$job.trx"
+    printf '%s\n' "== $job"
     [ "$name" != "${unbuilt:-}" ] || compile "tests/$name" || return 1
     set +e
     # Gives the processes that tests start the settings that Directory.Build.props gives the tests.
     # Most of their time goes to the JIT, which is faster if it need not remap its pages.
     time (cd "$root" && env DOTNET_TieredPGO=0 DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0 \
         DOTNET_EnableWriteXorExecute=0 dotnet test "$built/$name.dll" --nologo \
-        --logger "trx;LogFileName=$name.trx" \
+        --logger "trx;LogFileName=$job.trx" \
         --blame-hang-timeout "${hang_timeout:-12m}" --blame-hang-dump-type none \
-        --results-directory "$root/out/test-results" "$@") 2>&1 \
+        --results-directory "$root/out/test-results" "${arguments[@]}") 2>&1 \
         | tee "$log" \
         | grep -v -e '^Test run for' -e '^A total of' -e '^$' -e '^Additionally, path' -e 'Results File' \
             -e '^WARNING: Overwriting' -e "^Data collector 'Blame'" -e '^Starting test execution'
@@ -92,7 +115,7 @@ run_lane() {
     done
 }
 
-# Argument: the projects that ran.
+# Argument: the jobs that ran.
 print_slowest_tests() {
     local project results
     echo "== the slowest tests"
@@ -108,8 +131,14 @@ print_slowest_tests() {
 # The others run at the lowest priority in two lanes, so that no core idles while a real-time test waits or a project
 # uses one thread. Those lanes print at the end. The last line is the sum.
 run_tests() {
-    local projects=$1 place timed='' simulated='' project lane lanes=() passed failed skipped start=$SECONDS
+    local projects=$1 jobs=$1 place timed='' simulated='' project lane lanes=() passed failed skipped start=$SECONDS
     shift
+    for project in "${partly_virtual[@]}"; do
+        if [ "$projects" != "$project" ] && contains "$projects" "$project" && contains "$*" --filter; then
+            simulated="$simulated $project.virtual"
+            jobs="$jobs $project.virtual"
+        fi
+    done
     for project in "${simulated_time[@]}"; do
         # A single project stays in the foreground.
         if [ "$projects" != "$project" ] && contains "$projects" "$project"; then
@@ -137,11 +166,11 @@ run_tests() {
         wait "$lane" || say "build.sh: the tests were aborted"
     done
     cat "$place"/lane-*
-    print_slowest_tests "$projects"
+    print_slowest_tests "$jobs"
     echo "set-up and build took $start s, the tests $((SECONDS - start)) s"
     [ -z "${left_out:-}" ] || printf '%s\n' "$left_out"
     read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$place/sums")
-    [ "$(wc -l <"$place/sums")" = "$(wc -w <<<"$projects")" ] || failed=$((failed + 1))
+    [ "$(wc -l <"$place/sums")" = "$(wc -w <<<"$jobs")" ] || failed=$((failed + 1))
     rm -rf "$place"
     [ $((passed + failed)) != 0 ] || say "build.sh: no test ran"
     printf '%s\n' "$passed passed, $failed failed$([ "$skipped" = 0 ] || printf ', %s skipped' "$skipped")"
@@ -222,11 +251,16 @@ test_command() {
     fi
 }
 
-# Arguments: how many minutes to begin new seeds, and the first seed.
+# Arguments: --real for real time, how many minutes to begin new seeds, and the first seed.
 test_operator() {
-    [[ $# -le 2 && "$*" =~ ^[0-9\ ]*$ ]] || stop "usage: ./build.sh operator [MINUTES [SEED]]"
-    COREENGINE_OPERATOR_MINUTES=${1:-5} COREENGINE_OPERATOR_SEED=${2:-} hang_timeout=$((${1:-5} + 12))m \
-        test_command --project Cli --filter SeededOperatorTests
+    local real=0
+    if [ "${1:-}" = --real ]; then
+        real=1
+        shift
+    fi
+    [[ $# -le 2 && "$*" =~ ^[0-9\ ]*$ ]] || stop "usage: ./build.sh operator [--real] [MINUTES [SEED]]"
+    COREENGINE_OPERATOR_MINUTES=${1:-5} COREENGINE_OPERATOR_SEED=${2:-} COREENGINE_OPERATOR_REAL=$real \
+        hang_timeout=$((${1:-5} + 12))m test_command --project Cli --filter SeededOperatorTests.FreshSeeds
 }
 
 test_postgres() {

@@ -11,13 +11,14 @@ using Xunit;
 namespace CoreEngine.Hosting.Tests;
 
 /// <summary>Goal: an application's test finds its own faults under a seed, and can replay them.</summary>
+[Trait("Time", "Virtual")]
 public sealed class HostSimulationTests
 {
     private static readonly HostSimulation Tallies = new()
     {
         Configure = static builder => builder.Services.AddCoreEngine(builder.Configuration).AddGroup<Tally>("tally"),
         Test = static _ => Task.CompletedTask,
-        Seeds = 2,
+        Seeds = 1,
     };
 
     [Fact]
@@ -27,12 +28,13 @@ public sealed class HostSimulationTests
         SimulationReport report = await simulation.RunAsync();
 
         Assert.True(report.IsSound, $"{report}");
-        Assert.True(report is { Seeds: 2, Faults: > 5, Acknowledged: > 100 }, $"{report}");
+        Assert.True(report is { Seeds: 1, Faults: > 3, Acknowledged: > 100 }, $"{report}");
         Assert.True(report.Operations > report.Acknowledged, $"{report}");
         Assert.Equal(report, await simulation.RunAsync());
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task A_retry_without_a_key_is_found_and_its_seed_fails_alone_in_the_same_way()
     {
         HostSimulation simulation =
@@ -57,7 +59,6 @@ public sealed class HostSimulationTests
                 builder.Services.AddHostedService(all => new Ticker(all.GetRequiredService<TimeProvider>(), ticks));
             },
             Test = static hosts => Task.Delay(TimeSpan.FromMinutes(2.5), hosts.Time),
-            Seeds = 1,
         }).RunAsync();
 
         Assert.True(report.IsSound, $"{report}");

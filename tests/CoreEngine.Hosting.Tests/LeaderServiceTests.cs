@@ -11,7 +11,7 @@ namespace CoreEngine.Hosting.Tests;
 
 public sealed class LeaderServiceTests
 {
-    [SimulatedFact]
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task A_service_runs_again_after_an_error_and_finishes_before_the_handover()
     {

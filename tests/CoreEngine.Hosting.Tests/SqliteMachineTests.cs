@@ -87,7 +87,7 @@ public class SqliteMachineTests
         await Assert.ThrowsAsync<InvalidOperationException>(async () => await machine.OpenAsync(default));
     }
 
-    [SimulatedFact]
+    [Fact]
     public async Task A_migration_runs_on_all_replicas_and_a_rebuilt_one_gets_the_same_rows()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<SqlNotes>("sql"));

@@ -14,7 +14,7 @@ public sealed class StoredFileTests
 {
     private const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
 
-    [SimulatedFact]
+    [Fact]
     public async Task New_data_is_private_and_readable_data_gets_a_warning()
     {
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("a"));
@@ -35,7 +35,7 @@ public sealed class StoredFileTests
         static bool IsWarning(string line) => line.Contains("chmod", StringComparison.Ordinal);
     }
 
-    [SimulatedFact]
+    [Fact]
     public async Task An_upload_from_an_empty_disk_has_another_name()
     {
         ConcurrentQueue<string> names = [];

@@ -59,7 +59,7 @@ public sealed class BackupTests
         }
     }
 
-    [SimulatedFact]
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task Documents_BackedUpUnderLoad_RestoreToAConsistentStateThatKeepsWorking()
     {

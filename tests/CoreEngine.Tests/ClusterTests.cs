@@ -12,7 +12,7 @@ namespace CoreEngine.Tests;
 
 public sealed class ClusterTests
 {
-    [SimulatedFact]
+    [Fact]
     public async Task Any_replica_takes_proposals_and_linearizable_reads_and_all_machines_agree()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);

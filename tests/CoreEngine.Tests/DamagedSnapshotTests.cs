@@ -21,7 +21,7 @@ public sealed class DamagedSnapshotTests
         Snapshots = new SnapshotOptions { KeptLogBytes = 0 },
     };
 
-    [SimulatedFact]
+    [Fact]
     public async Task With_peers_it_is_fetched_and_the_state_is_the_same()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3, group: Options);

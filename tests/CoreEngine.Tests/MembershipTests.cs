@@ -13,7 +13,7 @@ namespace CoreEngine.Tests;
 
 public class MembershipTests
 {
-    [SimulatedFact]
+    [Fact]
     public async Task A_replica_joins_by_naming_one_peer_and_the_leader_may_leave()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);

@@ -17,7 +17,7 @@ public sealed class SessionTests
 {
     private static readonly TimeSpan Retention = TimeSpan.FromMinutes(1);
 
-    [SimulatedFact]
+    [Fact]
     public async Task Raft_S55_a_sequence_takes_effect_once_through_repeats_other_replicas_and_restarts()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);

@@ -31,7 +31,7 @@ public sealed class ShardTests
         Assert.All(counts, static count => Assert.InRange(count, 950, 1050));
     }
 
-    [SimulatedFact]
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task Groups_in_two_shards_commit_and_are_where_they_were_after_a_restart()
     {

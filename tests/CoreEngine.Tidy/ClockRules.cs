@@ -13,7 +13,10 @@ namespace CoreEngine.Tidy;
 internal static class ClockRules
 {
     private static readonly string[] OtherClocks =
-        ["DateTime", "DateTimeOffset", "Stopwatch", "TickCount", "TickCount64", "TimeProvider", "PeriodicTimer"];
+    [
+        "DateTime", "DateTimeOffset", "UtcNow", "Stopwatch", "TickCount", "TickCount64", "GetTimestamp", "TimeProvider",
+        "PeriodicTimer",
+    ];
 
     /// <summary>Where the wall clock is wanted: hybrid timestamps begin with it, lags are shown against it.</summary>
     private static readonly string[] WallPlaces =
@@ -45,6 +48,5 @@ internal static class ClockRules
     }
 
     private static bool IsOther(string name, string path) =>
-        OtherClocks.Contains(name) && !(name.StartsWith("DateTime", StringComparison.Ordinal)
-            && WallPlaces.Contains(path));
+        OtherClocks.Contains(name) && !(name is "DateTime" or "DateTimeOffset" or "UtcNow" && WallPlaces.Contains(path));
 }

@@ -23,6 +23,7 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
 
     [Theory]
     [Trait("Category", "Slow")]
+    [Trait("Time", "Virtual")]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
@@ -30,6 +31,8 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
     public Task A_simulated_site_shows_only_the_known_faults(int seed) => SimulateAsync(seed);
 
     [Fact]
+    [Trait("Category", "Slow")]
+    [Trait("Time", "Virtual")]
     public async Task A_seed_gives_the_same_trace_twice_and_another_seed_does_not()
     {
         ulong[] traces = await Task.WhenAll(TraceAsync(1), TraceAsync(1), TraceAsync(2));

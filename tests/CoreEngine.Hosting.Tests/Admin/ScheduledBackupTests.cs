@@ -18,7 +18,7 @@ public sealed class ScheduledBackupTests
 {
     private readonly ManualClock _clock = new();
 
-    [SimulatedFact]
+    [Fact]
     public async Task Files_follow_the_schedule_across_a_restart_and_only_their_owner_deletes_them()
     {
         await using HostCluster cluster = Create(null, "Directory=backups", "Keep=2");

@@ -143,7 +143,7 @@ public class DistributedCacheTests
         await UntilAsync(async () => await SizeAsync(cluster, 2) == 0);
     }
 
-    [SimulatedFact]
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task Calls_survive_the_leader_and_name_the_cause_without_a_quorum()
     {

@@ -15,7 +15,7 @@ namespace CoreEngine.Hosting.Tests.Machines;
 /// <summary>One configuration serves a cluster's whole life, with no admin command.</summary>
 public sealed class AutopilotTests
 {
-    [SimulatedFact]
+    [Fact]
     public async Task A_cluster_forms_heals_grows_and_shrinks()
     {
         await using HostCluster cluster = Create(3);

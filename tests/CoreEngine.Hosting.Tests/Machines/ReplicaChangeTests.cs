@@ -34,7 +34,7 @@ public sealed class ReplicaChangeTests
     [Trait("Category", "Long")]
     public Task The_same_holds_with_several_shards() => TourAsync(3);
 
-    [SimulatedFact]
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task A_change_resumes_when_its_coordinator_restarts()
     {

@@ -59,7 +59,7 @@ public class FailoverTests
 
     /// <summary>The zombie holds an effect that the next leader's operator discards, so only the fence can stop it.
     /// </summary>
-    [SimulatedFact]
+    [Fact]
     public async Task Compose_FX02_A_dispatcher_paused_past_its_takeover_is_fenced()
     {
         using var database = new MailDatabase();

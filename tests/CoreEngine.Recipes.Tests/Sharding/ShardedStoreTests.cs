@@ -22,7 +22,7 @@ public sealed class ShardedStoreTests
 
     private static readonly ShardedStoreOptions Small = new() { SliceBytes = 4096 };
 
-    [SimulatedFact]
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task Ranges_split_move_and_merge_under_load_and_emptied_groups_are_deleted()
     {

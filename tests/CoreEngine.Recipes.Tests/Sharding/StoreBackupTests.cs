@@ -90,7 +90,7 @@ public sealed class StoreBackupTests
         await CheckAsync(cluster[2], 1);
     }
 
-    [SimulatedFact]
+    [Fact]
     public async Task One_replica_with_a_document_restores_and_restarts_with_the_old_clusters_ranges()
     {
         await using var cluster = new DiskStore(Spread with { MapReplicas = null, ReplicasPerGroup = 3 }, 1);

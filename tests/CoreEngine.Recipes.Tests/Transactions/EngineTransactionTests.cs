@@ -18,7 +18,7 @@ public sealed class EngineTransactionTests
         Timeout = TimeSpan.FromMinutes(2),
     };
 
-    [SimulatedFact]
+    [Fact]
     public async Task Transfers_from_all_replicas_survive_a_split_and_a_restart_of_every_replica()
     {
         await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(3);

@@ -11,7 +11,7 @@ namespace CoreEngine.Tests.Application;
 /// <summary>Makes Apply and the read callbacks throw, block and reply wrongly.</summary>
 public sealed class ApplyCallbackTests
 {
-    [SimulatedFact]
+    [Fact]
     public async Task An_oversized_reply_is_reported_to_its_caller_and_its_key_survives_a_snapshot()
     {
         await using var replica = new ScriptedReplica();
@@ -42,7 +42,7 @@ public sealed class ApplyCallbackTests
         Assert.True(LimboRegion.MayTouch(log, 1, 1, machine, 0));
     }
 
-    [SimulatedFact]
+    [Fact]
     public async Task The_last_reply_to_an_entry_counts()
     {
         await using var replica = new ScriptedReplica();
@@ -55,7 +55,7 @@ public sealed class ApplyCallbackTests
         }));
     }
 
-    [SimulatedTheory]
+    [Theory]
     [InlineData("ViewAsOf", true)]
     [InlineData("OldestVersion", false)]
     public async Task An_exception_from_a_versioned_read_goes_to_its_caller(string callback, bool inline)
@@ -64,11 +64,11 @@ public sealed class ApplyCallbackTests
         await replica.StartAsync(new() { IsInline = inline, Hook = ScriptedMachine.ThrowIn(callback) });
         await replica.CommitAsync(3);
         await Assert.ThrowsAsync<NotSupportedException>(
-            () => replica.Group.ReadAsync(Read.AsOf(2)).AsTask().Within(Cluster.Patience));
+            () => replica.Group.ReadAsync(Read.AsOf(2)).AsTask().WaitAsync(Cluster.Patience));
         await replica.CommitAsync(1);
     }
 
-    [SimulatedTheory]
+    [Theory]
     [InlineData("Apply")]
     [InlineData("Capture")]
     public async Task Calls_are_refused_while_the_state_machine_blocks_and_succeed_afterwards(string callback)
@@ -82,7 +82,7 @@ public sealed class ApplyCallbackTests
         await replica.BlockedAsync();
         foreach (Read level in new[] { Read.Local, Read.Linearizable, Read.AsOf(99) })
         {
-            ReadResult read = await replica.Group.ReadAsync(level).AsTask().Within(Cluster.Patience);
+            ReadResult read = await replica.Group.ReadAsync(level).AsTask().WaitAsync(Cluster.Patience);
             Assert.Equal(RefusalCode.StateMachineBusy, read.Refusal.Code);
         }
 
@@ -119,7 +119,7 @@ public sealed class ApplyCallbackTests
 
         await replica.BlockedAsync();
         TimeoutException error = await Assert.ThrowsAsync<TimeoutException>(
-            () => replica.Engine.DisposeAsync().AsTask().Within(Cluster.Patience));
+            () => replica.Engine.DisposeAsync().AsTask().WaitAsync(Cluster.Patience));
         Assert.Matches($"{callback}.* group 'scripted'", error.Message);
         Assert.Matches(inline ? "overloaded.*InlineSafe" : "disposed", replica.Group.ExplainProgress().Statement);
         Assert.False(snapshot is not null && (await snapshot).IsTaken);

@@ -105,7 +105,7 @@ public sealed class ProofTests
         Assert.Equal(RefusalCode.ProofUnavailable, (await cluster[7].GetProofAsync(first.Coordinate)).Refusal.Code);
     }
 
-    [SimulatedFact]
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task Keys_can_be_given_to_a_running_Raft_group_and_rotated()
     {

@@ -84,7 +84,7 @@ public sealed class DocumentErasureTests
         await UntilAsync(() => cluster.Replicas.All(id => !Holds(cluster, id, Secret)));
     }
 
-    [SimulatedFact]
+    [Fact]
     public async Task Deleted_contents_leave_recycled_files_too()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1, SnapshotsAfter(TimeSpan.FromMilliseconds(300)));

@@ -15,7 +15,7 @@ public sealed class DocumentTests
 {
     private static readonly DocumentOptions Carts = new() { Number = 7, ReportEvery = TimeSpan.FromMilliseconds(50) };
 
-    [SimulatedFact]
+    [Fact]
     public async Task Changes_at_every_replica_become_one_state()
     {
         using var patience = CancelledAfter(Cluster.Patience);

@@ -15,7 +15,7 @@ public sealed class NamedDocumentTests
 {
     private static readonly string[] Names = ["ann", "bob", "cy", "di", "ed", "flo"];
 
-    [SimulatedFact]
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task Replicas_that_create_the_same_names_apart_converge_in_every_shard()
     {

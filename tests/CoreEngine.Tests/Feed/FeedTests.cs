@@ -40,7 +40,7 @@ public sealed class FeedTests
         Assert.Equal((24, live.Position, 0), (rebuilt.Lines.Length, rebuilt.Position, rebuilt.Snapshots));
     }
 
-    [SimulatedFact]
+    [Fact]
     public async Task A_hotstuff_feed_resumes_on_other_replicas_and_after_a_restart()
     {
         await using var cluster = new SignedCluster { Machine = static () => new Projection(), Snapshots = Retained };

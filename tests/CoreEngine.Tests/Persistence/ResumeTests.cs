@@ -73,7 +73,7 @@ public class ResumeTests
         Assert.Equal((restores, commands), (cluster.Machine().Restores, cluster.Machine().Commands));
     }
 
-    [SimulatedFact]
+    [Fact]
     [Trait("Category", "Slow")]
     public async Task Database_ahead_of_the_log_serves_nothing_until_the_log_catches_up()
     {

@@ -35,6 +35,10 @@ internal sealed class Scheduler(IEnvironment environment, Prng random, Trace tra
 
     private readonly PriorityQueue<Step, (long AtNs, long Order)> _steps = new();
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Follows the end, from the pool's shared queue. Continuations that a step queues would be collected and
+    /// never run.</summary>
+    private readonly TaskCompletionSource _stopped = new();
     private long _order;
     private long _endNs;
     private Thread? _running;
@@ -58,7 +62,8 @@ internal sealed class Scheduler(IEnvironment environment, Prng random, Trace tra
         int blockedSeconds = 0;
         for (long seen = -1; !_ended.Task.IsCompleted; seen = Volatile.Read(ref _order))
         {
-            await _ended.Task.WaitAsync(TimeSpan.FromSeconds(1)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _stopped.Task.WaitAsync(TimeSpan.FromSeconds(1))
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             bool isWaiting = _running?.ThreadState.HasFlag(ThreadState.WaitSleepJoin) == true;
             blockedSeconds = isWaiting && seen == Volatile.Read(ref _order) ? blockedSeconds + 1 : 0;
             if (blockedSeconds == BlockedSecondsMax)
@@ -157,6 +162,11 @@ internal sealed class Scheduler(IEnvironment environment, Prng random, Trace tra
         {
             // The outermost frame of a thread. On the pool this would have ended the process.
             Fail(error);
+        }
+
+        if (_ended.Task.IsCompleted)
+        {
+            _ = ThreadPool.UnsafeQueueUserWorkItem(static it => it.TrySetResult(), _stopped, preferLocal: false);
         }
     }
 

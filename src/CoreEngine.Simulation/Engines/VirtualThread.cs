@@ -1,4 +1,5 @@
 using System;
+using System.Threading;
 using CoreEngine.IO;
 
 namespace CoreEngine.Simulation.Engines;
@@ -13,10 +14,18 @@ internal sealed class VirtualThread(Scheduler scheduler, Func<bool> step)
     [ThreadStatic]
     private static VirtualThread? _current;
 
+    private readonly Func<TimeSpan>? _clockError = ClockError.Value;
+
     /// <summary>What the current step has asked to sleep on, or null.</summary>
     private Sleeper? _sleeper;
     private long _timeoutNs;
     private Scheduler.Step? _timeout;
+
+    /// <summary>The error of the wall clock on threads that the caller starts from now on, such as an engine's.
+    /// </summary>
+    internal static AsyncLocal<Func<TimeSpan>?> ClockError { get; } = new();
+
+    internal static TimeSpan CurrentClockError => _current?._clockError?.Invoke() ?? TimeSpan.Zero;
 
     internal void Start() => scheduler.After(StartNs, RunStep);
 

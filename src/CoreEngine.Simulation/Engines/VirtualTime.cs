@@ -16,7 +16,8 @@ internal sealed class VirtualTime(Scheduler scheduler) : TimeProvider
     public override long GetTimestamp() => scheduler.NowNs / TimeSpan.NanosecondsPerTick;
 
     public override DateTimeOffset GetUtcNow() =>
-        Epoch.AddTicks((scheduler.NowNs - Scheduler.StartNs) / TimeSpan.NanosecondsPerTick);
+        Epoch.AddTicks((scheduler.NowNs - Scheduler.StartNs) / TimeSpan.NanosecondsPerTick)
+        + VirtualThread.CurrentClockError;
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {

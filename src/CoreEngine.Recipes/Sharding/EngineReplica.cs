@@ -31,6 +31,9 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan OpenRetryDelay = TimeSpan.FromSeconds(30);
 
+    /// <summary>Covers an election. A group without a quorum must not hold the store's other work back.</summary>
+    private static readonly TimeSpan ReplayWaitMax = TimeSpan.FromSeconds(2);
+
     /// <summary>The shared pool keeps too few buffers for hundreds of proposals in flight.</summary>
     private static readonly ArrayPool<byte> ReplyBuffers = ArrayPool<byte>.Create(Limits.ReplyBytesMax, 1024);
 
@@ -41,6 +44,8 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     private readonly ILogger _logger = settings.Options.Logger ?? NullLogger.Instance;
     private readonly string _service = "coreengine.store." + settings.Name;
     private IDisposable? _handler;
+    private uint[] _reopened = [];
+    private long _startedAt;
 
     public uint Replica => engine.Replica;
 
@@ -63,6 +68,9 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
 
     public IReadOnlyList<GroupState> Hosted =>
         [.. _groups.Values.Select(static open => open.Machine).OfType<DataMachine>().Select(static data => data.State)];
+
+    public bool IsReplaying => Time.GetElapsedTime(_startedAt) < ReplayWaitMax
+        && _reopened.Any(group => _groups.TryGetValue(group, out var open) && !open.HasCaughtUp);
 
     internal IEnumerable<RangeStatus> Statuses =>
         _groups.Values.Select(static open => open.Machine).OfType<DataMachine>().Select(static data => data.Status);
@@ -169,6 +177,9 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         {
             await OpenDataGroupAsync(group, cancellationToken).ConfigureAwait(false);
         }
+
+        _reopened = [.. _groups.Keys];
+        _startedAt = Time.GetTimestamp();
     }
 
     internal async Task StopAsync()

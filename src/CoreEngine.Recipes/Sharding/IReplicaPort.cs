@@ -65,6 +65,9 @@ internal interface IReplicaPort
     /// <summary>What each data group on this replica has applied.</summary>
     IReadOnlyList<GroupState> Hosted { get; }
 
+    /// <summary>The replica has just started, and <see cref="Hosted"/> may lack what its groups had applied.</summary>
+    bool IsReplaying => false;
+
     /// <summary>Handles <see cref="CallKind.Wake"/>.</summary>
     Action? Woken { get; set; }
 

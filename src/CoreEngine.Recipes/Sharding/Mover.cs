@@ -67,7 +67,7 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
         // Data groups that exist already mean that the map was lost, which the next read of it records.
         uint[] running = await router.SurveyAsync(cancellationToken).ConfigureAwait(false);
         ZoneLayout zones = await ZoneLayout.LearnAsync(port, running, cancellationToken).ConfigureAwait(false);
-        if (router.Routes.HighestVersion > 0 || !port.Members.All(zones.Knows))
+        if (router.Routes.HighestVersion > 0 || router.Routes.HighestGroup > 0 || !port.Members.All(zones.Knows))
         {
             return null;
         }

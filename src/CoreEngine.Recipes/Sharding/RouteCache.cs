@@ -44,9 +44,13 @@ internal sealed class RouteCache(uint self)
     private volatile ImmutableDictionary<uint, GroupHosts> _hosts = ImmutableDictionary<uint, GroupHosts>.Empty;
     private ulong _mapVersion;
     private ulong _highestVersion;
+    private volatile uint _highestGroup;
 
     /// <summary>The map has committed at least this version.</summary>
     internal ulong HighestVersion => Volatile.Read(ref _highestVersion);
+
+    /// <summary>The map has created a data group with this ID; 0 if no group has reported its state.</summary>
+    internal uint HighestGroup => _highestGroup;
 
     internal Route Locate(StoreKey key)
     {
@@ -88,6 +92,7 @@ internal sealed class RouteCache(uint self)
         {
             Transfer transfer = group.Transfer;
             Observe(transfer.Version);
+            _highestGroup = uint.Max(_highestGroup, group.Self.Group);
             if (transfer.Version >= _mapVersion)
             {
                 Learn(group.Owned, transfer.Version + 1, [group.Self, transfer.Target]);

@@ -49,6 +49,7 @@ internal sealed class StoreNode(IReplicaPort port, StoreRouter router, StoreSett
     private async Task<MapState?> FollowMapAsync(CancellationToken cancellationToken)
     {
         // The local groups come first: their versions are what exposes a map that was rolled back.
+        bool isReplaying = port.IsReplaying;
         IReadOnlyList<GroupState> hosted = port.Hosted;
         foreach (GroupState group in hosted)
         {
@@ -56,6 +57,12 @@ internal sealed class StoreNode(IReplicaPort port, StoreRouter router, StoreSett
         }
 
         MapState? map = await router.ReadMapAsync(cancellationToken).ConfigureAwait(false);
+        if (isReplaying)
+        {
+            // Nothing has exposed such a map yet, and following it would open retired groups again.
+            return null;
+        }
+
         if (map is not { OutdatedBy: 0 })
         {
             return map;

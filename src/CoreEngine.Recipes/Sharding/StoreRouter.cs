@@ -145,6 +145,7 @@ internal sealed class StoreRouter(
     internal async ValueTask<MapState?> ReadMapAsync(CancellationToken cancellationToken)
     {
         ulong seen = Routes.HighestVersion;
+        uint seenGroup = Routes.HighestGroup;
         CachedMap? cached = _map;
         var read = new GroupCall(CallKind.Query, mapGroup, MapCommands.Read(cached?.Digest ?? 0));
         GroupReply reply = await SendAsync(read, cancellationToken).ConfigureAwait(false);
@@ -161,6 +162,8 @@ internal sealed class StoreRouter(
             _map = new CachedMap(map, ShardingWire.Hash(reply.Payload.Span));
         }
 
+        // A group that has not replayed its log reports no version, but its ID can still be newer than the map.
+        seen = seenGroup < map.NextGroup ? seen : ulong.Max(seen, map.Version + 1);
         if (map.OutdatedBy == 0 && map.Version < seen)
         {
             _ = await ProposeToMapAsync(MapCommands.Observe(seen), cancellationToken).ConfigureAwait(false);

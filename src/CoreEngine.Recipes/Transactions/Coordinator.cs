@@ -242,6 +242,8 @@ internal sealed class Coordinator
     /// <returns>False if the deadline passed.</returns>
     private async ValueTask<bool> PassAsync(KeyLock held)
     {
+        // Another coordinator is committing this ID, and its writes would look like a conflict.
+        _isInDoubt |= held.Owner.Id == _owner.Id;
         bool hasLocks = _locked.Count > 0;
         if (!await _client.Resolver.ClearAsync(_call, held, hasLocks ? _owner.Id : null).ConfigureAwait(false))
         {

@@ -75,6 +75,8 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     internal IEnumerable<RangeStatus> Statuses =>
         _groups.Values.Select(static open => open.Machine).OfType<DataMachine>().Select(static data => data.Status);
 
+    internal IReadOnlyDictionary<uint, HostedGroup> Groups => _groups;
+
     public bool IsDisposed => engine.IsDisposed;
 
     public Action? Woken { get; set; }
@@ -341,7 +343,8 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
             InitialMembers = group.Replicas,
             Snapshots = settings.Options.Snapshots,
         };
-        return OpenGroupAsync(group.NameIn(settings.Name), new DataMachine(group), options, cancellationToken);
+        var machine = new DataMachine(group, settings.Limits);
+        return OpenGroupAsync(group.NameIn(settings.Name), machine, options, cancellationToken);
     }
 
     private async Task OpenGroupAsync(

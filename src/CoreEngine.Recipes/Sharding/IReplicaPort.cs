@@ -41,7 +41,7 @@ internal readonly record struct GroupCall(
     internal ArrayBufferWriter<byte>? Reply { get; init; }
 }
 
-/// <summary>Everything that a store needs from its replica: the engine, or a deterministic fake.</summary>
+/// <summary>Everything that a store needs from its replica. Tests decorate it to inject faults.</summary>
 internal interface IReplicaPort
 {
     uint Replica { get; }

@@ -79,6 +79,9 @@ internal sealed record StoreSettings
     /// <summary>With one oversized item on top, a chunk still fits in a command.</summary>
     internal int ChunkBytes { get; init; } = DataMachine.MaxChunkBytes;
 
+    /// <summary>Of each data group. Only tests lower them.</summary>
+    internal StoreLimits? Limits { get; init; }
+
     /// <summary>The first keys of the initial ranges, in order.</summary>
     internal IReadOnlyList<StoreKey> Starts { get; }
 

@@ -1,4 +1,3 @@
-using System;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Sharding;
@@ -17,12 +16,12 @@ public sealed class MapScenarioTests
     [InlineData(true)]
     public void Compose_SH04_A_client_that_missed_ten_changes_recovers(bool isMapDown)
     {
-        var cluster = new FakeCluster(4, TwoRanges);
+        var cluster = new TestCluster(4, TwoRanges);
         var load = new RegisterLoad(cluster);
         cluster.Run(async () =>
         {
             await load.FillAsync();
-            FakeProcess stale = cluster.NewClient();
+            TestProcess stale = cluster.NewClient();
             await load.CheckAsync(stale);
             for (int change = 0; change < 10; change++)
             {
@@ -45,7 +44,7 @@ public sealed class MapScenarioTests
     [Fact]
     public void Compose_SH05_Keys_are_served_while_the_map_is_down_for_a_minute()
     {
-        var cluster = new FakeCluster(5, TwoRanges);
+        var cluster = new TestCluster(5, TwoRanges);
         var load = new RegisterLoad(cluster);
         cluster.Run(async () =>
         {
@@ -53,7 +52,11 @@ public sealed class MapScenarioTests
             cluster.MapGroup.IsDown = true;
             load.Start(pauseMs: 100);
             MapResult refused = await cluster[1].Map.MergeAsync(Key(12), 2, default);
-            Array.ForEach([.. cluster.Replicas], id => cluster.Restart(id));
+
+            // No key is served while all replicas restart and elect leaders, so the load pauses.
+            await load.StopAndCheckAsync();
+            await cluster.RestartAllAsync();
+            load.Start(pauseMs: 100);
             await cluster.DelayAsync(60_000);
             await load.CheckAsync(cluster[5]);
             await load.StopAndCheckAsync();
@@ -68,7 +71,7 @@ public sealed class MapScenarioTests
     [Fact]
     public void Compose_SH05_A_frozen_slice_is_delivered_without_the_map_or_its_mover()
     {
-        var cluster = new FakeCluster(5, TwoRanges);
+        var cluster = new TestCluster(5, TwoRanges);
         var load = new RegisterLoad(cluster);
         cluster.Run(async () =>
         {
@@ -88,7 +91,7 @@ public sealed class MapScenarioTests
             await load.WriteAsync(cluster.NewClient(), 12);
             Assert.Equal(":123 k012:234", Describe(cluster.Map));
             cluster.MapGroup.IsDown = false;
-            _ = cluster.Restart(1);
+            cluster.Restart(1);
             await SettleAsync(cluster);
             await load.StopAndCheckAsync();
             Assert.Equal(":123", Describe(cluster.Map));
@@ -100,7 +103,8 @@ public sealed class MapScenarioTests
     {
         for (int seed = 0; seed < 30; seed++)
         {
-            var cluster = new FakeCluster(seed, TwoRanges) { FaultRate = seed % 2 * 0.15 };
+            var cluster = TestCluster.Costly(seed, TwoRanges);
+            cluster.FaultRate = seed % 2 * 0.15;
             MapResult[] results = [];
             cluster.Run(async () =>
             {
@@ -123,23 +127,23 @@ public sealed class MapScenarioTests
     [InlineData("empty")]
     public void Compose_SH07_A_map_restored_from_an_old_backup_is_refused(string when)
     {
-        var cluster = new FakeCluster(7, TwoRanges);
+        var cluster = new TestCluster(7, TwoRanges);
         var load = new RegisterLoad(cluster);
         cluster.Run(async () =>
         {
             await load.FillAsync();
-            byte[] backup = FakeGroup.Save(when == "empty" ? new MapMachine(10) : cluster.MapGroup.Machine);
+            byte[] backup = TestGroup.Save(when == "empty" ? new MapMachine(10) : cluster.MapGroup.Machine);
             cluster.Served = (_, _) => backup =
-                when == "moving" && cluster.Map.Version == 3 ? FakeGroup.Save(cluster.MapGroup.Machine) : backup;
+                when == "moving" && cluster.Map.Version == 3 ? TestGroup.Save(cluster.MapGroup.Machine) : backup;
             _ = await cluster[1].Map.MoveAsync(new(Key(12), null), 0, [3, 4, 5], 2, default);
             _ = await cluster[1].Map.SplitAsync(Key(6), cluster.Map.Version, [1, 2, 5], default);
             await SettleAsync(cluster);
             cluster.Served = null;
-            GroupState[] before = [.. cluster.DataGroups.Select(static group => group.Data.State)];
+            byte[] before = EncodeGroups();
 
-            cluster.MapGroup.Restore(backup);
+            await cluster.MapGroup.RestoreAsync(backup);
             ulong restored = cluster.Map.Version;
-            Array.ForEach([.. cluster.Replicas], id => cluster.Restart(id));
+            await cluster.RestartAllAsync();
             MapResult split = await cluster.NewClient().Map.SplitAsync(Key(3), restored, null, default);
             await cluster.DelayAsync(5000);
             MapResult read = await cluster.NewClient().Map.GetAsync(default);
@@ -147,20 +151,39 @@ public sealed class MapScenarioTests
             Assert.Equal((MapOutcome.Refused, StoreRefusalCode.MapOutdated), (split.Outcome, split.Refusal.Code));
             Assert.Equal((MapOutcome.Refused, StoreRefusalCode.MapOutdated), (read.Outcome, read.Refusal.Code));
             Assert.Equal(restored, cluster.Map.Version);
-            Assert.Equal(before, cluster.DataGroups.Select(static group => group.Data.State));
+            Assert.Equal(before, EncodeGroups());
             await load.WriteAsync(cluster.NewClient(), 20);
             await load.CheckAsync(cluster[1]);
+        });
+
+        byte[] EncodeGroups() =>
+            GroupState.EncodeAll([.. cluster.DataGroups.Select(static group => group.Data.State)]).ToArray();
+    }
+
+    [Fact]
+    public void A_group_that_is_newer_than_the_map_exposes_it_before_its_log_is_replayed()
+    {
+        var cluster = new TestCluster(1, TwoRanges);
+        cluster.Run(async () =>
+        {
+            StoreRouter router = cluster.NewClient().Router;
+            router.Routes.Learn(new DataMachine(new Placement(12, [2, 3, 4])).State);
+            Assert.Equal(0ul, (await router.ReadMapAsync(default))!.OutdatedBy);
+
+            router.Routes.Learn(new DataMachine(new Placement(13, [3, 4, 5])).State);
+            Assert.Equal(3ul, (await router.ReadMapAsync(default))!.OutdatedBy);
+            Assert.Equal(3ul, cluster.Map.OutdatedBy);
         });
     }
 
     [Fact]
     public void Invalid_changes_are_refused_and_leave_the_map_as_it_was()
     {
-        var cluster = new FakeCluster(1, TwoRanges);
+        var cluster = new TestCluster(1, TwoRanges);
         MapClient map = cluster[1].Map;
-        cluster.Kill(cluster[5]);
         cluster.Run(async () =>
         {
+            cluster.Kill(cluster[5]);
             await Refused(StoreRefusalCode.VersionChanged, map.SplitAsync("b", 1, null, default));
             await Refused(StoreRefusalCode.VersionChanged, map.SplitAsync("b", 3, null, default));
             await Refused(StoreRefusalCode.InvalidRange, map.SplitAsync(Key(12), 2, null, default));
@@ -191,10 +214,10 @@ public sealed class MapScenarioTests
     [Fact]
     public void A_change_is_refused_while_another_is_in_progress()
     {
-        var cluster = new FakeCluster(1, TwoRanges);
-        cluster.Groups[11].IsDown = true;
+        var cluster = new TestCluster(1, TwoRanges);
         cluster.Run(async () =>
         {
+            cluster.Groups[11].IsDown = true;
             MapResult stuck = await cluster[1].Map.MergeAsync(Key(12), 2, default);
             MapResult second = await cluster[2].Map.SplitAsync("b", stuck.Map.Version, null, default);
             Assert.Equal(StoreRefusalCode.MoveInProgress, second.Refusal.Code);
@@ -208,10 +231,10 @@ public sealed class MapScenarioTests
     [Fact]
     public void New_groups_go_to_the_running_replicas_with_the_fewest_groups()
     {
-        var cluster = new FakeCluster(1, replicas: 7);
-        cluster.Kill(cluster[5]);
+        var cluster = new TestCluster(1, replicas: 7);
         cluster.Run(async () =>
         {
+            cluster.Kill(cluster[5]);
             MapResult first = await cluster[1].Map.SplitAsync("b", 2, null, default);
             _ = await cluster[1].Map.SplitAsync("c", first.Map.Version, null, default);
         });
@@ -221,13 +244,13 @@ public sealed class MapScenarioTests
     [Fact]
     public void A_replica_that_was_down_deletes_the_groups_that_were_emptied_meanwhile()
     {
-        var cluster = new FakeCluster(1, TwoRanges);
-        cluster.Kill(cluster[4]);
+        var cluster = new TestCluster(1, TwoRanges);
         cluster.Run(async () =>
         {
+            cluster.Kill(cluster[4]);
             _ = await cluster[1].Map.MergeAsync(Key(12), 2, default);
             await cluster.UntilAsync(() => cluster.Groups[12].Deleted.SetEquals([2u, 3u]));
-            _ = cluster.Restart(4);
+            cluster.Restart(4);
             await SettleAsync(cluster);
         });
         Assert.Empty(cluster[4].Hosted);

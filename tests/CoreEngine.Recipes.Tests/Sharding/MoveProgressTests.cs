@@ -22,14 +22,19 @@ public sealed class MoveProgressTests
     [InlineData(16, "a")]
     public void A_split_ends_although_keys_are_appended_faster_than_slices_move(int writers, string at)
     {
-        var cluster = new FakeCluster(writers);
+        var cluster = TestCluster.Costly(writers);
         cluster.Run(async () =>
         {
             var store = new StoreClient(cluster.NewClient().Router, TimeSpan.FromSeconds(10));
             AssertCommitted(await store.PutAsync("last", []));
             int appended = 0;
             await AppendAsync(() => appended < 50);
+            var targetServes = new TaskCompletionSource();
+            cluster.Served = (call, reply) => _ = call.Call.Group == 12 && targetServes.TrySetResult();
             Task<MapResult> split = cluster[2].Map.SplitAsync(at, 2, [3, 4, 5], default);
+
+            // No slice moves until the target has elected a leader.
+            await targetServes.Task;
             await Task.WhenAll(Enumerable.Range(0, writers)
                 .Select(_ => AppendAsync(() => cluster.Map.Finished.IsEmpty && appended < 20_000)));
 
@@ -51,7 +56,7 @@ public sealed class MoveProgressTests
     [Fact]
     public void Slices_keep_their_size_while_a_remainder_of_several_pages_shrinks()
     {
-        var cluster = new FakeCluster(1);
+        var cluster = new TestCluster(1);
         cluster.Run(async () =>
         {
             var move = new PendingMove(1, KeyRange.All, 11, 12, StoreRefusalCode.None);
@@ -68,7 +73,7 @@ public sealed class MoveProgressTests
         {
             foreach (int key in Enumerable.Range(first, count))
             {
-                cluster.Groups[11].Data.Store.State.Versions.Append($"{key:D6}", new KeyVersion(1, []));
+                cluster.Groups[11].Copies.ForEach(copy => copy.Store.State.Versions.Append($"{key:D6}", new(1, [])));
             }
         }
     }
@@ -78,12 +83,12 @@ public sealed class MoveProgressTests
     [InlineData(0.05)]
     public void The_chunks_of_a_busy_key_overlap_and_all_arrive(double faultRate)
     {
-        var cluster = new FakeCluster(1, TwoRanges);
+        var cluster = TestCluster.Costly(1, TwoRanges);
         var load = new RegisterLoad(cluster);
         cluster.Run(async () =>
         {
             await load.FillAsync();
-            FakeProcess writer = cluster.NewClient();
+            TestProcess writer = cluster.NewClient();
             for (int i = 0; i < 400; i++)
             {
                 await load.WriteAsync(writer, 23);
@@ -109,10 +114,10 @@ public sealed class MoveProgressTests
     [Fact]
     public void A_move_from_a_group_without_a_quorum_is_refused()
     {
-        var cluster = new FakeCluster(1, TwoRanges);
-        cluster.Groups[12].IsDown = true;
+        var cluster = new TestCluster(1, TwoRanges);
         cluster.Run(async () =>
         {
+            cluster.Groups[12].IsDown = true;
             MapResult refused = await cluster[1].Map.MergeAsync(Key(12), 2, default);
 
             Assert.Equal((MapOutcome.Refused, StoreRefusalCode.Unavailable), (refused.Outcome, refused.Refusal.Code));
@@ -147,7 +152,7 @@ public sealed class MoveProgressTests
     public void A_mover_that_missed_the_cancellation_freezes_nothing() => WithLoad(async cluster =>
     {
         // The first mover has seen the source answer, and its Prepare is still on the way when the second cancels.
-        FakeProcess first = cluster[1];
+        TestProcess first = cluster[1];
         cluster.Intercept = call =>
         {
             bool holds = call.From == first && call is { Call.Group: 11, Operation: DataOperation.Prepare };
@@ -156,9 +161,9 @@ public sealed class MoveProgressTests
         };
         Task<MapResult> merge = cluster[3].Map.MergeAsync(Key(12), 2, default);
         await cluster.UntilAsync(() => cluster.Groups[12].IsDown);
-        cluster[2].LeadsMap = true;
+        cluster[2].ClaimsMap = true;
         _ = await cluster[2].Map.CancelAsync(default);
-        cluster.DeliverHeld();
+        await cluster.DeliverHeldAsync();
 
         Assert.Equal(MapOutcome.Stopped, (await merge).Outcome);
         Assert.Equal(TransferPhase.None, cluster.Groups[11].Data.State.Transfer.Phase);
@@ -168,7 +173,7 @@ public sealed class MoveProgressTests
     public void A_frozen_key_is_read_at_its_source_but_only_until_its_target_can_write_it() => Run(async bank =>
     {
         (FakeUser reader, FakeUser writer) = (await bank.NewUserAsync(), await bank.NewUserAsync());
-        FakeCluster cluster = bank.Cluster;
+        TestCluster cluster = bank.Cluster;
         DataOperation blocked = DataOperation.Import;
         cluster.Intercept = call => call.Call.Group > 10 && call.Operation == blocked ? CallFault.DropRequest : 0;
         Task<MapResult> merge = cluster[1].Map.MergeAsync("h", 2, default);
@@ -201,9 +206,9 @@ public sealed class MoveProgressTests
     });
 
     /// <summary>Afterwards the source returns, and every key must be at its owner.</summary>
-    private static void WithLoad(Func<FakeCluster, Task> test)
+    private static void WithLoad(Func<TestCluster, Task> test)
     {
-        var cluster = new FakeCluster(1, TwoRanges);
+        var cluster = new TestCluster(1, TwoRanges);
         var load = new RegisterLoad(cluster);
         cluster.Run(async () =>
         {

@@ -23,7 +23,7 @@ public sealed class MoveScenarioTests
         ' ', map.Owners.Ranges.Select(range => $"{range.Start}:{string.Concat(map.Groups[range.Value].Replicas)}"));
 
     /// <summary>Waits until the move has ended, the groups own what the map says, and the others are deleted.</summary>
-    internal static async Task SettleAsync(FakeCluster cluster)
+    internal static async Task SettleAsync(TestCluster cluster)
     {
         await cluster.UntilAsync(() => cluster.Map.Move is null && cluster.DataGroups.All(
             group => cluster.Map.Groups.ContainsKey(group.Placement.Group) || group.Deleted.SetEquals(group.Opened)));
@@ -50,15 +50,15 @@ public sealed class MoveScenarioTests
     [Fact]
     public void A_key_pauses_for_one_slice_and_not_for_the_whole_move()
     {
-        var cluster = new FakeCluster(1, TwoRanges);
+        var cluster = TestCluster.Costly(1, TwoRanges);
         var load = new RegisterLoad(cluster, keys: 600);
         cluster.Run(async () =>
         {
             await load.FillAsync();
             load.Start(pauseMs: 1);
-            TimeSpan start = cluster.Scheduler.Now;
+            TimeSpan start = cluster.Now;
             MapResult moved = await cluster[5].Map.MoveAsync(new(Key(12), null), 0, null, 2, default);
-            TimeSpan took = cluster.Scheduler.Now - start;
+            TimeSpan took = cluster.Now - start;
             await load.StopAndCheckAsync();
 
             Assert.Equal(MapOutcome.Completed, moved.Outcome);
@@ -79,12 +79,12 @@ public sealed class MoveScenarioTests
     [Fact]
     public void A_write_that_is_retried_after_its_key_moved_takes_effect_once()
     {
-        var cluster = new FakeCluster(1, TwoRanges);
+        var cluster = new TestCluster(1, TwoRanges);
         var load = new RegisterLoad(cluster);
         cluster.Run(async () =>
         {
             await load.FillAsync();
-            FakeProcess writer = cluster.NewClient();
+            TestProcess writer = cluster.NewClient();
             await load.CheckAsync(writer);
             int sent = 0;
             cluster.Intercept = call => call.From != writer || call.Storage is null ? CallFault.None
@@ -95,7 +95,7 @@ public sealed class MoveScenarioTests
             _ = await cluster[1].Map.MergeAsync(Key(12), 2, default);
             await write;
 
-            FakeGroup owner = cluster.OwnerOf(Key(20))!;
+            TestGroup owner = cluster.OwnerOf(Key(20))!;
             Assert.Equal(cluster.OwnerOf(Key(0)), owner);
             Assert.True(sent > 1);
             Assert.Equal(2, owner.Data.Store.State.Versions.Chains.Find(Key(20))!.Value.Versions.Count);
@@ -105,7 +105,7 @@ public sealed class MoveScenarioTests
     [Fact]
     public void A_move_to_a_group_that_is_down_pauses_nothing_and_can_be_cancelled()
     {
-        var cluster = new FakeCluster(1, TwoRanges);
+        var cluster = new TestCluster(1, TwoRanges);
         var load = new RegisterLoad(cluster);
         cluster.Run(async () =>
         {
@@ -127,7 +127,7 @@ public sealed class MoveScenarioTests
     [Fact]
     public void A_freeze_that_arrives_after_the_move_was_cancelled_is_ignored()
     {
-        var cluster = new FakeCluster(1, TwoRanges);
+        var cluster = new TestCluster(1, TwoRanges);
         var load = new RegisterLoad(cluster);
         cluster.Run(async () =>
         {
@@ -138,7 +138,7 @@ public sealed class MoveScenarioTests
             Task<MapResult> merge = cluster[1].Map.MergeAsync(Key(12), 2, default);
             await cluster.UntilAsync(() => held > 0);
             _ = await cluster[2].Map.CancelAsync(default);
-            cluster.DeliverHeld();
+            await cluster.DeliverHeldAsync();
 
             Assert.Equal(MapOutcome.Stopped, (await merge).Outcome);
             await load.StopAndCheckAsync();
@@ -150,7 +150,7 @@ public sealed class MoveScenarioTests
     public void A_move_stops_when_its_target_is_full()
     {
         long thirteenKeys = 13 * VersionTable.SizeOf(Key(0), new byte[100]);
-        var cluster = new FakeCluster(1, TwoRanges, new StoreLimits { LiveBytesMax = thirteenKeys });
+        var cluster = new TestCluster(1, TwoRanges, new StoreLimits { LiveBytesMax = thirteenKeys });
         var load = new RegisterLoad(cluster);
         cluster.Run(async () =>
         {
@@ -178,15 +178,18 @@ public sealed class MoveScenarioTests
 
         bool KillAt(int fatal, CallFault fault)
         {
-            var cluster = new FakeCluster(fatal, TwoRanges);
+            var cluster = TestCluster.Costly(fatal, TwoRanges);
             var load = new RegisterLoad(cluster);
-            FakeProcess mover = cluster[1];
-            FakeProcess admin = cluster.NewClient();
+            TestProcess mover = cluster[1];
+            TestProcess admin = cluster.NewClient();
             int calls = 0;
             cluster.Intercept = call =>
             {
                 admin.Clock.IsAlive &= cluster.Map.Move is null;
-                bool isStep = call.From == mover && cluster.Map.Move is not null;
+
+                // While a new group elects its leader, the mover only repeats earlier steps.
+                bool isStep = call.From == mover && cluster.Map.Move is not null
+                    && !cluster.DataGroups.Any(static group => group.IsStarting);
                 if (!isStep || calls++ != fatal)
                 {
                     return CallFault.None;
@@ -194,7 +197,7 @@ public sealed class MoveScenarioTests
 
                 cluster.Kill(mover);
                 cluster.Groups.GetValueOrDefault(call.Call.Group)?.ChangeLeader();
-                cluster.Scheduler.Schedule(TimeSpan.FromMilliseconds(400), () => cluster.Restart(1));
+                cluster.Watch(RestartLaterAsync());
                 return fault;
             };
             cluster.Run(async () =>
@@ -203,12 +206,18 @@ public sealed class MoveScenarioTests
                 load.Start(pauseMs: 30);
                 _ = change(admin.Map);
                 await cluster.UntilAsync(() => !cluster.Map.Finished.IsEmpty);
-                cluster.DeliverHeld();
+                await cluster.DeliverHeldAsync();
                 await load.StopAndCheckAsync();
                 await SettleAsync(cluster);
             });
             Assert.Equal(expected, Describe(cluster.Map));
-            return !mover.IsAlive;
+            return calls > fatal;
+
+            async Task RestartLaterAsync()
+            {
+                await cluster.DelayAsync(400);
+                cluster.Restart(1);
+            }
         }
     }
 
@@ -223,22 +232,23 @@ public sealed class MoveScenarioTests
 
     private static (TimeSpan, ulong) RandomRun(int seed)
     {
-        var cluster = new FakeCluster(seed, TwoRanges) { FaultRate = 0.1 };
+        var cluster = TestCluster.Costly(seed, TwoRanges);
+        cluster.FaultRate = 0.1;
         var load = new RegisterLoad(cluster);
         Random random = cluster.Random;
         cluster.Run(async () =>
         {
             await load.FillAsync();
             load.Start(pauseMs: 50);
-            FakeProcess admin = cluster.NewClient();
+            TestProcess admin = cluster.NewClient();
 
             // A change can be invalid by chance, and a run must move something.
             for (int round = 0; round < 6 || (round < 12 && cluster.Map.Finished.IsEmpty); round++)
             {
-                cluster[(uint)random.Next(1, 6)].LeadsMap = true;
+                cluster[(uint)random.Next(1, 6)].ClaimsMap = true;
                 Task<MapResult> change = RandomChangeAsync(cluster, admin.Map);
                 await cluster.DelayAsync(random.Next(600));
-                _ = cluster.Restart((uint)random.Next(1, 6));
+                cluster.Restart((uint)random.Next(1, 6));
                 if (random.Next(4) == 0)
                 {
                     _ = await cluster.NewClient().Map.CancelAsync(CancellationToken.None);
@@ -252,10 +262,10 @@ public sealed class MoveScenarioTests
             await SettleAsync(cluster);
         });
         Assert.NotEmpty(cluster.Map.Finished);
-        return (cluster.Scheduler.Now, cluster.DataGroups.Aggregate(0ul, (sum, it) => sum ^ it.Machine.StateDigest));
+        return (cluster.Now, cluster.DataGroups.Aggregate(0ul, (sum, it) => sum ^ it.Machine.StateDigest));
     }
 
-    private static Task<MapResult> RandomChangeAsync(FakeCluster cluster, MapClient client)
+    private static Task<MapResult> RandomChangeAsync(TestCluster cluster, MapClient client)
     {
         (MapState map, Random random) = (cluster.Map, cluster.Random);
         KeyRange range = map.Owners.RangeOf(random.Next(map.Owners.Count));

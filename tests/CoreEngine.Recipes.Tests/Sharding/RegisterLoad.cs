@@ -11,7 +11,7 @@ namespace CoreEngine.Recipes.Tests.Sharding;
 
 /// <summary>Writers that count up their own keys through the router, and check every read against what they wrote.
 /// </summary>
-internal sealed class RegisterLoad(FakeCluster cluster, int keys = 24, int writers = 3)
+internal sealed class RegisterLoad(TestCluster cluster, int keys = 24, int writers = 3)
 {
     private readonly int[] _values = new int[keys];
     private readonly List<Task> _writers = [];
@@ -27,7 +27,7 @@ internal sealed class RegisterLoad(FakeCluster cluster, int keys = 24, int write
     /// <summary>Gives every key its first value.</summary>
     internal async Task FillAsync()
     {
-        FakeProcess client = cluster.NewClient();
+        TestProcess client = cluster.NewClient();
         for (int index = 0; index < keys; index++)
         {
             await WriteAsync(client, index);
@@ -58,7 +58,7 @@ internal sealed class RegisterLoad(FakeCluster cluster, int keys = 24, int write
         }
     }
 
-    internal async Task CheckAsync(FakeProcess client)
+    internal async Task CheckAsync(TestProcess client)
     {
         for (int index = 0; index < keys; index++)
         {
@@ -68,7 +68,7 @@ internal sealed class RegisterLoad(FakeCluster cluster, int keys = 24, int write
 
     /// <summary>Every retry has the same ID, so a repeat that took effect again would be read as an old value.
     /// </summary>
-    internal async Task WriteAsync(FakeProcess client, int index)
+    internal async Task WriteAsync(TestProcess client, int index)
     {
         byte[] value = new byte[100];
         _ = BitConverter.TryWriteBytes(value, _values[index] + 1);
@@ -80,7 +80,7 @@ internal sealed class RegisterLoad(FakeCluster cluster, int keys = 24, int write
         Writes++;
     }
 
-    private async Task ReadAsync(FakeProcess client, int index)
+    private async Task ReadAsync(TestProcess client, int index)
     {
         var get = new StoreRequest(StoreOperation.Read)
         {
@@ -94,7 +94,7 @@ internal sealed class RegisterLoad(FakeCluster cluster, int keys = 24, int write
 
     private async Task LoopAsync(int writer, int pauseMs)
     {
-        FakeProcess client = cluster.NewClient();
+        TestProcess client = cluster.NewClient();
         while (!_isStopping)
         {
             int index = writer + (writers * cluster.Random.Next(keys / writers));
@@ -104,10 +104,10 @@ internal sealed class RegisterLoad(FakeCluster cluster, int keys = 24, int write
         }
     }
 
-    private async Task<StoreReply> SendAsync(FakeProcess client, StoreKey key, StoreRequest request)
+    private async Task<StoreReply> SendAsync(TestProcess client, StoreKey key, StoreRequest request)
     {
         StoreRouter router = client.Router;
-        TimeSpan start = cluster.Scheduler.Now;
+        TimeSpan start = cluster.Now;
         for (int attempt = 0; ; attempt++)
         {
             uint group = router.Locate(key).Group;
@@ -116,7 +116,7 @@ internal sealed class RegisterLoad(FakeCluster cluster, int keys = 24, int write
                 : await router.ProposeAsync(group, request.Encode(), 1024, CancellationToken.None);
             if (reply.Outcome == GroupOutcome.Applied)
             {
-                Slowest = TimeSpan.FromTicks(long.Max(Slowest.Ticks, (cluster.Scheduler.Now - start).Ticks));
+                Slowest = TimeSpan.FromTicks(long.Max(Slowest.Ticks, (cluster.Now - start).Ticks));
                 return StoreReply.Decode(reply.Payload.Span);
             }
 

@@ -46,13 +46,13 @@ public sealed class ShardingFormatTests
             Hex(MapLog));
         Assert.Equal(
             "0104000D03000B016D0C01700B020B030102030C0104" + "0100000000000000000700000000000000" + "0170000B0C0A00",
-            Convert.ToHexString(FakeGroup.Save(machine)));
+            Convert.ToHexString(TestGroup.Save(machine)));
     }
 
     [Fact]
     public void A_data_group_has_a_fixed_format()
     {
-        string snapshot = Convert.ToHexString(FakeGroup.Save(Replay(new DataMachine(Source), DataLog)));
+        string snapshot = Convert.ToHexString(TestGroup.Save(Replay(new DataMachine(Source), DataLog)));
         Assert.Equal("0102010000" + "010502" + "010303" + "010404016D000C01048008" + "010704", Hex(DataLog));
         Assert.Equal("010604016D00010101020103", Hex(DataCommands.Import(4, Upper, [1], [2], [3])));
         Assert.EndsWith("0B03010203" + "02000B016D00" + "0405016D000C010400", snapshot, StringComparison.Ordinal);
@@ -97,7 +97,7 @@ public sealed class ShardingFormatTests
                     Assert.True(outcome == GroupOutcome.Applied || digest == machine.StateDigest);
 
                     IStoreMachine restored = create();
-                    FakeGroup.Load(restored, FakeGroup.Save(machine));
+                    TestGroup.Load(restored, TestGroup.Save(machine));
                     Assert.Equal(machine.StateDigest, restored.StateDigest);
                 }
             }
@@ -109,10 +109,10 @@ public sealed class ShardingFormatTests
     {
         foreach (IStoreMachine machine in new IStoreMachine[] { new MapMachine(10), new DataMachine(Source) })
         {
-            byte[] snapshot = FakeGroup.Save(machine);
-            _ = Assert.Throws<InvalidDataException>(() => FakeGroup.Load(machine, [2, .. snapshot[1..]]));
-            _ = Assert.Throws<InvalidDataException>(() => FakeGroup.Load(machine, snapshot[..^1]));
-            _ = Assert.Throws<InvalidDataException>(() => FakeGroup.Load(machine, []));
+            byte[] snapshot = TestGroup.Save(machine);
+            _ = Assert.Throws<InvalidDataException>(() => TestGroup.Load(machine, [2, .. snapshot[1..]]));
+            _ = Assert.Throws<InvalidDataException>(() => TestGroup.Load(machine, snapshot[..^1]));
+            _ = Assert.Throws<InvalidDataException>(() => TestGroup.Load(machine, []));
         }
     }
 

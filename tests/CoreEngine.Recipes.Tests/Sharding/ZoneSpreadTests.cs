@@ -20,13 +20,17 @@ public sealed class ZoneSpreadTests
     [InlineData("eu/a eu/b eu/c us/a us/b ap/a", "146 256")]
     [InlineData("a a a b b b", "124 356")]
     [InlineData("a a a a a a", "123 456")]
-    public void New_ranges_are_spread_by_zone_then_region_then_load(string zones, string expected) =>
-        Assert.Equal(expected, LayoutOf(Start(zones, TwoRanges)));
+    public void New_ranges_are_spread_by_zone_then_region_then_load(string zones, string expected)
+    {
+        TestCluster cluster = Create(zones, TwoRanges);
+        cluster.Run(static () => Task.CompletedTask);
+        Assert.Equal(expected, LayoutOf(cluster));
+    }
 
     [Fact]
     public void A_split_is_spread_unless_it_names_its_replicas()
     {
-        FakeCluster cluster = Start("a a a a b c", new());
+        TestCluster cluster = Create("a a a a b c", new());
         cluster.Run(async () =>
         {
             StoreCluster.Completed(await cluster[1].Map.SplitAsync("h", cluster.Map.Version, null, default));
@@ -42,7 +46,7 @@ public sealed class ZoneSpreadTests
     [InlineData("a b c a c", 3, "245 125")]
     public void A_change_of_machines_ends_with_every_range_spread(string zones, uint retired, string expected)
     {
-        FakeCluster cluster = Start(
+        TestCluster cluster = Create(
             zones, new() { InitialRanges = [new(new(default, "h"), [1, 2, 3]), new(new("h", null), [1, 2, 3])] });
         var placer = new RangePlacer(cluster[1], cluster[1].Router, cluster[1].Map, cluster.Settings);
         var address = new IPEndPoint(IPAddress.Loopback, 1);
@@ -70,10 +74,10 @@ public sealed class ZoneSpreadTests
         Assert.Equal("13 23", LayoutOf(map));
     }
 
-    private static FakeCluster Start(string zones, ShardedStoreOptions options) =>
-        new(1, options, replicas: zones.Split(' ').Length, zones: zones.Split(' '));
+    private static TestCluster Create(string zones, ShardedStoreOptions options) =>
+        new(1, options, replicas: zones.Split(' ').Length) { Zones = zones.Split(' ') };
 
-    private static string LayoutOf(FakeCluster cluster) => LayoutOf(new RangeMap(cluster.Map));
+    private static string LayoutOf(TestCluster cluster) => LayoutOf(new RangeMap(cluster.Map));
 
     private static string LayoutOf(RangeMap map) =>
         string.Join(' ', map.Ranges.Select(static range => string.Concat(range.Replicas)));

@@ -126,30 +126,31 @@ public sealed class SingleKeyTests
     }
 
     [Fact]
-    public void An_idle_group_collects_each_kind_of_garbage_in_time_and_otherwise_writes_nothing() => Run(async bank =>
-    {
-        StoreClient store = await StartCollectorsAsync(bank);
-        StoreState state = bank.GroupOf("a").Data.Store.State;
-        foreach (bool deletes in new[] { false, true })
+    public void An_idle_group_collects_each_kind_of_garbage_in_time_and_otherwise_writes_nothing() =>
+        RunCostly(async bank =>
         {
-            Transaction transaction = store.Begin();
-            Action<StoreKey> write = deletes ? transaction.Delete : key => transaction.Put(key, [1]);
-            Enumerable.Range(0, 4000).ToList().ForEach(i => write($"b{i}"));
-            AssertCommitted(await transaction.CommitAsync());
-        }
+            StoreClient store = await StartCollectorsAsync(bank);
+            StoreState state = bank.GroupOf("a").Data.Store.State;
+            foreach (bool deletes in new[] { false, true })
+            {
+                Transaction transaction = store.Begin();
+                Action<StoreKey> write = deletes ? transaction.Delete : key => transaction.Put(key, [1]);
+                Enumerable.Range(0, 4000).ToList().ForEach(i => write($"b{i}"));
+                AssertCommitted(await transaction.CommitAsync());
+            }
 
-        Assert.Equal((0, 4001), (await EntriesWithinAsync(bank, 29), state.Versions.Chains.Count));
-        Assert.InRange(await EntriesWithinAsync(bank, 4), 1, 6);
-        Assert.Equal((1, 0, 3), (state.Versions.Chains.Count, state.Versions.OldBytes, state.Decisions.Count));
-        Assert.Equal(0, await EntriesWithinAsync(bank, 560));
-        Assert.InRange(await EntriesWithinAsync(bank, 15), 3, 6);
-        Assert.All(bank.States, static drained => Assert.Equal(0, drained.Decisions.Count));
-        Assert.Equal(0, await EntriesWithinAsync(bank, 700));
-        Assert.Equal(100, Number(await store.GetAsync("a")));
-    });
+            Assert.Equal((0, 4001), (await EntriesWithinAsync(bank, 29), state.Versions.Chains.Count));
+            Assert.InRange(await EntriesWithinAsync(bank, 4), 1, 6);
+            Assert.Equal((1, 0, 3), (state.Versions.Chains.Count, state.Versions.OldBytes, state.Decisions.Count));
+            Assert.Equal(0, await EntriesWithinAsync(bank, 560));
+            Assert.InRange(await EntriesWithinAsync(bank, 15), 3, 6);
+            Assert.All(bank.States, static drained => Assert.Equal(0, drained.Decisions.Count));
+            Assert.Equal(0, await EntriesWithinAsync(bank, 700));
+            Assert.Equal(100, Number(await store.GetAsync("a")));
+        });
 
     [Fact]
-    public void An_idle_group_waits_for_a_pin_without_writing() => Run(async bank =>
+    public void An_idle_group_waits_for_a_pin_without_writing() => RunCostly(async bank =>
     {
         StoreClient store = await StartCollectorsAsync(bank);
         StoreSnapshot pinned = await store.PinSnapshotAsync(TimeSpan.FromSeconds(100));

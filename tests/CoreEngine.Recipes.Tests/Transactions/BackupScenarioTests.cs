@@ -29,7 +29,7 @@ public sealed class BackupScenarioTests
     public void A_backup_is_one_consistent_cut_over_many_seeds() => AssertConsistent(12, 200);
 
     [Fact]
-    public void The_pin_outlasts_a_slow_destination_but_not_a_dead_process() => Run(async bank =>
+    public void The_pin_outlasts_a_slow_destination_but_not_a_dead_process() => RunCostly(async bank =>
     {
         FakeUser user = await bank.NewUserAsync();
         FakeUser writer = await bank.NewUserAsync();
@@ -39,7 +39,7 @@ public sealed class BackupScenarioTests
             await TransferLaterAsync(StoreBackup.PinMs * 2);
         });
         Assert.Equal(0, Pins());
-        Assert.Equal(BalancesAfter(0), Restore(backup, 1, bank.Now, BalancesAsync));
+        Restore(bank, backup, 1, bank.Now, static store => AssertBalancesAsync(0, store));
 
         _ = BackUpAsync(user, () => Task.FromResult(user.Process.Clock.IsAlive = false));
         await bank.Cluster.UntilAsync(() => !user.Process.IsAlive);
@@ -74,56 +74,62 @@ public sealed class BackupScenarioTests
         limits: new StoreLimits { OldBytesMax = 100, PinnedBytesMax = 300 });
 
     [Fact]
-    public void IDs_and_timestamps_from_before_a_restore_are_refused() => Run(async bank =>
+    public void IDs_and_timestamps_from_before_a_restore_are_refused() => RunUnreplicated(async bank =>
     {
         // The IDs of this cluster have no history, like those of 0.2.0. The first is from a clock that is ahead.
         FakeUser user = await bank.NewUserAsync();
         user.Process.Clock.Offset = TimeSpan.FromMilliseconds(400);
         TransactionResult saved = await user.Store.RunAsync(TransferAsync);
         Dictionary<uint, byte[]> backup = await BackUpAsync(await bank.NewUserAsync());
-        _ = Restore(backup, 1, bank.Now, store => AssertExpiredAsync(store, saved));
+        Restore(bank, backup, 1, bank.Now, store => AssertExpiredAsync(store, saved));
 
         await bank.Cluster.DelayAsync(5000);
         TransactionResult lost = await user.Store.RunAsync(TransferAsync);
-        _ = Restore(backup, 3, bank.Now + TimeSpan.FromSeconds(1), async store =>
+        Restore(bank, backup, 3, bank.Now + TimeSpan.FromSeconds(1), async store =>
         {
             await AssertThrowsAsync(
                 StoreRefusalCode.SnapshotTooOld, () => store.OpenSnapshot(lost.Timestamp).GetAsync("a").AsTask());
-            return await AssertExpiredAsync(store, lost);
+            await AssertExpiredAsync(store, lost);
         });
 
-        static async Task<bool> AssertExpiredAsync(StoreClient store, TransactionResult old)
+        static async Task AssertExpiredAsync(StoreClient store, TransactionResult old)
         {
             Transaction retry = store.Begin(new() { Id = old.Id });
             await TransferAsync(retry);
             Assert.All([await retry.CommitAsync(), await store.ResolveAsync(old.Id)], static result =>
                 Assert.Equal((Outcome.Unknown, StoreRefusalCode.Expired), (result.Outcome, result.Refusal.Code)));
-            Assert.Equal(BalancesAfter(1), await BalancesAsync(store));
-            return true;
+            await AssertBalancesAsync(1, store);
         }
     });
 
     [Fact]
-    public void Writes_are_visible_after_a_restore_onto_clocks_that_are_behind_the_backup() => Run(async bank =>
-    {
-        FakeUser user = await bank.NewUserAsync();
-        bank.GroupOf("a").ClockOffset = TimeSpan.FromDays(400);
-        AssertCommitted(await user.Store.RunAsync(TransferAsync));
-        Dictionary<uint, byte[]> backup = await BackUpAsync(await bank.NewUserAsync());
-        Assert.Equal(BalancesAfter(2), Restore(backup, 3, TimeSpan.Zero, async store =>
+    public void Writes_are_visible_after_a_restore_onto_clocks_that_are_behind_the_backup() =>
+        RunUnreplicated(async bank =>
         {
-            AssertCommitted(await store.RunAsync(TransferAsync));
-            return await BalancesAsync(store);
-        }));
-    });
+            FakeUser user = await bank.NewUserAsync();
+            bank.GroupOf("a").ClockOffset = TimeSpan.FromDays(400);
+            AssertCommitted(await user.Store.RunAsync(TransferAsync));
+            Dictionary<uint, byte[]> backup = await BackUpAsync(await bank.NewUserAsync());
+            Restore(bank, backup, 3, TimeSpan.Zero, static async store =>
+            {
+                AssertCommitted(await store.RunAsync(TransferAsync));
+                await AssertBalancesAsync(2, store);
+            });
+        });
 
     [Fact]
     public void A_range_whose_replicas_were_not_restored_is_never_served_as_empty() => Run(async bank =>
     {
         Dictionary<uint, byte[]> backup = await BackUpAsync(await bank.NewUserAsync());
         Assert.True(backup.Remove(backup.Keys.Max()));
-        Exception error = Assert.ThrowsAny<Exception>(() => new FakeCluster(1, replicas: 1, backup: backup));
-        Assert.Contains("did not hold within two minutes", error.Message, StringComparison.Ordinal);
+        bank.Afterwards = () =>
+        {
+            var restored =
+                new TestCluster(1, replicas: 1) { Backup = backup, IsReplicated = TestCluster.ReplicatesAll };
+            Exception error = Assert.ThrowsAny<Exception>(() => restored.Run(static () => Task.CompletedTask));
+            Assert.Contains("did not hold within two minutes", error.Message, StringComparison.Ordinal);
+            Assert.False(restored.Map.IsCreated);
+        };
     });
 
     private static void AssertConsistent(int first, int count)
@@ -131,13 +137,13 @@ public sealed class BackupScenarioTests
         for (int seed = first; seed < first + count; seed++)
         {
             int replicas = 1 + (2 * (seed % 3));
-            Run(bank => BackUpUnderLoadAsync(bank, replicas), seed);
+            RunCostly(bank => BackUpUnderLoadAsync(bank, replicas), seed);
         }
     }
 
     private static async Task BackUpUnderLoadAsync(FakeBank bank, int replicas)
     {
-        FakeCluster cluster = bank.Cluster;
+        TestCluster cluster = bank.Cluster;
         FakeUser[] users = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => bank.NewUserAsync()));
         (int committed, bool stops) = (0, false);
         cluster.FaultRate = 0.02;
@@ -148,10 +154,13 @@ public sealed class BackupScenarioTests
             int before = committed;
             Dictionary<uint, byte[]> backup =
                 await BackUpAsync(users[3], () => cluster.DelayAsync(cluster.Random.Next(500)));
-            int[] balances = Restore(backup, replicas, bank.Now, BalancesAsync);
-            int transfers = (balances[1] - 100) / 10;
-            Assert.Equal(BalancesAfter(transfers), balances);
-            Assert.InRange(transfers, before, int.MaxValue);
+            Restore(bank, backup, replicas, bank.Now, async store =>
+            {
+                int[] balances = await BalancesAsync(store.OpenSnapshot());
+                int transfers = (balances[1] - 100) / 10;
+                Assert.Equal(BalancesAfter(transfers), balances);
+                Assert.InRange(transfers, before, int.MaxValue);
+            });
         }
 
         stops = true;
@@ -182,7 +191,7 @@ public sealed class BackupScenarioTests
     private static async Task<Dictionary<uint, byte[]>> BackUpAsync(FakeUser user, Func<Task>? pause = null)
     {
         Dictionary<uint, byte[]> groups = [];
-        await foreach (SavedGroup group in new StoreBackup(user.Process.Router, user.Store, "fake").RunAsync(default))
+        await foreach (SavedGroup group in new StoreBackup(user.Process.Router, user.Store, "test").RunAsync(default))
         {
             var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 0));
             await group.State.WriteAsync(pipe.Writer, CancellationToken.None);
@@ -194,15 +203,23 @@ public sealed class BackupScenarioTests
         return groups;
     }
 
-    private static T Restore<T>(
-        Dictionary<uint, byte[]> backup, int replicas, TimeSpan now, Func<StoreClient, Task<T>> use)
+    /// <summary>Uses a restored cluster once the bank's test has ended.</summary>
+    private static void Restore(
+        FakeBank bank, Dictionary<uint, byte[]> backup, int replicas, TimeSpan now, Func<StoreClient, Task> use)
     {
-        var cluster = new FakeCluster(replicas, replicas: replicas, backup: backup, start: now);
-        Assert.Equal(backup.Keys, cluster.Groups.Keys);
-        T result = default!;
-        cluster.Run(async () => result = await use(new StoreClient(cluster.NewClient().Router, Timeout)));
-        return result;
+        var cluster = new TestCluster(replicas, replicas: replicas)
+        {
+            Backup = backup,
+            Start = now,
+            IsReplicated = bank.Cluster.IsReplicated,
+        };
+        bank.Afterwards += () => cluster.Run(() =>
+        {
+            Assert.Equal(backup.Keys, cluster.Groups.Keys);
+            return use(new StoreClient(cluster.NewClient().Router, Timeout));
+        });
     }
 
-    private static Task<int[]> BalancesAsync(StoreClient store) => FakeBank.BalancesAsync(store.OpenSnapshot());
+    private static async Task AssertBalancesAsync(int transfers, StoreClient store) =>
+        Assert.Equal(BalancesAfter(transfers), await BalancesAsync(store.OpenSnapshot()));
 }

@@ -43,7 +43,7 @@ public sealed class CleanupScenarioTests
         Task<TransactionResult> write = other.Store.PutAsync("k", Bytes(100)).AsTask();
         await bank.Cluster.DelayAsync(200);
         Assert.False(read.IsCompleted || write.IsCompleted);
-        bank.Cluster.DeliverHeld();
+        await bank.Cluster.DeliverHeldAsync();
 
         Assert.Equal(100, Number(await read));
         AssertCommitted(await write);
@@ -54,6 +54,8 @@ public sealed class CleanupScenarioTests
     [InlineData(false)]
     public void A_late_release_does_not_tear_another_commit_under_the_ID(bool savesId) => Run(async bank =>
     {
+        // The IDs have no history, like those of 0.2.0. The next test has one.
+        bank.Cluster.MapGroup.Term = 1;
         (FakeUser user, FakeUser other) = (await bank.NewUserAsync(), await bank.NewUserAsync());
         Transaction first = await BeginTransferAsync(user);
         TransactionId? saved = savesId ? first.Id : null;
@@ -69,7 +71,7 @@ public sealed class CleanupScenarioTests
         {
             if (call.Storage?.Operation == StoreOperation.Commit)
             {
-                bank.Cluster.DeliverHeld();
+                bank.Cluster.Watch(bank.Cluster.DeliverHeldAsync());
             }
         };
         AssertCommitted(await second.CommitAsync());
@@ -98,7 +100,7 @@ public sealed class CleanupScenarioTests
         {
             if (call.Storage?.Operation == StoreOperation.Commit)
             {
-                bank.Cluster.DeliverHeld();
+                bank.Cluster.Watch(bank.Cluster.DeliverHeldAsync());
             }
         };
         TransactionResult second = await RepeatTransferAsync(other, saved, 80);
@@ -122,6 +124,20 @@ public sealed class CleanupScenarioTests
         AssertRefused(StoreRefusalCode.IdReused, await RepeatTransferAsync(other, saved, 81));
         await bank.AssertSettledAsync(result.IsCommitted ? 1 : 0);
         return wasReached();
+    });
+
+    [Fact]
+    public void A_commit_that_meets_the_intents_of_its_repeat_reports_its_outcome() => Run(async bank =>
+    {
+        (FakeUser user, FakeUser other) = await NewUsersWithHistoryAsync(bank);
+        Transaction first = await BeginTransferAsync(user);
+        bank.Fail(other, StoreOperation.Resolve, CallFault.DropRequest);
+        TransactionResult repeated = await RepeatTransferAsync(other, first.Id, 80);
+        TransactionResult result = await first.CommitAsync();
+
+        AssertCommitted(result);
+        Assert.Equal(repeated.Timestamp, result.Timestamp);
+        await bank.AssertSettledAsync(1);
     });
 
     [Fact]

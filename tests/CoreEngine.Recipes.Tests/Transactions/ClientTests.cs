@@ -23,7 +23,7 @@ public sealed class ClientTests
         _ = bank.AtStep(user, 0, static _ => { }, CallFault.Hold);
         AssertCommitted(await user.Store.PutAsync("a", Bytes(1)));
         AssertCommitted(await other.Store.DeleteAsync("a"));
-        bank.Cluster.DeliverHeld();
+        await bank.Cluster.DeliverHeldAsync();
         Assert.Null(await user.Store.GetAsync("a"));
     });
 
@@ -189,7 +189,7 @@ public sealed class ClientTests
         async bank =>
         {
             StoreClient store = (await bank.NewUserAsync()).Store;
-            bank.GroupOf("t").Data.Store.State.Pins.Add(new SnapshotPin(1, 1, HybridTime.Max));
+            bank.GroupOf("t").Copies.ForEach(static copy => copy.Store.State.Pins.Add(new(1, 1, HybridTime.Max)));
             await AssertThrowsAsync(
                 StoreRefusalCode.Busy, () => store.PinSnapshotAsync(TimeSpan.FromHours(1)).AsTask());
             Assert.Equal(1, bank.States.Sum(static state => state.Pins.Count));

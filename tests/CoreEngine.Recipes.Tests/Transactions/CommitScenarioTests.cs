@@ -121,7 +121,7 @@ public sealed class CommitScenarioTests
     {
         (FakeUser user, FakeUser reader) = (await bank.NewUserAsync(), await bank.NewUserAsync());
         Transaction transaction = await BeginTransferAsync(user);
-        FakeGroup anchor = bank.GroupOf("a");
+        TestGroup anchor = bank.GroupOf("a");
         bank.Fail(user, StoreOperation.Commit, isApplied ? CallFault.DropReply : CallFault.DropRequest);
         Task<TransactionResult> commit = transaction.CommitAsync().AsTask();
         await bank.Cluster.DelayAsync(150);
@@ -139,23 +139,24 @@ public sealed class CommitScenarioTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Compose_TX04_A_prepare_that_arrives_after_the_abort_is_harmless(bool isEvicted) => Run(async bank =>
-    {
-        FakeUser user = await bank.NewUserAsync();
-        Transaction transaction = await BeginTransferAsync(user);
-        bank.Fail(user, StoreOperation.Prepare, CallFault.Hold);
-        AssertRefused(StoreRefusalCode.Unavailable, await transaction.CommitAsync());
-        await bank.Cluster.DelayAsync(isEvicted ? 601_000 : 100);
-        AssertCommitted(await user.Store.PutAsync("b", Bytes(1)));
-        bank.Cluster.DeliverHeld();
+    public void Compose_TX04_A_prepare_that_arrives_after_the_abort_is_harmless(bool isEvicted) =>
+        RunCostly(async bank =>
+        {
+            FakeUser user = await bank.NewUserAsync();
+            Transaction transaction = await BeginTransferAsync(user);
+            bank.Fail(user, StoreOperation.Prepare, CallFault.Hold);
+            AssertRefused(StoreRefusalCode.Unavailable, await transaction.CommitAsync());
+            await bank.Cluster.DelayAsync(isEvicted ? 601_000 : 100);
+            AssertCommitted(await user.Store.PutAsync("b", Bytes(1)));
+            await bank.Cluster.DeliverHeldAsync();
 
-        Assert.Equal(2, bank.Locks);
-        Assert.Equal(isEvicted, bank.GroupOf("a").Data.Store.State.Decisions.Find(transaction.Id.Value) is null);
-        TimeSpan start = bank.Now;
-        Assert.Equal(100, Number(await user.Store.GetAsync("k")));
-        Assert.InRange((bank.Now - start).TotalMilliseconds, 0, 20);
-        await bank.AssertSettledAsync(0);
-    });
+            Assert.Equal(2, bank.Locks);
+            Assert.Equal(isEvicted, bank.GroupOf("a").Data.Store.State.Decisions.Find(transaction.Id.Value) is null);
+            TimeSpan start = bank.Now;
+            Assert.Equal(100, Number(await user.Store.GetAsync("k")));
+            Assert.InRange((bank.Now - start).TotalMilliseconds, 0, 20);
+            await bank.AssertSettledAsync(0);
+        });
 
     [Fact]
     public void Compose_TX04_A_commit_that_arrives_after_the_abort_is_refused() => Run(async bank =>
@@ -163,7 +164,7 @@ public sealed class CommitScenarioTests
         (FakeUser victim, FakeUser reader) = (await bank.NewUserAsync(), await bank.NewUserAsync());
         await bank.KillBeforeAsync(victim, await BeginTransferAsync(victim), StoreOperation.Commit, CallFault.Hold);
         Assert.Equal(100, Number(await reader.Store.GetAsync("k")));
-        bank.Cluster.DeliverHeld();
+        await bank.Cluster.DeliverHeldAsync();
         await bank.AssertSettledAsync(0);
     });
 
@@ -176,7 +177,7 @@ public sealed class CommitScenarioTests
             (FakeUser user, FakeUser other) = (await bank.NewUserAsync(), await bank.NewUserAsync());
             Transaction transaction = user.Store.Begin();
             Array.ForEach(Accounts, account => transaction.Put(account, Bytes(account == "a" ? 80 : 110)));
-            var sent = new List<FakeCall>();
+            var sent = new List<TestCall>();
             bank.Cluster.Served = (call, _) => sent.AddRange(call.From == user.Process ? [call] : []);
             TransactionResult first = await transaction.CommitAsync();
             await bank.Cluster.DelayAsync(150);
@@ -185,7 +186,7 @@ public sealed class CommitScenarioTests
             await bank.Cluster.DelayAsync(150);
 
             Assert.Equal(6, sent.Count);
-            foreach (FakeCall call in isReversed ? Enumerable.Reverse(sent) : sent)
+            foreach (TestCall call in isReversed ? Enumerable.Reverse(sent) : sent)
             {
                 Assert.Equal(GroupOutcome.Applied, (await bank.Cluster.SendAsync(call)).Outcome);
             }
@@ -247,7 +248,7 @@ public sealed class CommitScenarioTests
         await bank.Cluster[1].Map.SplitAsync("l", 2, [1, 2, 3], default);
 
         AssertCommitted(await other.Store.PutAsync("m", Bytes(1)));
-        bank.Cluster.DeliverHeld();
+        await bank.Cluster.DeliverHeldAsync();
         AssertRefused(StoreRefusalCode.Aborted, await other.Store.ResolveAsync(transaction.Id));
         Assert.Null(await snapshot.GetAsync("m"));
     });
@@ -278,7 +279,7 @@ public sealed class CommitScenarioTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Compose_TX12_After_its_retention_an_outcome_is_unknown_and_never_wrong(bool byAge) => Run(
+    public void Compose_TX12_After_its_retention_an_outcome_is_unknown_and_never_wrong(bool byAge) => RunCostly(
         async bank =>
         {
             (FakeUser victim, FakeUser user) = (await bank.NewUserAsync(), await bank.NewUserAsync());

@@ -48,10 +48,8 @@ public sealed class CommitWaitTests
         Transaction transaction = await BeginTransferAsync(writer);
         using var cancellation = new CancellationTokenSource(TimeSpan.FromMilliseconds(10), writer.Process.Time);
 
-        // A cancelled delay continues on the thread pool, so virtual time must stand still until it has.
         Task commit = transaction.CommitAsync(cancellation.Token).AsTask();
         await bank.Cluster.DelayAsync(11);
-        Assert.True(SpinWait.SpinUntil(() => commit.IsCompleted, StoreCluster.Timeout));
         Assert.True(commit.IsCanceled);
         Assert.Equal(0, bank.Locks);
 
@@ -102,7 +100,7 @@ public sealed class CommitWaitTests
     });
 
     [Fact]
-    public void A_clock_that_is_years_ahead_costs_the_label_and_not_the_commit() => Run(async bank =>
+    public void A_clock_that_is_years_ahead_costs_the_label_and_not_the_commit() => RunUnreplicated(async bank =>
     {
         FakeUser writer = await UserAsync(bank, Bound, default);
         FakeUser reader = await UserAsync(bank, Bound, default);
@@ -160,7 +158,7 @@ public sealed class CommitWaitTests
 
     private static async Task<FakeUser> UserAsync(FakeBank bank, TimeSpan? bound, TimeSpan offset)
     {
-        FakeProcess process = (await bank.NewUserAsync()).Process;
+        TestProcess process = (await bank.NewUserAsync()).Process;
         process.Clock.Offset = offset;
         return new(process, new StoreClient(process.Router, TimeSpan.FromSeconds(10), bound));
     }
@@ -170,7 +168,7 @@ public sealed class CommitWaitTests
     private static int CountMisses(int seed, TimeSpan? bound)
     {
         int misses = 0;
-        Run(bank => Task.WhenAll(Accounts.Select(account => CountUpAsync(bank, account))), seed);
+        RunCostly(bank => Task.WhenAll(Accounts.Select(account => CountUpAsync(bank, account))), seed);
         return misses;
 
         async Task CountUpAsync(FakeBank bank, string key)

@@ -15,7 +15,7 @@ public sealed class DeadlineTests
     [Theory]
     [InlineData(10_000)]
     [InlineData(1000)]
-    public void The_first_attempt_of_a_single_key_call(int timeoutMs) => Run(async bank =>
+    public void The_first_attempt_of_a_single_key_call(int timeoutMs) => RunCostly(async bank =>
     {
         // The earlier call leaves its timer running, which is due too early for one timeout and too late for the other.
         StoreClient earlier = (await bank.NewUserAsync()).Store;
@@ -31,7 +31,7 @@ public sealed class DeadlineTests
     });
 
     [Fact]
-    public void A_second_round_of_prepares() => Run(async bank =>
+    public void A_second_round_of_prepares() => RunCostly(async bank =>
     {
         Transaction transaction = (await ClientAsync(bank, 300)).Begin();
         await TransferAsync(transaction);
@@ -40,7 +40,7 @@ public sealed class DeadlineTests
     });
 
     [Fact]
-    public void A_backoff() => Run(async bank =>
+    public void A_backoff() => RunCostly(async bank =>
     {
         StoreClient store = await ClientAsync(bank, 180);
         bank.GroupOf("k").Refuses = RefusalCode.NoLeader;
@@ -48,16 +48,16 @@ public sealed class DeadlineTests
     });
 
     [Fact]
-    public void A_poll_of_the_clocks() => Run(async bank =>
+    public void A_poll_of_the_clocks() => RunCostly(async bank =>
     {
         StoreClient store = await ClientAsync(bank, 40);
-        ((FakeClock)store.Router.Time).Offset = TimeSpan.FromHours(1);
+        ((TestClock)store.Router.Time).Offset = TimeSpan.FromHours(1);
         bank.Cluster.Intercept = static it => it.Call.Kind == CallKind.Clock ? CallFault.DropRequest : CallFault.None;
         await AssertTakesAsync(bank, 40, store.PutAsync("k", Bytes(1)).AsTask());
     });
 
     [Fact]
-    public void A_check_of_the_history() => Run(async bank =>
+    public void A_check_of_the_history() => RunCostly(async bank =>
     {
         StoreClient store = await ClientAsync(bank, 100);
         bank.Cluster.Intercept = static _ => CallFault.DropRequest;
@@ -66,7 +66,7 @@ public sealed class DeadlineTests
     });
 
     [Fact]
-    public void The_wait_for_a_late_commit_on_a_clock_that_is_ahead() => Run(async bank =>
+    public void The_wait_for_a_late_commit_on_a_clock_that_is_ahead() => RunCostly(async bank =>
     {
         FakeUser user = await bank.NewUserAsync();
         var store = new StoreClient(user.Store.Router, TimeSpan.FromMilliseconds(300), TimeSpan.FromMilliseconds(1));

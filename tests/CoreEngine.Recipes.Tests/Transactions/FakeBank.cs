@@ -11,9 +11,9 @@ using Xunit;
 
 namespace CoreEngine.Recipes.Tests.Transactions;
 
-internal sealed record FakeUser(FakeProcess Process, StoreClient Store);
+internal sealed record FakeUser(TestProcess Process, StoreClient Store);
 
-/// <summary>A fake cluster with three groups, whose accounts "a", "k" and "t" start with 100 each.</summary>
+/// <summary>A cluster with three groups, whose accounts "a", "k" and "t" start with 100 each.</summary>
 internal sealed class FakeBank
 {
     internal static readonly string[] Accounts = ["a", "k", "t"];
@@ -25,11 +25,14 @@ internal sealed class FakeBank
             [new(new(default, "h"), [1, 2, 3]), new(new("h", "p"), [2, 3, 4]), new(new("p", null), [3, 4, 5])],
     };
 
-    private FakeBank(int seed, StoreLimits? limits) => Cluster = new FakeCluster(seed, ThreeRanges, limits);
+    private FakeBank(TestCluster cluster) => Cluster = cluster;
 
-    internal FakeCluster Cluster { get; }
+    internal TestCluster Cluster { get; }
 
-    internal TimeSpan Now => Cluster.Scheduler.Now;
+    /// <summary>Runs after the test. Another cluster must wait until then, because simulations cannot nest.</summary>
+    internal Action? Afterwards { get; set; }
+
+    internal TimeSpan Now => Cluster.Now;
 
     internal IEnumerable<StoreState> States => Cluster.DataGroups.Select(static group => group.Data.Store.State);
 
@@ -39,9 +42,19 @@ internal sealed class FakeBank
 
     internal long Entries => Cluster.DataGroups.Sum(static group => (long)group.Index);
 
-    internal static void Run(Func<FakeBank, Task> test, int seed = 1, StoreLimits? limits = null)
+    /// <summary>Runs a test that takes too long on engines. See <see cref="TestCluster.ReplicatesAll"/>.</summary>
+    internal static void RunCostly(Func<FakeBank, Task> test, int seed = 1, StoreLimits? limits = null) =>
+        Run(test, seed, limits, TestCluster.ReplicatesAll);
+
+    /// <summary>Runs a test that needs timestamps that an engine would correct, or a start without an election.
+    /// </summary>
+    internal static void RunUnreplicated(Func<FakeBank, Task> test, int seed = 1, StoreLimits? limits = null) =>
+        Run(test, seed, limits, isReplicated: false);
+
+    internal static void Run(
+        Func<FakeBank, Task> test, int seed = 1, StoreLimits? limits = null, bool isReplicated = true)
     {
-        var bank = new FakeBank(seed, limits);
+        var bank = new FakeBank(new TestCluster(seed, ThreeRanges, limits) { IsReplicated = isReplicated });
         bank.Cluster.Run(async () =>
         {
             FakeUser user = await bank.NewUserAsync();
@@ -53,6 +66,7 @@ internal sealed class FakeBank
             await bank.Cluster.DelayAsync(5);
             await test(bank);
         });
+        bank.Afterwards?.Invoke();
     }
 
     /// <summary>Runs a test for the steps 0, 1, ... until it reports that its step was never reached.</summary>
@@ -61,7 +75,7 @@ internal sealed class FakeBank
         int step = 0;
         for (bool wasReached = true; wasReached; step++)
         {
-            Run(async bank => wasReached = await test(bank, step), seed: step);
+            RunCostly(async bank => wasReached = await test(bank, step), seed: step);
         }
 
         Assert.InRange(step - 1, atLeast, 500);
@@ -106,23 +120,23 @@ internal sealed class FakeBank
     /// <summary>Starts a client that knows the current map.</summary>
     internal async Task<FakeUser> NewUserAsync()
     {
-        FakeProcess process = Cluster.NewClient();
+        TestProcess process = Cluster.NewClient();
         await process.Router.ReadMapAsync(CancellationToken.None);
         return new FakeUser(process, new StoreClient(process.Router, TimeSpan.FromSeconds(10)));
     }
 
-    internal FakeGroup GroupOf(StoreKey key) => Cluster.OwnerOf(key)!;
+    internal TestGroup GroupOf(StoreKey key) => Cluster.OwnerOf(key)!;
 
     /// <summary>Acts at one step of a user. Sending a request is a step, and so is a group's serving it.</summary>
     /// <returns>Tells whether the step was reached.</returns>
-    internal Func<bool> AtStep(FakeUser user, int step, Action<FakeCall> act, CallFault fault = CallFault.None)
+    internal Func<bool> AtStep(FakeUser user, int step, Action<TestCall> act, CallFault fault = CallFault.None)
     {
         int steps = 0;
         Cluster.Intercept = call => Reaches(call) ? fault : CallFault.None;
         Cluster.Served = (call, _) => Reaches(call);
         return () => steps > step;
 
-        bool Reaches(FakeCall call)
+        bool Reaches(TestCall call)
         {
             bool isReached = call.From == user.Process && call.Storage is not null && steps++ == step;
             if (isReached)

@@ -62,8 +62,8 @@ public sealed class IsolationScenarioTests
             Apply("a", new(StoreOperation.Commit) { Owner = owner, Timestamp = prepared.Timestamp });
         }
 
-        StoreReply Apply(StoreKey key, StoreRequest request) => StoreCommands.Execute(
-            bank.GroupOf(key).Data.Store.State, request, default, 0, bank.GroupOf(key).Data);
+        StoreReply Apply(StoreKey key, StoreRequest request) => bank.GroupOf(key).Copies
+            .ConvertAll(copy => StoreCommands.Execute(copy.Store.State, request, default, 0, copy))[0];
     });
 
     [Fact]
@@ -143,7 +143,7 @@ public sealed class IsolationScenarioTests
         });
 
     [Fact]
-    public void Compose_TX07_A_leader_whose_clock_jumps_years_ahead_and_back_leaves_nothing_stuck() => Run(
+    public void Compose_TX07_A_leader_whose_clock_jumps_years_ahead_and_back_leaves_nothing_stuck() => RunUnreplicated(
         async bank =>
         {
             FakeUser leader = await bank.NewUserAsync();

@@ -117,7 +117,7 @@ public sealed class LevelReadTests
     {
         bank.Cluster.MapGroup.IsDown = true;
         bank.GroupOf("a").IsDown = true;
-        FakeProcess cold = bank.Cluster.NewClient();
+        TestProcess cold = bank.Cluster.NewClient();
         LevelReads reads = Levels(new(cold, new StoreClient(cold.Router, TimeSpan.FromSeconds(10))));
         TimeSpan start = bank.Now;
         Assert.False((await reads.GetAsync("a", Read.Local)).Point.IsGranted);
@@ -143,8 +143,8 @@ public sealed class LevelReadTests
     {
         var context = new ConsistencyContext(default);
         Levels(await bank.NewUserAsync()).Observe(context, 1, Guarantee.Top);
-        bank.Cluster.MapGroup.Term = 1UL << 50;
-        FakeProcess cold = bank.Cluster.NewClient();
+        bank.Cluster.MapGroup.Term = 1UL << 62;
+        TestProcess cold = bank.Cluster.NewClient();
         LevelReads reads = Levels(new(cold, new StoreClient(cold.Router, TimeSpan.FromSeconds(10))));
         Refusal refusal = (await reads.GetAsync("a", context)).Point.Refusal;
         Assert.Equal(RefusalCode.NoHistory, refusal.Code);
@@ -155,7 +155,6 @@ public sealed class LevelReadTests
     [Fact]
     public void A_replica_that_has_not_read_the_map_loses_no_position() => Run(async bank =>
     {
-        bank.Cluster.MapGroup.Term = 1UL << 50;
         FakeUser warm = await bank.NewUserAsync();
         LevelReads cold = Levels(warm with { Process = bank.Cluster.NewClient() });
         foreach (LevelReads[] order in new LevelReads[][] { [cold, Levels(warm)], [Levels(warm), cold] })
@@ -176,10 +175,10 @@ public sealed class LevelReadTests
     [InlineData(1, true)]
     [InlineData(2, true)]
     [InlineData(3, true)]
-    public void Ages_and_sessions_hold_on_lagging_copies_while_ranges_move(int seed, bool isRemote) => Run(
+    public void Ages_and_sessions_hold_on_lagging_copies_while_ranges_move(int seed, bool isRemote) => RunCostly(
         async bank =>
         {
-            FakeCluster cluster = bank.Cluster;
+            TestCluster cluster = bank.Cluster;
             FakeUser[] users = [await bank.NewUserAsync(), await bank.NewUserAsync(), await bank.NewUserAsync()];
             FakeUser Any() => users[cluster.Random.Next(users.Length)];
             List<TimeSpan> overwrittenAt = [];
@@ -217,7 +216,7 @@ public sealed class LevelReadTests
         },
         seed);
 
-    private static async Task MoveAsync(FakeCluster cluster, Func<bool> continues)
+    private static async Task MoveAsync(TestCluster cluster, Func<bool> continues)
     {
         while (continues())
         {

@@ -153,7 +153,7 @@ public sealed class NearestReadTests
     }
 
     private static void RunReader(Func<FakeBank, Reader, Task> test) =>
-        Run(async bank => await test(bank, new Reader(bank, await bank.NewUserAsync())));
+        RunCostly(async bank => await test(bank, new Reader(bank, await bank.NewUserAsync())));
 
     private sealed class Reader
     {
@@ -171,7 +171,7 @@ public sealed class NearestReadTests
             };
         }
 
-        internal FakeProcess Process { get; }
+        internal TestProcess Process { get; }
 
         internal LevelReads Reads { get; }
 

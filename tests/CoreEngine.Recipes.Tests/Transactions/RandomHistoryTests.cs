@@ -40,7 +40,7 @@ public sealed class RandomHistoryTests
         for (int seed = 0; seed < 2; seed++)
         {
             var run = new ListAppendRun(Isolation.Serializable, skewMs: 40, waits);
-            FakeBank.Run(run.RunAsync, seed);
+            FakeBank.RunCostly(run.RunAsync, seed);
             Assert.Equal(Judgement.Holds, SerializabilityChecker.Check(run.History).Judgement);
             List<TimedResult> labelled = run.Commits.FindAll(static it => it.Result.Certificate is not null);
             Assert.InRange(labelled.Count, 20, int.MaxValue);
@@ -69,7 +69,7 @@ public sealed class RandomHistoryTests
     {
         var run = new ListAppendRun(isolation, skewMs: (seed % 3) switch { 0 => 0, 1 => 240, _ => 600 });
         StoreLimits? tight = seed % 2 == 0 ? null : new StoreLimits { OldBytesMax = 600, DecisionsMax = 16 };
-        FakeBank.Run(run.RunAsync, seed, tight);
+        FakeBank.RunCostly(run.RunAsync, seed, tight);
         return SerializabilityChecker.Check(run.History);
     }
 
@@ -94,7 +94,7 @@ public sealed class RandomHistoryTests
         /// </summary>
         internal bool HasEarlyRead => _reads.Exists(it => _committedAt.GetValueOrDefault(it.Element) > it.Slowest);
 
-        private FakeCluster Cluster => _bank.Cluster;
+        private TestCluster Cluster => _bank.Cluster;
 
         internal async Task RunAsync(FakeBank bank)
         {

@@ -160,7 +160,7 @@ public sealed class ReadScenarioTests
         });
 
     [Fact]
-    public void Many_keys_come_from_one_snapshot_during_transfers() => Run(async bank =>
+    public void Many_keys_come_from_one_snapshot_during_transfers() => RunCostly(async bank =>
     {
         (FakeUser writer, FakeUser reader) = (await bank.NewUserAsync(), await bank.NewUserAsync());
         bank.Cluster.FaultRate = 0.01;

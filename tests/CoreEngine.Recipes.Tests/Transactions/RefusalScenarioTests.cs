@@ -18,7 +18,7 @@ public sealed class RefusalScenarioTests
     [InlineData(RefusalCode.LogFull)]
     [InlineData(RefusalCode.QueueFull)]
     [InlineData((RefusalCode)255)]
-    public void A_write_carries_the_refusal_of_the_engine(RefusalCode code) => Run(async bank =>
+    public void A_write_carries_the_refusal_of_the_engine(RefusalCode code) => RunCostly(async bank =>
     {
         StoreClient store = (await bank.NewUserAsync()).Store;
         bank.GroupOf("k").Refuses = bank.Cluster.MapGroup.Refuses = code;

@@ -24,6 +24,9 @@ public sealed class SkewAndCounterTests
         bank.Cluster[3].Clock.Offset = bank.GroupOf("k").ClockOffset = TimeSpan.FromSeconds(-seconds);
         bank.Cluster.Intercept = static call =>
             call is { To: 5, Call.Kind: CallKind.Clock } ? CallFault.DropRequest : CallFault.None;
+
+        // An engine's time continues at 7/8 of its rate when the clock goes back, so it takes a while to fall behind.
+        await bank.Cluster.DelayAsync(6000);
         Func<Task>[] calls =
         [
             async () => AssertCommitted(await store.PutAsync("l", Bytes(1))),
@@ -42,6 +45,21 @@ public sealed class SkewAndCounterTests
         Assert.Matches("ms ahead of the clock of data group 12.* the leader is slow", Assert.Single(log));
     });
 
+    [Theory]
+    [InlineData(300, 300)]
+    [InlineData(60_000, 0)]
+    public void An_engine_stamps_with_its_clock_unless_that_is_far_ahead(int offsetMs, int aheadMs) => Run(async bank =>
+    {
+        StoreClient store = (await bank.NewUserAsync()).Store;
+        bank.GroupOf("k").ClockOffset = TimeSpan.FromMilliseconds(offsetMs);
+        DateTimeOffset expected = bank.Cluster.Time.GetUtcNow().AddMilliseconds(aheadMs);
+        TransactionResult put = await store.PutAsync("k", Bytes(1));
+
+        // Peers report their clocks in whole seconds.
+        TimeSpan early = TimeSpan.FromSeconds(aheadMs == 0 ? 1 : 0);
+        Assert.InRange(put.Timestamp, HybridTime.Of(expected - early), HybridTime.Of(expected.AddMilliseconds(20)));
+    });
+
     [Fact]
     public void A_minority_with_fast_clocks_is_refused_and_moves_no_group() => Run(async bank =>
     {
@@ -50,7 +68,7 @@ public sealed class SkewAndCounterTests
 
         AssertRefused(StoreRefusalCode.ClockSkew, await store.PutAsync("k", Bytes(1)));
         Assert.Contains("No majority confirms", Assert.Single(log), StringComparison.Ordinal);
-        ulong soon = HybridTime.Of(FakeClock.Epoch + bank.Now + TimeSpan.FromMilliseconds(1));
+        ulong soon = HybridTime.Of(bank.Cluster.Time.GetUtcNow() + TimeSpan.FromMilliseconds(1));
         Assert.All(bank.States, state => Assert.True(state.Clock < soon));
     });
 
@@ -84,7 +102,7 @@ public sealed class SkewAndCounterTests
         Assert.Equal((2, 1), (after.Writes - before.Writes, after.Reads - before.Reads));
     });
 
-    private static (StoreClient Store, List<string> Log) Open(FakeBank bank, FakeProcess process)
+    private static (StoreClient Store, List<string> Log) Open(FakeBank bank, TestProcess process)
     {
         var log = new ListLogger();
         StoreSettings settings = bank.Cluster.Settings;

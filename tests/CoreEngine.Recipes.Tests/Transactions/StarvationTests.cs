@@ -35,7 +35,7 @@ public sealed class StarvationTests(ITestOutputHelper output)
     [InlineData("widely read key")]
     [InlineData("blind writers")]
     [InlineData("slow transaction")]
-    public void The_monitor_reports_starvation_in_groups_without_a_queue(string workload) => Run(async bank =>
+    public void The_monitor_reports_starvation_in_groups_without_a_queue(string workload) => RunCostly(async bank =>
     {
         bank.Cluster.Rewrite = static request => request.Operation == StoreOperation.Advance
             ? request with { Owner = default }
@@ -61,7 +61,7 @@ public sealed class StarvationTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Queued_transfers_commit_once_through_faults_and_splits() => Run(async bank =>
+    public void Queued_transfers_commit_once_through_faults_and_splits() => RunCostly(async bank =>
     {
         FakeUser[] users = [await bank.NewUserAsync(), await bank.NewUserAsync()];
         bank.Cluster.FaultRate = 0.01;
@@ -81,39 +81,40 @@ public sealed class StarvationTests(ITestOutputHelper output)
     [InlineData("killed while the clock stands still", 2600)]
     [InlineData("cancelled", 100)]
     [InlineData("throws", 100)]
-    public void A_place_holds_writers_back_until_its_caller_is_gone(string end, int waitMaxMs) => Run(async bank =>
-    {
-        (FakeUser holder, FakeUser writer) = (await bank.NewUserAsync(), await bank.NewUserAsync());
-        bank.GroupOf("k").ClockOffset = TimeSpan.FromDays(end.Contains("clock", StringComparison.Ordinal) ? 9 : 0);
-        AssertCommitted(await writer.Store.PutAsync("k", Bytes(0)));
-        bank.GroupOf("k").ClockOffset = TimeSpan.Zero;
-        using var cancellation = new CancellationTokenSource();
-        var resume = new TaskCompletionSource();
-        Task run = holder.Store.RunAsync(LoseUntilQueuedAsync, null, cancellation.Token).AsTask();
-        await bank.Cluster.DelayAsync(100);
-
-        Task<TransactionResult> put = writer.Store.PutAsync("k", Bytes(2)).AsTask();
-        await bank.Cluster.DelayAsync(100);
-        Assert.False(put.IsCompleted);
-        Action stop = end switch
+    public void A_place_holds_writers_back_until_its_caller_is_gone(string end, int waitMaxMs) =>
+        RunUnreplicated(async bank =>
         {
-            "cancelled" => cancellation.Cancel,
-            "throws" => () => resume.SetException(new FormatException()),
-            _ => () => bank.Cluster.Kill(holder.Process),
-        };
-        stop();
-        _ = holder.Process.IsAlive && resume.TrySetResult();
-        TimeSpan start = bank.Now;
-        AssertCommitted(await put);
-        Assert.InRange((bank.Now - start).TotalMilliseconds, 0, waitMaxMs);
-        Assert.Equal((0, false), (Claims(bank), run.IsCompletedSuccessfully));
+            (FakeUser holder, FakeUser writer) = (await bank.NewUserAsync(), await bank.NewUserAsync());
+            bank.GroupOf("k").ClockOffset = TimeSpan.FromDays(end.Contains("clock", StringComparison.Ordinal) ? 9 : 0);
+            AssertCommitted(await writer.Store.PutAsync("k", Bytes(0)));
+            bank.GroupOf("k").ClockOffset = TimeSpan.Zero;
+            using var cancellation = new CancellationTokenSource();
+            var resume = new TaskCompletionSource();
+            Task run = holder.Store.RunAsync(LoseUntilQueuedAsync, null, cancellation.Token).AsTask();
+            await bank.Cluster.DelayAsync(100);
 
-        async ValueTask LoseUntilQueuedAsync(Transaction transaction)
-        {
-            await IncrementAsync(transaction);
-            await (writer.Store.Contended.IsEmpty ? writer.Store.PutAsync("k", Bytes(1)).AsTask() : resume.Task);
-        }
-    });
+            Task<TransactionResult> put = writer.Store.PutAsync("k", Bytes(2)).AsTask();
+            await bank.Cluster.DelayAsync(100);
+            Assert.False(put.IsCompleted);
+            Action stop = end switch
+            {
+                "cancelled" => cancellation.Cancel,
+                "throws" => () => resume.SetException(new FormatException()),
+                _ => () => bank.Cluster.Kill(holder.Process),
+            };
+            stop();
+            _ = holder.Process.IsAlive && resume.TrySetResult();
+            TimeSpan start = bank.Now;
+            AssertCommitted(await put);
+            Assert.InRange((bank.Now - start).TotalMilliseconds, 0, waitMaxMs);
+            Assert.Equal((0, false), (Claims(bank), run.IsCompletedSuccessfully));
+
+            async ValueTask LoseUntilQueuedAsync(Transaction transaction)
+            {
+                await IncrementAsync(transaction);
+                await (writer.Store.Contended.IsEmpty ? writer.Store.PutAsync("k", Bytes(1)).AsTask() : resume.Task);
+            }
+        });
 
     [Fact]
     public void Plain_writes_do_not_wait_for_each_other_in_the_queue() => Run(async bank =>
@@ -253,7 +254,7 @@ public sealed class StarvationTests(ITestOutputHelper output)
     {
         foreach (int seed in Enumerable.Range(firstSeed, seeds))
         {
-            Run(
+            RunCostly(
                 async bank =>
                 {
                     TimeSpan start = bank.Now;

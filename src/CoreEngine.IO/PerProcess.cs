@@ -1,5 +1,6 @@
 using System;
 using System.Runtime.CompilerServices;
+using System.Threading;
 
 namespace CoreEngine.IO;
 
@@ -8,9 +9,11 @@ namespace CoreEngine.IO;
 internal sealed class PerProcess<T>(Func<T> create)
     where T : class
 {
-    private readonly Lazy<T> _ofProcess = new(create);
     private readonly ConditionalWeakTable<IEnvironment, T> _ofSimulations = [];
+    private T? _ofProcess;
+    private object? _gate;
 
-    internal T Value =>
-        Ambient.Simulation is { } simulation ? _ofSimulations.GetValue(simulation, _ => create()) : _ofProcess.Value;
+    internal T Value => Ambient.Simulation is { } simulation
+        ? _ofSimulations.GetOrAdd(simulation, static (_, make) => make(), create)
+        : LazyInitializer.EnsureInitialized(ref _ofProcess, ref _gate, create);
 }

@@ -21,7 +21,7 @@ namespace CoreEngine.Hosting.Tests;
 internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAsyncDisposable
 {
     private readonly ConcurrentDictionary<int, IHost> _hosts = [];
-    private readonly int _ports = Ports.Below(size);
+    private readonly int _ports = TestPorts.Below(size);
 
     internal string Root { get; } = Directory.CreateTempSubdirectory("coreengine-hosting-").FullName;
 

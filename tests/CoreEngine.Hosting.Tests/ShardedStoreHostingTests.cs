@@ -24,7 +24,7 @@ public sealed class ShardedStoreHostingTests
         Assert.Equal(Outcome.Committed, (await Store().PutAsync("a", "1"u8)).Outcome);
 
         await cluster.StopAsync(1);
-        cluster.Settings["Peers:2"] = $"127.0.0.1:{Ports.Below(1) + 1}";
+        cluster.Settings["Peers:2"] = $"127.0.0.1:{TestPorts.Below(1) + 1}";
         await cluster.StartAsync(1);
         cluster.Settings["Join"] = "true";
         await cluster.StartAsync(2);

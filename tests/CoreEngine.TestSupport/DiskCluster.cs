@@ -44,7 +44,7 @@ public class DiskCluster(IReadOnlyList<uint> replicas) : IAsyncDisposable
     /// <summary>Is canceled two minutes after the cluster's creation, or by its disposal.</summary>
     public CancellationToken Timeout => _timeout.Token;
 
-    public IPEndPoint Address(uint replica) => _addresses.GetOrAdd(replica, static _ => Ports.NextAddress());
+    public IPEndPoint Address(uint replica) => _addresses.GetOrAdd(replica, static _ => TestPorts.NextAddress());
 
     public string Directory(uint replica) => Root.Sub($"r{replica}");
 

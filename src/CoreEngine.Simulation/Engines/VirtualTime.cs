@@ -1,4 +1,5 @@
 using System;
+using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -31,6 +32,7 @@ internal sealed class VirtualTime(Scheduler scheduler) : TimeProvider
         /// <summary>A timer that fired at once would let a loop of zero delays stop the clock.</summary>
         private const long DelayNsMin = 1_000;
 
+        [SuppressMessage("Usage", "CA2213", Justification = "its disposal does nothing")]
         private readonly ExecutionContext? _context = ExecutionContext.Capture();
         private Scheduler.Step? _next;
         private TimeSpan _period;

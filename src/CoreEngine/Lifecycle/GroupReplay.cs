@@ -3,7 +3,6 @@ using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Threading;
-using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Log;

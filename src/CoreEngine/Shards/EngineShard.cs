@@ -4,7 +4,6 @@ using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
-using CoreEngine.Context;
 using CoreEngine.Diagnostics;
 using CoreEngine.Documents;
 using CoreEngine.IO;

@@ -9,13 +9,13 @@ namespace CoreEngine.Cli.Tests.Lifecycle;
 /// <summary>The network of a site: a proxy in front of each machine, or the simulated one.</summary>
 internal sealed class Links : IDisposable
 {
-    private readonly int _port = Ports.Below(1) + 1;
+    private readonly int _port = TestPorts.Below(1) + 1;
     private readonly IPEndPoint[] _listens;
     private readonly TcpProxy[] _proxies = [];
 
     internal Links()
     {
-        _listens = [.. All.Select(id => Ambient.IsSimulated ? AddressOf(id) : Ports.NextAddress())];
+        _listens = [.. All.Select(id => Ambient.IsSimulated ? AddressOf(id) : TestPorts.NextAddress())];
         if (!Ambient.IsSimulated)
         {
             _proxies = [.. All.Select(id => new TcpProxy(ListenOf(id), AddressOf(id)))];

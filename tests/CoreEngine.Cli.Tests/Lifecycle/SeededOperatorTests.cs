@@ -175,11 +175,12 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
     }
 
     /// <summary>The CPU time includes that of the servers, once they have ended.</summary>
-    private Task ReportAsync(string run, int failures)
+    private async Task ReportAsync(string run, int failures)
     {
         // Fields 14 to 17 of proc_pid_stat(5), in hundredths of a second.
-        double minutes = File.ReadAllText("/proc/self/stat").Split(") ")[^1].Split(' ')[11..15].Sum(long.Parse) / 6e3;
-        return File.WriteAllLinesAsync(
+        string stat = await File.ReadAllTextAsync("/proc/self/stat");
+        double minutes = stat.Split(") ")[^1].Split(' ')[11..15].Sum(long.Parse) / 6e3;
+        await File.WriteAllLinesAsync(
             Path.Combine(AppContext.BaseDirectory, "report.txt"),
             [
                 $"operator: {run}, {failures} failed",

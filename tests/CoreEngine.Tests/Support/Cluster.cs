@@ -19,7 +19,7 @@ internal sealed class Cluster(int size) : DiskCluster(size)
 
     internal GroupOptions GroupOptions { get; set; } = GroupOptions.Raft();
 
-    internal static IPEndPoint FreeAddress() => Ports.NextAddress();
+    internal static IPEndPoint FreeAddress() => TestPorts.NextAddress();
 
     internal static Cluster Unformatted(int replicas, Func<EngineOptions, EngineOptions> options) =>
         new(replicas) { Options = options };

@@ -1,5 +1,4 @@
 using System;
-using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Model;

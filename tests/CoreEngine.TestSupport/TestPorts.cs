@@ -6,7 +6,7 @@ using CoreEngine.Simulation.Engines;
 namespace CoreEngine.TestSupport;
 
 /// <summary>Finds unused loopback ports, in the test's simulated network if it has one.</summary>
-public static class Ports
+public static class TestPorts
 {
     /// <summary>A number such that the <paramref name="count"/> ports above it are free.</summary>
     public static int Below(int count) =>

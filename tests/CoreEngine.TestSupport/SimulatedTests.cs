@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Globalization;
 using System.Linq;
 using System.Text;
 using System.Threading;
@@ -47,7 +46,14 @@ public sealed class SimulatedTheoryDiscoverer(IMessageSink sink) : TheoryDiscove
     /// <summary>Called for rows that cannot be listed one by one, which would otherwise run in real time.</summary>
     protected override IEnumerable<IXunitTestCase> CreateTestCasesForTheory(
         ITestFrameworkDiscoveryOptions discoveryOptions, ITestMethod testMethod, IAttributeInfo theoryAttribute) =>
-        [SimulatedTestCase.Failing(DiagnosticMessageSink, testMethod, "Its rows must be serializable.")];
+    [
+        new ExecutionErrorTestCase(
+            DiagnosticMessageSink,
+            TestMethodDisplay.ClassAndMethod,
+            TestMethodDisplayOptions.None,
+            testMethod,
+            "The rows of a simulated theory must be serializable."),
+    ];
 }
 
 /// <summary>The seed follows from the test's name and from COREENGINE_TEST_SEED, so every run is the same.</summary>
@@ -84,13 +90,12 @@ public sealed class SimulatedTestCase : XunitTestCase
             return summary!;
         }
 
-        string text = string.Create(CultureInfo.InvariantCulture, $"{DisplayName} at {environment.Elapsed}: {error}");
-        using ExecutionErrorTestCase failure = Failing(diagnosticMessageSink, TestMethod, text);
-        return await failure.RunAsync(diagnosticMessageSink, messageBus, [], aggregator, cancellationTokenSource);
+        // The run never reached its own report. With an error at hand, this one only reports that.
+        var failed = new ExceptionAggregator(aggregator);
+        failed.Add(new InvalidOperationException($"The simulation failed at {environment.Elapsed}.", error));
+        return await base.RunAsync(
+            diagnosticMessageSink, messageBus, constructorArguments, failed, cancellationTokenSource);
     }
-
-    internal static ExecutionErrorTestCase Failing(IMessageSink sink, ITestMethod method, string text) =>
-        new(sink, TestMethodDisplay.ClassAndMethod, TestMethodDisplayOptions.None, method, text);
 
     protected override void Initialize()
     {

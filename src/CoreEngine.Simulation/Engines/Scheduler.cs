@@ -19,17 +19,6 @@ internal sealed class Scheduler(IEnvironment environment, Prng random, Trace tra
     private const long WorkDelayNsMax = 20_000;
     private const int BlockedSecondsMax = 15;
 
-    /// <summary>Flows to everything that a step starts, and so notices when it continues on the thread pool.</summary>
-    /// <remarks>A thread of its own, such as the console logger's, does no harm until it touches the simulation.
-    /// </remarks>
-    private static readonly AsyncLocal<Scheduler?> Owner = new(static change =>
-    {
-        if (change.ThreadContextChanged && Thread.CurrentThread.IsThreadPoolThread)
-        {
-            _ = change.CurrentValue?.IsOwnThread();
-        }
-    });
-
     [ThreadStatic]
     private static PoolCapture? _pool;
 
@@ -144,7 +133,6 @@ internal sealed class Scheduler(IEnvironment environment, Prng random, Trace tra
             Ambient.Simulation = environment;
             _running = Thread.CurrentThread;
             _pool = new PoolCapture();
-            Owner.Value = this;
             ExecutionContext clean = ExecutionContext.Capture()!;
             while (_successor is null && !_ended.Task.IsCompleted)
             {

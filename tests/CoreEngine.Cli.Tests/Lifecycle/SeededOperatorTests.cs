@@ -146,6 +146,7 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
         site.Say($"{site.Deployment.GetType().Name} with {site.Deployment.Parts}; zones {hasZones}; backups {backups}");
         site.WritePause = TimeSpan.FromMilliseconds(random.GetItems([250, 1000, 2000, 4000], 1)[0]);
         site.Facts.UnionWith(isListed ? ["Listed"] : []);
+        site.Facts.UnionWith(site.Deployment.Parts == Parts.Tenant ? ["OnlyTenant"] : []);
         if (Ambient.IsSimulated)
         {
             site.ChooseEnding = () => random.GetItems(Enum.GetValues<Ending>(), 1)[0];

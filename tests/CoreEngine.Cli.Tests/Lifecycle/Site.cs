@@ -177,8 +177,8 @@ internal sealed class Site : IAsyncDisposable
         for (DateTimeOffset start = Ambient.UtcNow; await find() is { } left;)
         {
             TimeSpan waited = Ambient.UtcNow - start;
-            start = Troubles?.TryEndLasting(waited) == true ? Ambient.UtcNow : start;
-            Require(Ambient.UtcNow - start < Timeout, left);
+            Troubles?.EndLastingAfter(waited);
+            Require(waited < Timeout || Ambient.UtcNow < Troubles?.NoticedBy + Timeout, left);
             await Ambient.Delay(waited < 2 * Hesitation ? 50 : 500);
         }
     }
@@ -231,7 +231,7 @@ internal sealed class Site : IAsyncDisposable
 
         int jobs = Deployment.Parts.HasFlag(Parts.Job) ? 1 : 0;
         await UntilAsync(() => Task.FromResult(Deployment.RunningJobs == jobs ? null : "the job does not run once"));
-        _ = Facts.RemoveWhere(fact => Deployment.Closed == 0 && fact != "Listed");
+        _ = Facts.RemoveWhere(fact => Deployment.Closed == 0 && fact is not ("Listed" or "OnlyTenant"));
     }
 
     internal async Task AuditWritesAsync()

@@ -36,9 +36,14 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
     private readonly int[] _order = [.. Links.All];
     private Backups _backups;
     private bool _hasBursts;
+    private DateTimeOffset _began;
 
     /// <summary>How many bytes of a backup a hung destination still takes.</summary>
     private long _hangsAt;
+
+    /// <summary>Retries back off exponentially, so a repair may go unnoticed for as long as the trouble has lasted.
+    /// </summary>
+    internal DateTimeOffset NoticedBy { get; private set; }
 
     /// <summary>Call it before the first start.</summary>
     /// <param name="hasBursts">Whether clients sometimes write more than memory keeps and a link carries at once.
@@ -74,6 +79,7 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
             await hosts.SetTenantAsync(isOpen: hosts.Closed != 0);
         }
 
+        _began = Ambient.UtcNow;
         _full.UnionWith(DrawReplicas("FullDisks", 3));
         _full.ToList().ForEach(id => VolumeOf(id).FreeBytes = 0);
         _hung.UnionWith(_backups == Backups.Upload ? DrawReplicas("HungBackups", 2) : []);
@@ -111,16 +117,13 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
         }
     }
 
-    /// <returns>True if the wait was long enough for someone to look, and there was something to repair.</returns>
-    internal bool TryEndLasting(TimeSpan waited)
+    /// <summary>If the operator has waited for long, someone looks.</summary>
+    internal void EndLastingAfter(TimeSpan waited)
     {
-        bool ends = waited > Forbearance && _full.Count + _hung.Count > 0;
-        if (ends)
+        if (waited > Forbearance)
         {
             EndLasting();
         }
-
-        return ends;
     }
 
     internal void EndLasting()
@@ -128,6 +131,7 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
         if (_full.Count + _hung.Count > 0)
         {
             site.Say("free the disks, and repair the backups' destination");
+            NoticedBy = Ambient.UtcNow + (Ambient.UtcNow - _began);
         }
 
         _full.ToList().ForEach(id => VolumeOf(id).FreeBytes = null);

@@ -106,7 +106,7 @@ public sealed class LargeDocumentTests
         Assert.Equal(["new"], (await day.KeysAsync()).Value!);
     }
 
-    [SimulatedTheory]
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Other_groups_commit_while_a_large_document_is_busy(bool isRead)

@@ -37,8 +37,8 @@ internal sealed class Scheduler(IEnvironment environment, Prng random, Trace tra
 
     internal long NowNs { get; private set; } = StartNs;
 
-    /// <summary>Gives every step a <see cref="StepContext"/>, for an application's background services. That costs
-    /// more steps, because continuations then never run inline.</summary>
+    /// <summary>Gives the steps a <see cref="StepContext"/>, for an application's own code. That costs more steps,
+    /// because continuations then never run inline.</summary>
     internal bool KeepsContext { get; set; }
 
     /// <summary>Runs steps until the task of <paramref name="main"/> has completed. Call it once.</summary>
@@ -134,13 +134,14 @@ internal sealed class Scheduler(IEnvironment environment, Prng random, Trace tra
             _running = Thread.CurrentThread;
             _pool = new PoolCapture();
             ExecutionContext clean = ExecutionContext.Capture()!;
+            StepContext? context = KeepsContext ? new StepContext(this) : null;
             while (_successor is null && !_ended.Task.IsCompleted)
             {
+                SynchronizationContext.SetSynchronizationContext(context);
                 TakeStep()();
 
                 // As on the pool, nothing that one step sets may reach the next.
                 ExecutionContext.Restore(clean);
-                SynchronizationContext.SetSynchronizationContext(null);
                 CollectWork();
             }
 
@@ -177,11 +178,7 @@ internal sealed class Scheduler(IEnvironment environment, Prng random, Trace tra
     {
         while (_pool!.TryTake() is { } item)
         {
-            _ = Soon(() =>
-            {
-                SynchronizationContext.SetSynchronizationContext(KeepsContext ? new StepContext(this) : null);
-                PoolCapture.Run(item);
-            });
+            _ = Soon(() => PoolCapture.Run(item));
         }
     }
 

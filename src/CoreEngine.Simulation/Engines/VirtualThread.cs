@@ -31,6 +31,8 @@ internal sealed class VirtualThread(Scheduler scheduler, Func<bool> step)
 
     private void RunStep()
     {
+        // A real thread has no context, and the engine resumes blocking callers inline because of that.
+        SynchronizationContext.SetSynchronizationContext(null);
         _sleeper?.Leave();
         (_current, _sleeper) = (this, null);
         bool continues = step();

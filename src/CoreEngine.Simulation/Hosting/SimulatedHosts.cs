@@ -94,7 +94,9 @@ public sealed class SimulatedHosts
         {
             await StartAsync(_hosts).ConfigureAwait(false);
             await UntilHealthyAsync().ConfigureAwait(false);
-            await test(this).ConfigureAwait(false);
+
+            // The context notices a task that ends on a real thread.
+            await test(this).ConfigureAwait(true);
         }
         finally
         {
@@ -133,7 +135,7 @@ public sealed class SimulatedHosts
         try
         {
             Operations++;
-            bool isAcknowledged = await client(services, ended.Token).ConfigureAwait(false);
+            bool isAcknowledged = await client(services, ended.Token).ConfigureAwait(true);
             Acknowledged += isAcknowledged ? 1 : 0;
         }
         catch (Exception) when (host.Services != services)

@@ -4,7 +4,7 @@ using System.Text;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Changes the small files of a directory through a ring, and checks every step. All members block.</summary>
+/// <summary>Changes the small files of a directory, and checks every step. All members block.</summary>
 internal static class DurableFile
 {
     /// <summary>Creates or replaces a small text file in one step.</summary>
@@ -29,11 +29,15 @@ internal static class DurableFile
     /// <summary>Deletes a file if it exists. It may return after a power loss.</summary>
     internal static void Delete(string directory, string name)
     {
-        if (File.Exists(Path.Combine(directory, name)))
+        if (Ambient.IsSimulated)
         {
             using var steps = new Steps(directory, name);
             steps.Delete(name);
+            return;
         }
+
+        // Opening a real ring takes threads and descriptors, which this must not depend on.
+        File.Delete(Path.Combine(directory, name));
     }
 
     /// <summary>Moves a durable file to another directory, and fsyncs it and both directories.</summary>

@@ -183,6 +183,7 @@ internal sealed class EngineShard : IEngineShard
     private bool Step()
     {
         _thread = Thread.CurrentThread;
+        Loop.Parking.Resume();
         bool continues = TryTurn();
         if (!continues)
         {
@@ -230,8 +231,6 @@ internal sealed class EngineShard : IEngineShard
     /// <returns>False if the shard has closed.</returns>
     private bool Turn()
     {
-        Loop.Parking.Resume();
-
         // A turn that did work is followed by the next at once, so timing it needs no further clock reading.
         long now = MonotonicClock.Now();
         Loop.Shard.Counters.BusyNs += _busySince == 0 ? 0 : now - _busySince;

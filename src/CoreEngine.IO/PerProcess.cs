@@ -9,11 +9,11 @@ namespace CoreEngine.IO;
 internal sealed class PerProcess<T>(Func<T> create)
     where T : class
 {
-    private readonly ConditionalWeakTable<IEnvironment, T> _ofSimulations = [];
+    private readonly ConditionalWeakTable<IEnvironment, object> _ofSimulations = [];
     private T? _ofProcess;
     private object? _gate;
 
     internal T Value => Ambient.Simulation is { } simulation
-        ? _ofSimulations.GetOrAdd(simulation, static (_, make) => make(), create)
+        ? (T)_ofSimulations.GetOrAdd(simulation, static (_, make) => make(), create)
         : LazyInitializer.EnsureInitialized(ref _ofProcess, ref _gate, create);
 }

@@ -17,6 +17,7 @@ internal struct SnapshotRetry
     private bool _isTryingSpare;
     private long _delayNs;
     private long _atNs;
+    private long _failingSinceNs;
 
     /// <summary>Monotonic nanoseconds; <see cref="long.MaxValue"/> if no retry is scheduled.</summary>
     internal readonly long Deadline => _atNs == 0 ? long.MaxValue : _atNs;
@@ -34,7 +35,12 @@ internal struct SnapshotRetry
 
         bool hasFailed = refusal.Code
             is RefusalCode.SnapshotFailed or RefusalCode.NoCheckpointQuorum or RefusalCode.SnapshotsDiffer;
-        _delayNs = hasFailed ? long.Clamp(2 * _delayNs, DelayNsMin, DelayNsMax) : 0;
+
+        // A full log asks for snapshots much more often. Doubling for each would soon reach the longest delay, and
+        // health would report the failure for minutes after its repair.
+        _failingSinceNs = _delayNs == 0 ? nowNs : _failingSinceNs;
+        long delayNs = long.Min(2 * _delayNs, nowNs - _failingSinceNs + DelayNsMin);
+        _delayNs = hasFailed ? long.Clamp(delayNs, DelayNsMin, DelayNsMax) : 0;
         _atNs = hasFailed ? nowNs + _delayNs : 0;
     }
 

@@ -23,6 +23,7 @@ internal sealed record Finding(string Text, IReadOnlySet<string> Facts, string S
         new("closed group after a recovery", "(lacks .*|takes no write) to Tenant", "Closed", "LoseMajority"),
         new("closed group replaced by command", "lacks .* to Tenant", "Closed", "Listed"),
         new("first named document", "are Healthy, but .* takes no write to (Named|Rooms)", "Idle"),
+        new("closed group missing from a newcomer's backup", "lacks .* to Tenant", "Closed", "Restore|RestoreAdvised"),
         new("replaced while it had the only copy", "exceed DocumentOptions.EventBytes", "MountLate"),
         new("no healing while every group is closed", "stays .* is being added", "Closed", "OnlyTenant"),
     ];

@@ -184,9 +184,16 @@ internal sealed class Site : IAsyncDisposable
     }
 
     internal Task UntilUnreadyAsync(int id, string pattern) => UntilAsync(async () =>
-        await Deployment.CheckAsync(id) is var health && !health.IsReady && Regex.IsMatch(health.Text, pattern)
-            ? null
-            : $"replica {id} does not say '{pattern}': {health}");
+    {
+        Health health = await Deployment.CheckAsync(id);
+        if (!health.IsReady && Regex.IsMatch(health.Text, pattern))
+        {
+            return null;
+        }
+
+        await (Troubles?.FollowAsync(health.Text) ?? Task.CompletedTask);
+        return $"replica {id} does not say '{pattern}': {health}";
+    });
 
     /// <summary>Follows the remedies until the running replicas are at least in this state.</summary>
     internal async Task ReachAsync(HealthStatus wanted)

@@ -219,12 +219,18 @@ internal sealed class EngineShard : IEngineShard
         catch (Exception error)
         {
             // An unexpected exception stops this shard, never the application's process.
-            Guard(() => Loop.Stop(new EngineFault(
-                $"shard {Number} of replica {Loop.Shard.Replica} failed: {error.Message}", error)));
-            Loop.Shard.Options.Report(new LogLine(LogEvent.ShardFaulted, $"fault: {error}", Error: error));
+            StopFor(error);
         }
 
         return false;
+    }
+
+    /// <summary>A method of its own, because its closure would otherwise be allocated in every turn.</summary>
+    private void StopFor(Exception error)
+    {
+        Guard(() => Loop.Stop(new EngineFault(
+            $"shard {Number} of replica {Loop.Shard.Replica} failed: {error.Message}", error)));
+        Loop.Shard.Options.Report(new LogLine(LogEvent.ShardFaulted, $"fault: {error}", Error: error));
     }
 
     /// <summary>Runs one turn, and parks if it found nothing to do.</summary>

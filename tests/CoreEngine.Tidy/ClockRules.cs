@@ -48,5 +48,6 @@ internal static class ClockRules
     }
 
     private static bool IsOther(string name, string path) =>
-        OtherClocks.Contains(name) && !(name is "DateTime" or "DateTimeOffset" or "UtcNow" && WallPlaces.Contains(path));
+        OtherClocks.Contains(name)
+        && !(name is "DateTime" or "DateTimeOffset" or "UtcNow" && WallPlaces.Contains(path));
 }

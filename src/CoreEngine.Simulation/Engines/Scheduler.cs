@@ -17,7 +17,7 @@ internal sealed class Scheduler(IEnvironment environment, Prng random, Trace tra
     internal const long StartNs = 1_000_000_000_000;
 
     private const long WorkDelayNsMax = 20_000;
-    private const int BlockedSecondsMax = 15;
+    private const int BlockedSecondsMax = 60;
 
     [ThreadStatic]
     private static PoolCapture? _pool;

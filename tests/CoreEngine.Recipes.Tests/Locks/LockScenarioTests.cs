@@ -100,7 +100,7 @@ public sealed class LockScenarioTests
         }
 
         await first.DisposeAsync();
-        await Task.WhenAll(waiters).WaitAsync(LockCluster.Limit * 3);
+        await Task.WhenAll(waiters).Within(LockCluster.Limit * 3);
 
         Assert.Equal(Enumerable.Range(0, Waiters), served.Select(static grant => grant.Waiter));
         Assert.All(served.Zip(served.Skip(1)), static pair => Assert.True(pair.First.Token < pair.Second.Token));

@@ -57,7 +57,8 @@ internal sealed class StoreHistory(Engine engine, ShardedStore store) : IHistory
     }
 
     /// <summary>The ranges' groups answer for themselves.</summary>
-    public string? FindLack(IReadOnlyDictionary<uint, int> holders) => null;
+    public ValueTask<string?> FindLackAsync(IReadOnlyDictionary<uint, int> holders, CancellationToken timeout) =>
+        default;
 
     private Finding? FindMissing(RangeMap map)
     {

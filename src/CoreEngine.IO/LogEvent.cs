@@ -47,6 +47,7 @@ internal enum LogEvent
     ValidatorsDisagree = 2030,
     HistoryUnnamed = 2031,
     ClockDrifts = 2032,
+    OnlyCopy = 2040,
     PeerDisconnected = 2100,
     PeerUnreachable = 2101,
     ConnectionRejected = 2102,

@@ -35,7 +35,7 @@ public sealed partial class Engine : IAsyncDisposable
     private Engine(EngineHost host)
     {
         (_host, Calls) = (host, new PeerCalls(host.Shards[0].Rpc!));
-        RemoteGroups.Serve(host);
+        RemoteGroups.Serve(host, host.Documents);
         MemoryWatch.Start(host, Calls);
     }
 

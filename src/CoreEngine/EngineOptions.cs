@@ -126,9 +126,9 @@ public sealed record EngineOptions
     /// The default is 10 seconds.</summary>
     public TimeSpan ProposalTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long disposal waits for leadership transfers and pending proposals. Zero skips the transfers. The
-    /// wait ends early if no peer has been connected for twice <see cref="ElectionMax"/>. The default is 5
-    /// seconds.</summary>
+    /// <summary>How long disposal waits for leadership transfers, pending proposals, and peers to store the last
+    /// changes of documents. Zero skips the transfers. The wait ends early if no peer has been connected for twice
+    /// <see cref="ElectionMax"/>. The default is 5 seconds.</summary>
     public TimeSpan CloseTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a peer may be unreachable, or a new group may wait for its members, before that is logged as

@@ -86,6 +86,7 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
         }
 
         Coordinate(plan, wanted);
+        await ReportClosedGroupAsync(plan).ConfigureAwait(false);
         ReportSlowChange(plan);
         _intents.Obstacles = plan.Obstacles;
         Publish(Describe(plan));
@@ -182,7 +183,24 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
         }
     }
 
-    /// <summary>The newcomer's health then says what its change waits for, which only the coordinator knows.</summary>
+    /// <summary>Only the leader of an open group coordinates, so nobody else would tell a newcomer why it waits.
+    /// </summary>
+    private async Task ReportClosedGroupAsync(MembershipPlan plan)
+    {
+        uint[] waiting = [.. from it in _intents.Current where it.Asks select it.Replica];
+        if (Asks || waiting is [] || SpanningGroups().Any(static it => it.Members.Epoch != 0))
+        {
+            return;
+        }
+
+        foreach (UnopenedGroup closed in (await host.ListClosedAsync(default).ConfigureAwait(false)).Take(1))
+        {
+            Array.ForEach(waiting, id => plan.Obstacles[id] = $"replica {id} cannot join while no group is open. Keep "
+                + $"the remaining disks, and open '{closed.Label}' on every replica");
+        }
+    }
+
+    /// <summary>The newcomers' health then says what the change waits for, which only the coordinator knows.</summary>
     private void ReportSlowChange(MembershipPlan plan)
     {
         ReplicaChange? change = changes.Pending;
@@ -192,7 +210,10 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
         }
         else if (change is { Add: [{ Replica: var id }] } && Now - _progress.SinceNs > SlowNs)
         {
-            _ = plan.Obstacles.TryAdd(id, $"the change of replica {id} waits: {change.Status}");
+            foreach (uint waiting in plan.Add.Append(id))
+            {
+                _ = plan.Obstacles.TryAdd(waiting, $"the change of replica {id} waits: {change.Status}");
+            }
         }
     }
 

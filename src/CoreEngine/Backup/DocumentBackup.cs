@@ -1,9 +1,11 @@
 using System;
 using System.Collections.Generic;
 using System.IO;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Control;
@@ -19,7 +21,8 @@ internal sealed class DocumentBackup(BackupWriter writer)
     private readonly List<ControlDocument> _captured = [];
     private int _actors;
 
-    /// <summary>Waits until the document has every ordered change that was committed before the call.</summary>
+    /// <summary>Waits until the document has every ordered change that was committed before the call, and every other
+    /// change that a reachable peer had.</summary>
     internal static async ValueTask CatchUpAsync(DocumentReplication document, CancellationToken stop)
     {
         QueryResult<ulong> last = await ControlGroup.LastOrderAsync(new Group(document.Control), document.Id, stop)
@@ -28,6 +31,28 @@ internal sealed class DocumentBackup(BackupWriter writer)
         DocumentToken token = document.TokenOf(last.Value == 0 ? default : new Dot(0, last.Value));
         EngineBackup.ThrowIfRefused(
             document.Log, await document.ReachAsync(DocumentRead.AtLeast(token), stop).ConfigureAwait(false));
+
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        Ambient.CancelAfter(timeout, document.Loop.Shard.Options.ProposalTimeout);
+        Copies? copies = await document.Copies.CompareAsync(HasAll, timeout.Token).ConfigureAwait(false);
+        stop.ThrowIfCancellationRequested();
+
+        // A stopped document is refused or saved when it is captured. A silent peer must not prevent every backup.
+        if (document.Log.Fault is null && (copies is null || copies.Ahead.Any()))
+        {
+            string lack = copies is null ? "is too busy to compare it with its peers"
+                : $"lacks changes that replica {copies.Ahead.First().Replica} has";
+            throw new BackupException(
+                $"Cannot back up {document.Identity}: this replica {lack}. Try again once it is ready, back up another "
+                + "replica, or allow a stale backup.")
+            {
+                Refusal = new Refusal(RefusalCode.Behind),
+            };
+        }
+
+        // Every member stores the named documents.
+        bool HasAll(Copies seen) => seen.IsComplete && !seen.Ahead.Any()
+            && !(document.Machine.Directory is not null && seen.Peers.Any(static it => it.IsExpected));
     }
 
     internal async Task WriteAsync(List<DocumentReplication> documents)

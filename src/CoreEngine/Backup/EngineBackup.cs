@@ -50,6 +50,15 @@ internal static class EngineBackup
             .ConfigureAwait(false);
         await Parallel.ForEachAsync(allowStale ? [] : documents, pace, DocumentBackup.CatchUpAsync)
             .ConfigureAwait(false);
+
+        // After the quorums have answered, because a replica that has just started is not connected before.
+        // A Byzantine peer could prevent every backup with a false answer.
+        if (names is null && !groups.Exists(static group => group.Kind == ItemKind.HotStuff))
+        {
+            IEnumerable<uint> ids = groups.Select(static it => it.Id).Concat(documents.Select(static it => it.Id));
+            omitted.AddRange(await RemoteGroups.CheckAsync(host, ids, owners, cancellationToken).ConfigureAwait(false));
+        }
+
         var owned = new OwnerBackup(cancellationToken);
         await using ConfiguredAsyncDisposable release = owned.ConfigureAwait(false);
         foreach (IGroupOwner owner in owners)
@@ -172,13 +181,6 @@ internal static class EngineBackup
                 + "Open this group or document, or the sharded store that it belongs to. If the application has "
                 + $"dropped the group, delete it with Engine.DeleteGroupAsync({id}) or the host's Delete setting. Or "
                 + "pass the names to back up.");
-        }
-
-        // A Byzantine peer could prevent every backup with a false answer.
-        if (!groups.Exists(static group => group.Kind == ItemKind.HotStuff))
-        {
-            IEnumerable<uint> ids = groups.Select(static group => group.Id);
-            await RemoteGroups.RequireNoneAsync(host, ids, owners, cancellationToken).ConfigureAwait(false);
         }
 
         return (groups, documents, owners);

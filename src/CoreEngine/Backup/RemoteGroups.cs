@@ -4,29 +4,37 @@ using System.Linq;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Documents;
 using CoreEngine.Lifecycle;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Backup;
 
-/// <summary>Asks the peers for the groups and owners that a backup of this replica would lack.</summary>
-/// <remarks>A request lists the caller's group IDs, and the reply some names that are not among them. A peer that is
-/// down or runs an older release does not answer, and does not prevent the backup.</remarks>
+/// <summary>Asks the peers for the groups, documents and owners that a backup of this replica would lack.</summary>
+/// <remarks>A request lists the caller's IDs, and the reply some names that are not among them. The control group's ID
+/// marks a request that lists documents too, which 0.5.0 does not. A peer that is down or runs an older release does
+/// not answer, and does not prevent the backup.</remarks>
 internal static class RemoteGroups
 {
     private const string Service = "coreengine.backup";
     private const int TimeoutMs = 2000;
     private const int NamesMax = 1024;
 
-    internal static void Serve(IEngineHost host) =>
-        _ = host.Shards[0].Rpc!.Handlers.Register(Service, (_, request, _) => new(Reply(host, request.Span)));
+    /// <summary>Precedes the name of a numbered document, which an application may keep on some replicas only.
+    /// </summary>
+    private const char Optional = '\u0001';
 
-    internal static async Task RequireNoneAsync(
+    internal static void Serve(IEngineHost host, DocumentOpenings documents) => _ = host.Shards[0].Rpc!.Handlers
+        .Register(Service, (_, request, token) => ReplyAsync(host, documents, request, token));
+
+    /// <returns>A warning for each numbered document that the backup lacks.</returns>
+    /// <exception cref="BackupException">It would lack anything else.</exception>
+    internal static async Task<IEnumerable<string>> CheckAsync(
         IEngineHost host, IEnumerable<uint> groups, IGroupOwner[] owners, CancellationToken cancellationToken)
     {
         var ids = new ByteBuffer();
-        foreach (uint id in groups)
+        foreach (uint id in groups.Append(ControlGroup.Id))
         {
             ids.Varint(id);
         }
@@ -36,30 +44,54 @@ internal static class RemoteGroups
         peers = Array.FindAll(peers, peer => peer != host.Options.Replica);
         CallResult[] results = await Task.WhenAll(peers.Select(
             peer => host.Shards[0].Rpc!.CallAsync(peer, request, TimeoutMs, cancellationToken))).ConfigureAwait(false);
-        foreach ((uint peer, CallResult result) in peers.Zip(results))
-        {
-            if (Encoding.UTF8.GetString(result.Reply.Span).Split('\0', StringSplitOptions.RemoveEmptyEntries)
-                .Except(owners.Select(static owner => owner.Name)).FirstOrDefault() is { } name)
-            {
-                throw new BackupException(
-                    $"'{name}' is open on replica {peer} but not on this one, so the backup would be incomplete. Back "
-                    + "up a replica that has everything open, or pass the names to back up.");
-            }
-        }
+        (uint Peer, string Name)[] lacked =
+        [
+            .. from call in peers.Zip(results)
+               from name in Encoding.UTF8.GetString(call.Second.Reply.Span).Split('\0')
+               where name is not "" && !owners.Any(owner => owner.Name == name)
+               select (call.First, name),
+        ];
+        return Array.Find(lacked, static it => it.Name[0] != Optional) is (not 0 and var holder, var missing)
+            ? throw new BackupException(
+                $"'{missing}' is stored on replica {holder} but is not open on this one, so the backup would be "
+                + "incomplete. Back up a replica that has everything open, or pass the names to back up.")
+            : lacked.DistinctBy(static it => it.Name).Select(
+                static it => $"'{it.Name[1..]}' is left out: replica {it.Peer} stores it, and this one does not.");
     }
 
-    private static ReadOnlyMemory<byte> Reply(IEngineHost host, ReadOnlySpan<byte> request)
+    private static async ValueTask<ReadOnlyMemory<byte>> ReplyAsync(
+        IEngineHost host, DocumentOpenings documents, ReadOnlyMemory<byte> request, CancellationToken cancellationToken)
     {
-        HashSet<uint> known = [];
-        for (var reader = new FieldReader(request); reader.IsValid && !reader.IsComplete;)
-        {
-            _ = known.Add((uint)reader.Number(uint.MaxValue));
-        }
+        HashSet<uint> known = IdsIn(request.Span);
 
         // A group that still waits for its initial members, as in a rolling upgrade that adds it, has no data.
-        IEnumerable<string> names = host.Shards.ToArray().SelectMany(static shard => shard.Groups)
-            .Where(group => !known.Contains(group.Number) && group.Runtime.Configuration.Epoch != 0)
-            .Select(group => host.Owners.Of(group.Name)?.Name ?? group.Name);
-        return Encoding.UTF8.GetBytes(string.Join('\0', names.Distinct().Take(NamesMax)));
+        List<(uint Id, string Name)> stored =
+        [
+            .. host.Shards.ToArray().SelectMany(static shard => shard.Groups)
+                .Where(static it => it.Runtime.Configuration.Epoch != 0)
+                .Select(it => (it.Number, host.Owners.Of(it.Name)?.Name ?? it.Name)),
+        ];
+        if (known.Contains(ControlGroup.Id))
+        {
+            UnopenedGroup[] closed = await host.ListClosedAsync(cancellationToken).ConfigureAwait(false);
+            stored.AddRange(
+                closed.Select(it => (it.Id, documents.NameOf(it.Id) is null ? it.Label : Optional + it.Name)));
+            stored.AddRange(documents.All.Where(static it => it.OwnsLog).Select(static it => it.Identity).Select(
+                static it => (it.Id, DocumentPartitions.IsPartition(it.Id, it.Name) ? it.Name : Optional + it.Name)));
+        }
+
+        IEnumerable<string> names = stored.ExceptBy(known, static it => it.Id).Select(static it => it.Name).Distinct();
+        return Encoding.UTF8.GetBytes(string.Join('\0', names.OrderBy(static it => it[0] == Optional).Take(NamesMax)));
+    }
+
+    private static HashSet<uint> IdsIn(ReadOnlySpan<byte> request)
+    {
+        HashSet<uint> ids = [];
+        for (var reader = new FieldReader(request); reader.IsValid && !reader.IsComplete;)
+        {
+            _ = ids.Add((uint)reader.Number(uint.MaxValue));
+        }
+
+        return ids;
     }
 }

@@ -75,8 +75,8 @@ public sealed class Document
     /// <summary>Closes this handle: its watches end, and later reads and writes are refused with Closing. The data is
     /// kept, and the document can be opened again. Repeating the call is harmless.</summary>
     /// <remarks>A numbered document leaves memory and stops replicating here, which delays garbage collection on the
-    /// other replicas until it is reopened. A named document keeps replicating, and its other handles stay
-    /// open.</remarks>
+    /// other replicas until it is reopened. It first hands its last changes to the replicas that have it open. A
+    /// named document keeps replicating, and its other handles stay open.</remarks>
     /// <param name="cancellationToken">Stops the wait, not the operation.</param>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public Task CloseAsync(CancellationToken cancellationToken = default)

@@ -22,7 +22,6 @@ internal sealed class DocumentOpening(
     private Task<Document>? _started;
     private volatile Group? _log;
     private volatile DocumentReplication? _document;
-    private volatile CatchUp? _catchUp;
 
     internal DocumentIdentity Identity { get; } = new(host.Cluster, options.Number, name);
 
@@ -46,6 +45,8 @@ internal sealed class DocumentOpening(
 
     /// <summary>Null until the log is recovered.</summary>
     internal DocumentReplication? Replication => _document;
+
+    internal DocumentLag Lag { get; } = new(host.Options.Replica);
 
     /// <summary>It stores named documents, and the cluster has used documents before.</summary>
     internal bool IsEstablishedPartition => partition is not null && control.Group.Runtime.Configuration.Epoch != 0;
@@ -84,23 +85,6 @@ internal sealed class DocumentOpening(
 
         static HashSet<(byte, Type)> KindsOf(DocumentOptions source) =>
             [.. source.Types.Select(static type => (type.Kind, type.GetType()))];
-    }
-
-    /// <summary>Whether the open document has all that so many peers had at some time since the first call.</summary>
-    internal bool HasCaughtUpWith(int peers)
-    {
-        CatchUp? last = _catchUp;
-        if (last is { Reached: { IsCompleted: true, Result: true } } && last.Peers >= peers)
-        {
-            return true;
-        }
-
-        if (last is null || last.Reached.IsCompleted || last.Peers != peers)
-        {
-            _catchUp = new(peers, _document!.Waits.ForState(DocumentRead.Quorum(peers + 1)).Done.Task);
-        }
-
-        return false;
     }
 
     /// <summary>Describes what the opening is waiting for.</summary>
@@ -266,6 +250,4 @@ internal sealed class DocumentOpening(
             return await OpenMachineAsync(local with { DiscardsState = true }).ConfigureAwait(false);
         }
     }
-
-    private sealed record CatchUp(int Peers, Task<bool> Reached);
 }

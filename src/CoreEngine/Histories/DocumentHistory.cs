@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
@@ -58,13 +59,18 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
                 + "Start or remove those that are down");
         }
 
+        if (IsOpen && opening is not null)
+        {
+            return await CompareAsync(opening, isAwaited, timeout).ConfigureAwait(false);
+        }
+
         return IsOpen || !isAwaited ? new(true, null) : new(false, "the document is not open yet", NeedsPeers: true);
     }
 
     /// <summary>A change with two copies may now be on just one member, so the newcomer needs what each of them has.
     /// </summary>
     /// <remarks>A wait for every member must not hold up the change, because it may end only with a removal.</remarks>
-    public string? FindLack(IReadOnlyDictionary<uint, int> holders)
+    public async ValueTask<string?> FindLackAsync(IReadOnlyDictionary<uint, int> holders, CancellationToken timeout)
     {
         if (!holders.TryGetValue(id, out int peers) || opening is null || AwaitsAllMembers)
         {
@@ -76,7 +82,49 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
             return $"has stopped ({fault.Reason})";
         }
 
-        return IsOpen && opening.HasCaughtUpWith(peers) ? null
-            : $"is receiving the documents, at entry {opening.Progress}. If that lasts, see its log";
+        Copies? copies = IsOpen
+            ? await opening.Replication!.Copies.ContinueAsync(fence: null, timeout).ConfigureAwait(false)
+            : null;
+        return copies is { IsCurrent: true } && copies.Peers.Count(static it => it is { HasAnswered: true, Lacked: 0 })
+            >= peers ? null : $"is receiving the documents, at entry {opening.Progress}. If that lasts, see its log";
+    }
+
+    /// <param name="isOnAll">Every member should have it open, so a replica that starts waits to hear from them.
+    /// </param>
+    private static async Task<Finding> CompareAsync(DocumentOpening opening, bool isOnAll, CancellationToken timeout)
+    {
+        (DocumentReplication document, DocumentLag lag) = (opening.Replication!, opening.Lag);
+        Copies? copies = await document.Copies.CompareAsync(
+            it => it is { IsCurrent: true } and not { IsOnlyCopy: true, IsSpreading: true } && FindAwaited(it) is null,
+            timeout).ConfigureAwait(false);
+        if (copies is null)
+        {
+            return new(lag.WasReady, lag.WasReady ? null : "this replica is catching up with its peers");
+        }
+
+        bool isFull = document.Loop.Shard.IsLogFull;
+        PeerCopy? awaited = FindAwaited(copies);
+        bool isReady = lag.Record(copies, awaited is not null, isFull);
+        return new(isReady, awaited is null
+            ? Describe(copies, isFull)
+            : $"this replica has just started, and waits to hear which changes replica {awaited.Replica} has");
+
+        PeerCopy? FindAwaited(Copies seen) => !lag.IsStarting ? null : seen.Peers.FirstOrDefault(
+            it => (isOnAll && it.IsExpected) || it is { IsListening: true, HasAnswered: false });
+    }
+
+    private static string? Describe(Copies copies, bool isFull)
+    {
+        if (copies.Ahead.MaxBy(static it => (!it.IsRefused, it.Lacked)) is not { } peer)
+        {
+            return !copies.IsOnlyCopy ? null
+                : "no other replica has confirmed this one's latest changes. Keep its disk until one has. Start the "
+                    + "others, or open the document there";
+        }
+
+        string remedy = peer.IsRefused ? "It refuses them, and its log says why"
+            : isFull ? "Its disk is full: free space on the volume, or enlarge it"
+            : "It is catching up";
+        return $"this replica lacks {peer.Lacked} changes that replica {peer.Replica} has. {remedy}";
     }
 }

@@ -63,7 +63,10 @@ internal sealed class GroupHistory(Group group) : IHistory
 
     /// <summary>A newcomer votes once it stores the log, but can take another's place only once it has applied it.
     /// </summary>
-    public string? FindLack(IReadOnlyDictionary<uint, int> holders)
+    public ValueTask<string?> FindLackAsync(IReadOnlyDictionary<uint, int> holders, CancellationToken timeout) =>
+        new(FindLack());
+
+    private string? FindLack()
     {
         Membership members = group.Members;
         if (Fault is not null || members.IsRemoved || !group.Runtime.Context.IsListed)

@@ -31,7 +31,10 @@ internal sealed class HistoryList(IEngineHost host, DocumentOpenings documents)
     {
         Task starting = documents.Catalog.Starting ?? Task.CompletedTask;
         await starting.WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return ToArray();
+        Task<IHistory[]> closed = ClosedHistory.ListAsync(host, timeout);
+        await ((Task)closed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        IHistory[] open = ToArray();
+        return closed.IsCanceled ? open : [.. open.Concat(await closed.ConfigureAwait(false))];
     }
 
     /// <summary>The faults and problems of all, which takes no I/O.</summary>

@@ -34,7 +34,8 @@ internal interface IHistory
 
     /// <summary>What a newcomer still lacks before it counts as a copy, or null.</summary>
     /// <param name="holders">By ID, how many running members serve each document.</param>
-    string? FindLack(IReadOnlyDictionary<uint, int> holders);
+    /// <param name="timeout">Ends the wait for a busy shard.</param>
+    ValueTask<string?> FindLackAsync(IReadOnlyDictionary<uint, int> holders, CancellationToken timeout);
 }
 
 /// <param name="Serves">False makes the replica unready.</param>

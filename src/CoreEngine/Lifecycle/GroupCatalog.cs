@@ -14,6 +14,18 @@ internal sealed record UnopenedGroup(uint Id, string Name, bool IsDropped, Confi
 {
     /// <summary>The name that the application knows.</summary>
     internal string Label => GroupCatalog.StoreOf(Name, Id) ?? Name;
+
+    /// <summary>Its other members that have left the cluster, or that run with another data directory.</summary>
+    /// <param name="cluster">The cluster's members.</param>
+    /// <param name="incarnationOf">The data directory with which a replica runs, or 0 if that is unknown.</param>
+    internal uint[] FindLostCopies(uint self, uint[] cluster, Func<uint, ulong> incarnationOf) =>
+        Members.Find(self) is null || !cluster.Contains(self) ? [] :
+        [
+            .. from row in Members.Members.ToArray()
+               let running = row.Incarnation == 0 || row.Replica == self ? 0 : incarnationOf(row.Replica)
+               where !cluster.Contains(row.Replica) || (running != 0 && !Members.Lists(row.Replica, running))
+               select row.Replica,
+        ];
 }
 
 /// <summary>Lists, closes and deletes the application's groups in one shard. Shard's thread only.</summary>

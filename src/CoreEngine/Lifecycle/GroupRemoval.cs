@@ -73,6 +73,7 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
 
     private static bool IsDrained(GroupRuntime group) =>
         group.Fault is not null
-        || (!group.Driver.DelaysClose && group.Queue.Bytes == 0 && group.Backlog.IsEmpty
+        || (group.OwesPeers?.Invoke() != true && !group.Driver.DelaysClose && group.Queue.Bytes == 0
+            && group.Backlog.IsEmpty
             && group.Pending.Undecided + group.Proposals.TrackedInLog + group.Proposals.Forwarded == 0);
 }

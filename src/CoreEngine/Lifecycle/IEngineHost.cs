@@ -42,6 +42,20 @@ internal interface IEngineHost
     IEnumerable<GroupRuntime> ReplicatedGroups() => Shards.ToArray().SelectMany(static shard => shard.ObservedGroups)
         .Where(static it => !it.Options.IsLocal && it.Fault is not { IsOrderly: true });
 
+    /// <summary>The groups and documents that are stored but not open, with those that were dropped or have an owner.
+    /// </summary>
+    async Task<UnopenedGroup[]> ListUnopenedAsync(CancellationToken cancellationToken) =>
+    [
+        .. (await Task.WhenAll(Shards.ToArray().Select(shard => shard.ListUnopenedAsync(cancellationToken)))
+            .ConfigureAwait(false)).SelectMany(static shard => shard),
+    ];
+
+    /// <summary>Those of them that only the application can open.</summary>
+    async Task<UnopenedGroup[]> ListClosedAsync(CancellationToken cancellationToken) =>
+        Array.FindAll(await ListUnopenedAsync(cancellationToken).ConfigureAwait(false), IsClosed);
+
+    bool IsClosed(UnopenedGroup group) => !group.IsDropped && Owners.Of(group.Name) is null;
+
     /// <summary>By ID, the names under which a host declares its histories. Empty until it has started.</summary>
     Dictionary<uint, string> ListDeclared() => [];
 

@@ -18,11 +18,18 @@ internal static class Closing
     }
 
     /// <summary>
-    /// Whether no proposal or leadership transfer is pending, apart from those in groups that can no longer reach a
-    /// quorum.
+    /// Whether no proposal, leadership transfer or handover of a document is pending, apart from those in groups that
+    /// can no longer reach a quorum.
     /// </summary>
     internal static bool IsDrained(EngineLoop loop)
     {
+        // Ask every document, because each continues its handover when it is asked.
+        bool owesPeers = false;
+        foreach (GroupRuntime group in loop.Groups)
+        {
+            owesPeers |= group.Fault is null && group.OwesPeers?.Invoke() == true;
+        }
+
         foreach (GroupRuntime group in loop.Groups)
         {
             if (group.Fault is null && (group.Driver.DelaysClose || group.Queue.Bytes > 0)
@@ -40,7 +47,7 @@ internal static class Closing
             }
         }
 
-        return IsHopeless(loop, loop.Proposals.Undecided) && IsHopeless(loop, loop.Proposals.Retrying);
+        return !owesPeers && IsHopeless(loop, loop.Proposals.Undecided) && IsHopeless(loop, loop.Proposals.Retrying);
     }
 
     private static bool IsHopeless(EngineLoop loop, UndecidedProposals proposals)

@@ -123,6 +123,9 @@ internal sealed class GroupRuntime : IGroupControl
 
     internal bool IsClosing => Context.IsClosing;
 
+    /// <summary>For a local log: whether closing must wait until peers have its last changes.</summary>
+    internal Func<bool>? OwesPeers { get; set; }
+
     internal ulong IdentityHash => Context.IdentityHash;
 
     internal CommitCertificate CommitProof

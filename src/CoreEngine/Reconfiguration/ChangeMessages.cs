@@ -117,7 +117,8 @@ internal sealed record HandoverRequest(uint[] From, uint[] Documents);
 /// <param name="Dropped">Check: what is stored, but no longer added by the application.</param>
 /// <param name="Typed">Survey: the typed groups. Null from an older engine.</param>
 /// <param name="Documents">Survey: those that are open or opening. Null from an older engine.</param>
-/// <param name="Closed">Check: what a retiring replica stores, but does not run. Null from an older engine.</param>
+/// <param name="Closed">Check: what a retiring replica stores, but does not run. Force: the same of the groups without
+/// a quorum. Null from an older engine.</param>
 internal sealed record ChangeReply(
     string? Obstacle,
     uint[] Groups,

@@ -35,8 +35,8 @@ internal sealed class ChangeRun(
     private GroupJoin[] _unhealed = [];
     private int _storedJoins;
 
-    /// <summary>The documents that an automatic change has copied to this incarnation, and that may close.</summary>
-    private (ulong Incarnation, uint[] Documents) _healed = (0, []);
+    /// <summary>The documents that have been copied to these incarnations, and that may close.</summary>
+    private (ulong[] Incarnations, uint[] Documents) _healed = ([], []);
     private HashSet<uint> _degraded = [];
     private Dictionary<uint, string> _omitted = [];
     private Dictionary<uint, ChangeReply> _surveys = [];
@@ -54,10 +54,11 @@ internal sealed class ChangeRun(
         [.. _members.Union(plan.Add.Select(static it => it.Replica)).Where(id => !plan.Retires(id)).Order()];
 
     internal string Summary => $"Done. The members are [{string.Join(", ", Target)}]."
-        + (_dropped is "" ? "" : $" Warning: the dropped '{_dropped}' kept its members. Repeat this if it returns.")
-        + (Unhealed is null ? "" : $" Warning: {Unhealed}. Then repeat this.");
+        + (_dropped is "" ? "" : $" Warning: the dropped '{_dropped}' kept its members. Repeat this if it returns.");
 
-    private uint[] Healed => plan.Add is [var only] && only.Incarnation == _healed.Incarnation ? _healed.Documents : [];
+    private ulong[] NewDirectories => Array.ConvertAll(plan.Add, static it => it.Incarnation);
+
+    private uint[] Healed => NewDirectories.SequenceEqual(_healed.Incarnations) ? _healed.Documents : [];
 
     private string? Unhealed => _unhealed
         .Select(static it => $"'{it.Name}' cannot heal, because it is not open on replica {it.Replica}. Keep the "
@@ -171,7 +172,7 @@ internal sealed class ChangeRun(
         ?? ObstacleIn(await RequestAsync(ChangeStage.Add).ConfigureAwait(false))
         ?? FindSilentNewcomer()
         ?? await CallOwnersAsync(isCheck: false).ConfigureAwait(false)
-        ?? (plan.IsAutomatic ? RecordHealed() : null)
+        ?? RecordHealed()
 
         // A group that has stopped on a newcomer since the check reports nothing left to add.
         ?? (plan is { Add: [_, ..], Remove: [_, ..] } ? await CheckAsync(hasBegun: true).ConfigureAwait(false) : null)
@@ -199,7 +200,8 @@ internal sealed class ChangeRun(
         }
 
         ChangeReply[] replies = await RequestAsync(ChangeStage.Force).ConfigureAwait(false);
-        return ([.. replies.SelectMany(static reply => reply.Groups)], ObstacleIn(replies));
+        Conflict = ObstacleIn(replies) is null ? ClosedState.FindUnrecovered(replies, _surveys.Values) : null;
+        return ([.. replies.SelectMany(static reply => reply.Groups)], ObstacleIn(replies) ?? Conflict);
     }
 
     /// <summary>A retiring replica that serves a group while none that stays can; 0 if none is known.</summary>
@@ -364,16 +366,12 @@ internal sealed class ChangeRun(
             .Where(it => _surveys.GetValueOrDefault(it.Replica)?.Served?.Contains(it.Group) != true),
     ];
 
-    /// <summary>The newcomer lacks nothing that the members serve. Returns what is left.</summary>
+    /// <summary>The newcomers lack nothing that the members serve. Returns what is left.</summary>
     private string? RecordHealed()
     {
-        if (plan.Add is [var only])
-        {
-            IEnumerable<uint> served = _surveys.Where(it => it.Key != only.Replica && Counts(it.Key))
-                .SelectMany(static it => it.Value.Served ?? []);
-            _healed = (only.Incarnation, [.. served.Except(_unhealed.Select(static it => it.Group)).Union(Healed)]);
-        }
-
+        IEnumerable<uint> served = _surveys.Where(it => !plan.Adds(it.Key) && Counts(it.Key))
+            .SelectMany(static it => it.Value.Served ?? []);
+        _healed = (NewDirectories, [.. served.Except(_unhealed.Select(static it => it.Group)).Union(Healed)]);
         return Unhealed;
     }
 

@@ -1,21 +1,21 @@
 using System;
+using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Documents;
 using CoreEngine.Lifecycle;
 
 namespace CoreEngine.Reconfiguration;
 
-/// <summary>A member's groups and documents that are closed while a lost replica is replaced.</summary>
+/// <summary>A member's groups and documents that are closed while a replica is added.</summary>
 /// <remarks>Each may now have the only copy of an acknowledged write, and cannot pass it on until it is open.</remarks>
 internal static class ClosedState
 {
-    /// <summary>Lists them. In an automatic change it also opens the next document; a group needs the application's
-    /// state machine.</summary>
+    /// <summary>Lists them, and opens the next document. A group needs the application's state machine.</summary>
     internal static GroupJoin[] FindUnhealed(
         IEngineHost host, DocumentOpenings documents, ChangeRequest request, UnopenedGroup[] closed)
     {
         (ChangePlan plan, uint self) = (request.Plan, host.Options.Replica);
-        if (plan.Add is [] || plan.Remove is [] || plan.Adds(self) || plan.Retires(self))
+        if (plan.Add is [] || plan.Adds(self) || plan.Retires(self))
         {
             return [];
         }
@@ -28,21 +28,40 @@ internal static class ClosedState
         uint next = closedDocuments.Select(static it => it.Id)
             .Concat(from it in started where it.IsBorrowed select it.Identity.Id)
             .Except(request.Healed ?? []).DefaultIfEmpty().Min();
-        if (plan.IsAutomatic && host.Options.Budget?.Problem is null)
+        if (host.Options.Budget?.Problem is null)
         {
             _ = documents.TryBorrow(next);
         }
 
         return
         [
-            .. closed.Where(it => it.Members.Epoch == 0 || plan.Remove.Any(id => HasLostMember(it, id)))
-                .Union(closedDocuments).Select(it => new GroupJoin(self, it.Id, it.Label)),
+            .. closed.Where(NeedsNewcomer).Union(closedDocuments).Select(it => new GroupJoin(self, it.Id, it.Label)),
 
             // The coordinator drops those that its survey, on which the newcomer relies, has found open.
             .. started.Select(it => new GroupJoin(self, it.Identity.Id, it.Identity.Name)),
         ];
 
-        bool HasLostMember(UnopenedGroup group, uint id) => group.Members.Find(id) is { } row
-            && !(row.IsVoter && plan.Add.Any(it => it.Replica == id && group.Members.Lists(id, it.Incarnation)));
+        // A group that keeps all its copies does not hold up growth.
+        bool NeedsNewcomer(UnopenedGroup group)
+        {
+            Newcomer[] missing = Array.FindAll(plan.Add, it => !HasVoter(group, it));
+            return group.Members.Epoch == 0
+                || plan.Remove.Where(plan.Retires).Concat(missing.Select(static it => it.Replica))
+                    .Any(id => group.Members.Find(id) is not null)
+                || (missing is not [] && group.FindLostCopies(self, request.Members, IncarnationOf) is not []);
+        }
+
+        ulong IncarnationOf(uint replica) => request.Incarnations?.GetValueOrDefault(replica) ?? 0;
     }
+
+    /// <summary>Names a closed group that a forced recovery has left without a quorum, or returns null.</summary>
+    internal static string? FindUnrecovered(ChangeReply[] replies, IEnumerable<ChangeReply> surveys) => replies
+        .SelectMany(static it => it.Closed ?? []).ExceptBy(surveys.SelectMany(static it => it.Groups), it => it.Group)
+        .Select(static it => $"group '{it.Name}' has no quorum, and is not open on replica {it.Replica}. Keep that "
+            + "replica's disk, and open the group there, or delete it")
+        .FirstOrDefault();
+
+    private static bool HasVoter(UnopenedGroup group, Newcomer newcomer) =>
+        group.Members.Find(newcomer.Replica) is { IsVoter: true }
+        && group.Members.Lists(newcomer.Replica, newcomer.Incarnation);
 }

@@ -1,5 +1,7 @@
 using System.Collections.Generic;
 using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
 using CoreEngine.Documents;
 using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
@@ -29,7 +31,8 @@ internal static class DocumentSteps
         (plan.IsAutomatic || host.Loop.Peers.IsLinked(replica)) && !host.Loop.Peers.IsSilenced(replica);
 
     /// <returns>What is left to do on this replica, or null.</returns>
-    internal static string? HandOver(IEngineHost host, DocumentOpenings openings, ChangeRequest request)
+    internal static async Task<string?> HandOverAsync(
+        IEngineHost host, DocumentOpenings openings, ChangeRequest request, CancellationToken timeout)
     {
         uint self = host.Options.Replica;
         if (!request.Handover!.From.Contains(self))
@@ -39,8 +42,15 @@ internal static class DocumentSteps
 
         int fence = host.Standing.Fence.Raise(host.Loop.Shard.FreshNow());
         uint[] heirs = [.. request.Running.Intersect(request.Members).Where(id => !request.Plan.Retires(id)).Order()];
-        IEnumerable<uint> finished = host.Shards.ToArray()
-            .SelectMany(shard => shard.Loop.Service<DocumentTurns>().Handover.Poll(fence, heirs));
+        DocumentReplication[] open =
+            [.. openings.All.Select(static it => it.Replication).OfType<DocumentReplication>()];
+        Copies?[] copies =
+            await Task.WhenAll(open.Select(it => it.Copies.ContinueAsync(fence, timeout))).ConfigureAwait(false);
+
+        // Behind the fence, what a document holds is all that it owes. A majority of the heirs must have that.
+        IEnumerable<uint> finished = open.Where((it, i) => it.Control.Context.HasLeft
+                || 2 * copies[i]?.Peers.Count(peer => heirs.Contains(peer.Replica) && peer.Owed == 0) > heirs.Length)
+            .Select(static it => it.Id);
 
         // A document that has stopped can send nothing.
         uint[] left =

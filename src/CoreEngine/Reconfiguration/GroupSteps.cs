@@ -47,7 +47,8 @@ internal sealed class GroupSteps(
 
         if (request.Stage == ChangeStage.Force)
         {
-            return await Recovery.ForceAsync().ConfigureAwait(false);
+            return await Recovery.ForceAsync(await host.ListClosedAsync(cancellationToken).ConfigureAwait(false))
+                .ConfigureAwait(false);
         }
 
         if (request.SurveyedNs?.TryGetValue(_self, out long surveyedNs) == true
@@ -58,7 +59,9 @@ internal sealed class GroupSteps(
 
         return request.Handover is null
             ? await ServeGroupsAsync(caller).ConfigureAwait(false)
-            : new(DocumentSteps.HandOver(host, documents, request), [], []);
+            : new(await DocumentSteps.HandOverAsync(host, documents, request, cancellationToken).ConfigureAwait(false),
+                [],
+                []);
     }
 
     private async Task<ChangeReply> SurveyAsync()
@@ -130,24 +133,19 @@ internal sealed class GroupSteps(
             _ = await documents.Catalog.StartAsync().ConfigureAwait(false);
         }
 
+        IHistory[] histories = new HistoryList(host, documents).ToArray();
+        string?[] found = await Task.WhenAll(
+            histories.Select(it => it.FindLackAsync(holders, cancellationToken).AsTask())).ConfigureAwait(false);
         List<string> lacks =
         [
-            .. from history in new HistoryList(host, documents).ToArray()
-               let lack = history.FindLack(holders)
-               where lack is not null
-               select $"group '{history.Name}': replica {_self} {lack}",
+            .. from it in histories.Zip(found)
+               where it.Second is not null
+               select $"group '{it.First.Name}': replica {_self} {it.Second}",
         ];
 
         // An application that opens documents on demand gets no demand until the replica is ready.
-        foreach (uint id in holders.Keys)
-        {
-            bool isOwed = _plan.IsAutomatic || (_plan.Remove.Contains(_self) && !documents.IsStored(id));
-            if (isOwed && documents.TryBorrow(id))
-            {
-                lacks.Add($"replica {_self} is opening document {id}");
-            }
-        }
-
+        lacks.AddRange(
+            holders.Keys.Where(documents.TryBorrow).Select(id => $"replica {_self} is opening document {id}"));
         return [.. lacks];
     }
 
@@ -161,13 +159,11 @@ internal sealed class GroupSteps(
         }
 
         await documents.ReturnAsync(_plan.Adds(_self) ? [] : request.Healed ?? []).ConfigureAwait(false);
-        UnopenedGroup[][] shards = await Task.WhenAll(host.Shards.ToArray()
-            .Select(shard => shard.ListUnopenedAsync(cancellationToken))).ConfigureAwait(false);
-        UnopenedGroup[] unopened = [.. shards.SelectMany(static shard => shard)];
+        UnopenedGroup[] unopened = await host.ListUnopenedAsync(cancellationToken).ConfigureAwait(false);
 
         // A group that has opened meanwhile would be in neither list.
         groups = [.. groups.UnionBy(OwnGroups(), static it => it.Number)];
-        UnopenedGroup[] closed = Array.FindAll(unopened, it => !it.IsDropped && host.Owners.Of(it.Name) is null);
+        UnopenedGroup[] closed = Array.FindAll(unopened, host.IsClosed);
         return new(
             coordinator.FindObstacle(changes.Pending, groups)
                 ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
@@ -222,8 +218,8 @@ internal sealed class GroupSteps(
         bool canElect = QuorumSystem.HasQuorum(now, IsIntact);
         if (!canElect && !(group.Status.Leader != 0 && QuorumSystem.CanCommit(now, IsIntact)))
         {
-            string remedy = RemedyIfSlow(now, IsIntact) ?? "Start the others or, if they are lost for good, force "
-                + "recovery with 'coreengine admin force-recover', which can lose writes";
+            string remedy = RemedyIfSlow(now, IsIntact) ?? "Start the others or, if they are lost for good, run "
+                + "'coreengine admin force-recover --accept-data-loss' at a survivor, which can lose writes";
             return $"group '{group.Name}' has no quorum: {Describe(now, IsIntact)}. {remedy}";
         }
 

@@ -1,7 +1,9 @@
 using System;
+using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 
@@ -16,7 +18,7 @@ internal sealed class RecoverySteps(uint self, Group[] groups, ChangeRequest req
 
     internal Task<RecoveryView[]> SurveyAsync() => Task.WhenAll(groups.Select(ViewAsync));
 
-    internal async Task<ChangeReply> ForceAsync()
+    internal async Task<ChangeReply> ForceAsync(UnopenedGroup[] closed)
     {
         Group[] lost = Array.FindAll(groups, IsSurvivor);
         MembershipOutcome[] outcomes = await Task.WhenAll(
@@ -25,7 +27,10 @@ internal sealed class RecoverySteps(uint self, Group[] groups, ChangeRequest req
         string? obstacle = all.Where(static it => it.Result.Outcome != Outcome.Committed)
             .Select(static it => $"group '{it.Group.Name}' is not recovered ({it.Result.Refusal})").FirstOrDefault();
         uint[] begun = [.. from it in all where it.Result.Outcome != Outcome.Refused select it.Group.Number];
-        return new(obstacle, begun, []);
+        IEnumerable<GroupJoin> unrecovered = closed
+            .Where(it => it.Members.Find(self) is not null && !CanElect(it.Members))
+            .Select(it => new GroupJoin(self, it.Id, it.Label));
+        return new(obstacle, begun, [], Closed: [.. unrecovered]);
     }
 
     private async Task<RecoveryView> ViewAsync(Group group)

@@ -16,16 +16,8 @@ internal sealed record Finding(string Text, IReadOnlySet<string> Facts, string S
     /// fault.</summary>
     internal static readonly KnownFault[] Expected =
     [
-        new("backup after downtime", "lacks .* to (Named|Rooms|Document)", "Outage|Isolation", "RestoreAdvised"),
-        new("ready after an outage", "lacks .* to (Named|Rooms)", "Outage|Isolation", "Wipe"),
-        new("ready on full volumes", "lacks .* to (Named|Rooms)", "FullDisks", "Wipe"),
         new("hanging backup before a join", "is ready, but takes no change", "HungBackups", "Outage|Isolation"),
-        new("closed group after a recovery", "(lacks .*|takes no write) to Tenant", "Closed", "LoseMajority"),
-        new("closed group replaced by command", "lacks .* to Tenant", "Closed", "Listed"),
         new("first named document", "are Healthy, but .* takes no write to (Named|Rooms)", "Idle"),
-        new("closed group missing from a newcomer's backup", "lacks .* to Tenant", "Closed", "Restore|RestoreAdvised"),
-        new("replaced while it had the only copy", "exceed DocumentOptions.EventBytes", "MountLate"),
-        new("no healing while every group is closed", "stays .* is being added", "Closed", "OnlyTenant"),
     ];
 
     /// <summary>The known fault that explains it, or null.</summary>

@@ -356,7 +356,7 @@ internal sealed class Operator(Site site, Random random)
             Path.GetFileName(backup).Split('-')[0], "yyyyMMdd'T'HHmmss'Z'", null, DateTimeStyles.AssumeUniversal);
     }
 
-    private async Task RestoreAsync(string? file, int[] saved)
+    internal async Task RestoreAsync(string? file, int[] saved)
     {
         site.Clients.Forget(site.Clients.Acknowledged.Except(saved));
         Func<Machine, Machine> usual = site.Configure;

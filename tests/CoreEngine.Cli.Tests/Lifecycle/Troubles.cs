@@ -164,7 +164,7 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
     }
 
     /// <summary>Nobody reads these values. The changes that are checked have to wait behind them.</summary>
-    private async Task BurstAsync(int id)
+    internal async Task BurstAsync(int id)
     {
         byte[] bytes = new byte[BallastBytes];
         random.NextBytes(bytes);

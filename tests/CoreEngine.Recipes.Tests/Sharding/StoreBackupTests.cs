@@ -133,9 +133,9 @@ public sealed class StoreBackupTests
         }
 
         _ = await AssertRefusedAsync(engines[1], "Pass the name 'test'", ["test@map"]);
-        _ = await AssertRefusedAsync(engines[3], "'test' is open on replica 1 but not on this one");
+        _ = await AssertRefusedAsync(engines[3], "'test' is stored on replica 1 but is not open on this one");
         _ = await engines.OpenGroupAsync("audit", static () => new MapMachine(5), new() { InitialMembers = [2, 3] });
-        _ = await AssertRefusedAsync(engines[1], "'audit' is open on replica 2 but not on this one");
+        _ = await AssertRefusedAsync(engines[1], "'audit' is stored on replica 2 but is not open on this one");
 
         await second.DisposeAsync();
         BackupException closed = await AssertRefusedAsync(engines[2], "'test@2#");

@@ -74,6 +74,8 @@ internal sealed class ControlState
 
     internal ControlDocument? Find(uint document) => _documents.GetValueOrDefault(document);
 
+    internal bool HasMember(uint replica) => Array.Exists(_members, member => member.Replica == replica);
+
     /// <summary>The ID of a document with this name; 0 if there is none. Commands must not depend on it: older logs
     /// can register one name twice.</summary>
     internal uint IdOf(string name) => _idsByName.GetValueOrDefault(name);

@@ -118,6 +118,19 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         DeadlineNs = round == 0 ? DeadlineNs : long.Min(DeadlineNs, _requestAtNs);
     }
 
+    /// <summary>Requests the peers' vectors at once for a new comparison, and later when a repetition is due.</summary>
+    /// <param name="first">The comparison's first request, or 0. That number is returned.</param>
+    internal ulong RepeatRequest(ulong first)
+    {
+        if (first == 0 || document.Loop.Shard.Now >= _requestAtNs)
+        {
+            RequestVectors(document.Loop.Shard.Now);
+            document.Loop.Shard.TurnAgain = true;
+        }
+
+        return first == 0 ? _round : first;
+    }
+
     /// <summary>The document has stopped.</summary>
     internal void EndAll()
     {
@@ -150,6 +163,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         }
         else if (header.DocumentMessage == VectorReply && round <= _round && _vector.TryRead(ref reader))
         {
+            document.Copies.Record(header.From, round, _vector);
             foreach (Wait wait in _waits)
             {
                 wait.Accept(header.From, round, _vector);

@@ -73,6 +73,8 @@ internal sealed class DocumentReplication : ISyncPort
         _sync = new AntiEntropy(loop.Shard.Replica, _machine.State, this, options);
         _waits = new DocumentWaits(this, _machine, _sync);
         Watches = new DocumentWatches(_machine.State);
+        Copies = new DocumentCopies(this);
+        log.OwesPeers = Copies.DelaysClose;
         Identity = new DocumentIdentity(loop.Shard.Log.Identity.Cluster, log.Id, log.Name);
         _machine.Directory?.Deleted = Watches.EndStale;
         _isShared = _machine.Directory is null || _machine.State.Seen > 0;
@@ -91,6 +93,8 @@ internal sealed class DocumentReplication : ISyncPort
     internal string Name => _log.Name;
 
     internal DocumentWatches Watches { get; }
+
+    internal DocumentCopies Copies { get; }
 
     /// <summary>Whether this replica may take from bounded counters.</summary>
     internal required RightsLease Rights { get; init; }
@@ -267,7 +271,7 @@ internal sealed class DocumentReplication : ISyncPort
         {
             SyncPeer peer = _sync.Peers[i];
             peer.Actor = control.Actors.LiveOf(peer.Id);
-            if (!IsAmong(control.Members, peer.Id))
+            if (!control.HasMember(peer.Id))
             {
                 _sync.Remove(peer.Id);
             }
@@ -275,17 +279,6 @@ internal sealed class DocumentReplication : ISyncPort
 
         Volatile.Write(ref _members, _sync.Peers.Count + 1);
         _hasMoved = true;
-    }
-
-    private static bool IsAmong(ReadOnlySpan<ControlMember> members, uint replica)
-    {
-        bool isAmong = false;
-        foreach (ControlMember member in members)
-        {
-            isAmong |= member.Replica == replica;
-        }
-
-        return isAmong;
     }
 
     internal void LinkChanged(uint peer, bool isUp)

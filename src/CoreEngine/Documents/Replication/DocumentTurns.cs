@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Threading;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Protocol;
@@ -33,8 +34,8 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
 
     internal IReadOnlyList<DocumentReplication> All => _all;
 
-    /// <summary>Any thread.</summary>
-    internal DocumentHandover Handover { get; } = new(loop);
+    /// <summary>The documents that were closed before another replica had confirmed all their changes.</summary>
+    internal HashSet<uint> ClosedOnlyCopies { get; } = [];
 
     /// <summary>Null unless the control group runs in this shard.</summary>
     internal ControlFeed? Feed { get; private set; }
@@ -50,6 +51,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     {
         _all.Add(document);
         _byId.Add(document.Id, document);
+        _ = ClosedOnlyCopies.Remove(document.Id);
         Wake(document);
     }
 
@@ -134,6 +136,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     internal void End()
     {
         _all.ForEach(static document => document.Turn());
+        _all.ForEach(RecordClosed);
         foreach (GroupRuntime group in loop.Groups)
         {
             (group.Machine as DocumentMachine)?.Files?.Dispose();
@@ -148,6 +151,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
         if (_byId.Remove(group.Id, out DocumentReplication? document))
         {
             _ = _all.Remove(document);
+            RecordClosed(document);
             document.Schedule.TimerNs = null;
             Wake(document);
             RebuildTimers();
@@ -176,6 +180,17 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
         }
 
         return ReceiveResult.Accepted;
+    }
+
+    private void RecordClosed(DocumentReplication document)
+    {
+        if (document.Copies.HasClosedOnlyCopy() && ClosedOnlyCopies.Add(document.Id))
+        {
+            loop.Shard.Options.Report(
+                LogEvent.OnlyCopy,
+                $"{document.Identity} has closed with changes that no other replica has confirmed. Keep this "
+                + "replica's disk until the document has been open here and on another replica");
+        }
     }
 
     private void WakeDue()

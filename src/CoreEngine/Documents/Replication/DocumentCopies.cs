@@ -115,6 +115,15 @@ internal sealed class DocumentCopies(DocumentReplication document)
             own[actor] = ulong.Min(own[actor], state.CountedOf(actor));
         }
 
+        // The first event of a boot only marks it, so nothing is lost with it.
+        for (int actor = 1; actor < own.Length; actor++)
+        {
+            while (own[actor] > 0 && state.Boots.BegunBy(actor, own[actor]) != 0)
+            {
+                own[actor]--;
+            }
+        }
+
         comparison.Round = document.Waits.RepeatRequest(comparison.Round);
         return comparison.Latest = new(own, [.. document.Peers.Select(peer => Compare(comparison, own, peer))]);
     }

@@ -7,7 +7,7 @@ using CoreEngine.Lifecycle;
 namespace CoreEngine.Reconfiguration;
 
 /// <summary>A member's groups and documents that are closed while a replica is added.</summary>
-/// <remarks>Each may now have the only copy of an acknowledged write, and cannot pass it on until it is open.</remarks>
+/// <remarks>Each may have the only copy of an acknowledged write, and gains no member until it is open.</remarks>
 internal static class ClosedState
 {
     /// <summary>Lists them, and opens the next document. A group needs the application's state machine.</summary>
@@ -41,14 +41,14 @@ internal static class ClosedState
             .. started.Select(it => new GroupJoin(self, it.Identity.Id, it.Identity.Name)),
         ];
 
-        // A group that keeps all its copies does not hold up growth.
+        // A group on a subset needs no newcomer, unless it loses a copy.
         bool NeedsNewcomer(UnopenedGroup group)
         {
-            Newcomer[] missing = Array.FindAll(plan.Add, it => !HasVoter(group, it));
-            return group.Members.Epoch == 0
-                || plan.Remove.Where(plan.Retires).Concat(missing.Select(static it => it.Replica))
-                    .Any(id => group.Members.Find(id) is not null)
-                || (missing is not [] && group.FindLostCopies(self, request.Members, IncarnationOf) is not []);
+            uint[] listed = [.. group.Members.Members.ToArray().Select(static row => row.Replica)];
+            uint[] missing = [.. plan.Add.Where(it => !HasVoter(group, it)).Select(static it => it.Replica)];
+            bool isAffected = listed.Intersect(missing).Any() || !request.Members.Except(listed).Except(missing).Any()
+                || group.FindLostCopies(self, request.Members, IncarnationOf) is not [];
+            return group.Members.Epoch == 0 || listed.Any(plan.Retires) || (missing is not [] && isAffected);
         }
 
         ulong IncarnationOf(uint replica) => request.Incarnations?.GetValueOrDefault(replica) ?? 0;

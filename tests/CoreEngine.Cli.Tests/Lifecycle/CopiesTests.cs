@@ -109,17 +109,21 @@ public sealed class CopiesTests
     }
 
     [SimulatedFact]
-    public async Task A_newcomer_takes_no_backup_without_a_group_that_is_closed_elsewhere()
+    public async Task A_newcomer_is_unready_and_takes_no_backup_without_a_group_that_is_closed_elsewhere()
     {
         await using Site site = await FormAsync(Parts.Group | Parts.Tenant);
         await CloseTenantAsync(site);
         site.Replicas = 4;
         await site.StartAsync(4);
-        await site.ReachAsync(HealthStatus.Degraded);
+        await site.UntilUnreadyAsync(4, "'tenant' cannot heal");
 
         var refusal = await Assert.ThrowsAsync<BackupException>(
             () => site.Deployment.BackUpAsync(4, $"{site.Deployment.DirectoryOf(4)}.backup"));
         Assert.Contains("'tenant' is stored on replica 1", refusal.Message, StringComparison.Ordinal);
+
+        await ((HostedDeployment)site.Deployment).SetTenantAsync(isOpen: true);
+        await UntilAsync(async () => (await site.Deployment.CheckAsync(4)).IsReady);
+        await site.WriteAsync(4, Parts.Tenant);
     }
 
     [SimulatedFact]

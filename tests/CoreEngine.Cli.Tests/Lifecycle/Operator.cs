@@ -311,11 +311,17 @@ internal sealed class Operator(Site site, Random random)
         await site.KillAsync(order[1..]);
         await site.WipeAsync([order[1]]);
         await RestartAsync(order[0]);
-        site.Require(await site.AdminAsync(order[0], "force-recover", "accept-data-loss"), "the recovery fails");
+        bool wasClosed = Deployment.Closed != 0;
+        bool isRecovered = await RecoverAsync();
+
+        // The reply has asked to open the closed group, and to repeat the command.
+        site.Require(isRecovered || (wasClosed && await RecoverAsync()), "the recovery fails");
         await site.StartAsync(order[2]);
         await RequireOutsideAsync(order[2]);
         await site.WipeAsync([order[2]]);
         await site.StartAsync(order[1..]);
+
+        Task<bool> RecoverAsync() => site.AdminAsync(order[0], "force-recover", "accept-data-loss");
     }
 
     private async Task RestoreAsync()

@@ -142,6 +142,9 @@ internal sealed class ShardContext
     /// <summary>Writes are refused. HotStuff first gets half a segment's time to agree on a snapshot.</summary>
     internal bool IsLogFull => TrustsPeers ? Log.IsFull : Log.IsNearlySpent;
 
+    /// <summary>Any thread: the cause and remedy while <see cref="IsLogFull"/>, and otherwise null.</summary>
+    internal string? DiskProblem { get; set; }
+
     /// <summary>When a link last came up or went down, or else when the shard started. Monotonic nanoseconds.</summary>
     internal long LinksChangedNs { get; set; }
 

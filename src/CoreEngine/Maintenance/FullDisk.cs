@@ -49,12 +49,16 @@ internal sealed class FullDisk(ShardContext shard)
         {
             _wasFull = shard.IsLogFull;
             shard.TurnAgain = true;
-            shard.Options.Report(_wasFull ? LogEvent.DiskFull : LogEvent.DiskSpaceRecovered, _wasFull
+            shard.DiskProblem = _wasFull
                 ? $"disk: the volume of {shard.Options.Directory} is full, so this replica refuses writes (LogFull). "
                     + $"It is trying to delete old log segments (segments in use: {log.Segments.Count}, each of "
                     + $"{log.SegmentBytes >> 20} MiB). If writes do not resume, free space on the volume or enlarge "
                     + "it; the space that the next snapshot needs counts as used"
-                : $"disk: the log in {shard.Options.Directory} has space again; writes are accepted");
+                : null;
+            shard.Options.Report(
+                _wasFull ? LogEvent.DiskFull : LogEvent.DiskSpaceRecovered,
+                shard.DiskProblem
+                    ?? $"disk: the log in {shard.Options.Directory} has space again; writes are accepted");
         }
     }
 

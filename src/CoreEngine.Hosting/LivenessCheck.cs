@@ -19,20 +19,23 @@ internal sealed class LivenessCheck(IServiceProvider services) : IHealthCheck
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken)
     {
         Engine engine = services.GetRequiredService<Engine>();
-        if (engine.Fault is { } fault)
+        string[] causes = engine.Findings.List().CausesOf(static it => it.IsLocal);
+        HealthStatus status = NeedsRestart(engine) ? HealthStatus.Unhealthy
+            : causes is [] ? HealthStatus.Healthy : HealthStatus.Degraded;
+        return Task.FromResult(new HealthCheckResult(status, string.Join("; ", causes), engine.Fault?.Cause));
+    }
+
+    private static bool NeedsRestart(Engine engine)
+    {
+        if (engine.Fault is not null)
         {
-            HealthStatus stopped = engine.Host.Standing.IsStopped ? HealthStatus.Degraded : HealthStatus.Unhealthy;
-            return Task.FromResult(new HealthCheckResult(stopped, fault.Reason, fault.Cause));
+            return !engine.Host.Standing.IsStopped;
         }
 
         // A restart would take this replica away from the application's data that it still serves.
         IHistory[] all = engine.Host.Histories.ToArray();
-        bool needsRestart = all.All(static it => it.Fault is not null || !it.HoldsData)
+        return all.All(static it => it.Fault is not null || !it.HoldsData)
             && all.Any(static it => it.Fault is { IsTransient: true } || IsTransient(it.Fault?.Cause));
-        string[] causes = [.. engine.Host.Histories.Problems()];
-        HealthStatus status = needsRestart ? HealthStatus.Unhealthy
-            : causes.Length > 0 ? HealthStatus.Degraded : HealthStatus.Healthy;
-        return Task.FromResult(new HealthCheckResult(status, string.Join("; ", causes)));
     }
 
     /// <summary>Errors of a disk, memory, a lock or a connection. The others recur when the log is replayed.</summary>

@@ -8,6 +8,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Backup;
 using CoreEngine.Documents;
+using CoreEngine.Histories;
 using CoreEngine.Model;
 using CoreEngine.Shards;
 
@@ -36,11 +37,14 @@ public sealed partial class Engine : IAsyncDisposable
     {
         (_host, Calls) = (host, new PeerCalls(host.Shards[0].Rpc!));
         RemoteGroups.Serve(host, host.Documents);
+        Findings = new FindingList(host, host.Histories, () => (Peers, FaultTolerance, DiskLatency));
         MemoryWatch.Start(host, Calls);
     }
 
     /// <summary>The implementation, for tests and benchmarks.</summary>
     internal EngineHost Host => _host;
+
+    internal FindingList Findings { get; }
 
     /// <summary>The cluster that the directory belongs to.</summary>
     public ClusterId Cluster => _host.Cluster;

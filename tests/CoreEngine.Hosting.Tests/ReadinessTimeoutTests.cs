@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Histories;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests;
@@ -19,6 +20,6 @@ public class ReadinessTimeoutTests
         var down = new ReplicaStatus(2, false, default);
         var far = new ReplicaStatus(3, true, default) { RoundTrip = roundTripMs * unit };
         var near = new ReplicaStatus(4, true, default) { RoundTrip = far.RoundTrip / 10 };
-        Assert.Equal(expectedMs, ReadinessCheck.ReadTimeoutOf([down, far, near], diskMs * unit).TotalMilliseconds, 0);
+        Assert.Equal(expectedMs, FindingList.ReadTimeoutOf([down, far, near], diskMs * unit).TotalMilliseconds, 0);
     }
 }

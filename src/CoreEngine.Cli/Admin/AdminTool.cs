@@ -41,7 +41,7 @@ internal static class AdminTool
         return AdminConnection.AddUrlOptions(new Command("admin", "Administers running replicas.")
         {
             AsJson,
-            Plain("status", "Shows the replica's role, its log frontiers and the cause of any stall."),
+            Plain("status", "Shows the replica's role, its log frontiers, whether it is ready, and its problems."),
             Plain("members", "Lists the cluster's members."),
             Plain("documents", "Shows the document's size, each peer's lag and which replica delays the stable cut."),
             Plain("abandon", "Stops the unfinished change of members that 'members' shows."),

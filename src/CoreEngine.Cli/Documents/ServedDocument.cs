@@ -1,6 +1,8 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Documents;
+using CoreEngine.Histories;
 
 namespace CoreEngine.Cli.Documents;
 
@@ -13,15 +15,14 @@ internal sealed class ServedDocument : IAsyncDisposable
 
     private const string Name = "kv-document";
 
+    private readonly Engine _engine;
     private readonly CancellationTokenSource _end = new();
     private string _problem =
         "NODOCUMENT the document is being opened, the first time with a majority of the replicas: try again";
 
     private Document? _document;
 
-    private ServedDocument()
-    {
-    }
+    private ServedDocument(Engine engine) => _engine = engine;
 
     /// <summary>Ends when the document is open, or cannot be opened.</summary>
     internal Task Opening { get; private set; } = Task.CompletedTask;
@@ -32,13 +33,25 @@ internal sealed class ServedDocument : IAsyncDisposable
     /// <summary>The error reply while the document is unavailable.</summary>
     internal string Problem => Volatile.Read(ref _problem);
 
+    /// <summary>Why no further attempt is made to open it, or null.</summary>
+    internal string? Failure => Opening.IsCompleted && Document is null ? Problem : null;
+
+    internal IHistory History
+    {
+        get
+        {
+            DocumentOpening? opening = Array.Find(_engine.Host.Documents.All, static it => it.Identity.Id == Number);
+            return new DocumentHistory(Number, Name, opening?.Started, opening) { Declaration = Name };
+        }
+    }
+
     /// <summary>Begins to open it.</summary>
     /// <param name="engine">Disposed after this.</param>
     /// <param name="log">Receives a message if opening fails.</param>
     internal static ServedDocument Begin(Engine engine, Action<string> log)
     {
-        var served = new ServedDocument();
-        served.Opening = served.OpenAsync(engine, log);
+        var served = new ServedDocument(engine);
+        served.Opening = served.OpenAsync(log);
         return served;
     }
 
@@ -49,7 +62,7 @@ internal sealed class ServedDocument : IAsyncDisposable
         _end.Dispose();
     }
 
-    private async Task OpenAsync(Engine engine, Action<string> log)
+    private async Task OpenAsync(Action<string> log)
     {
         bool isRetryable = true;
         while (isRetryable && Document is null)
@@ -58,7 +71,7 @@ internal sealed class ServedDocument : IAsyncDisposable
             {
                 Volatile.Write(
                     ref _document,
-                    await engine.OpenDocumentAsync(Name, new DocumentOptions { Number = Number }, _end.Token));
+                    await _engine.OpenDocumentAsync(Name, new DocumentOptions { Number = Number }, _end.Token));
             }
             catch (EngineOpenException error)
             {

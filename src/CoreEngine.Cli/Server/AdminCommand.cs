@@ -7,6 +7,8 @@ using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
+using CoreEngine.Histories;
+using CoreEngine.IO;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
@@ -30,6 +32,9 @@ internal static class AdminCommand
 
     internal static readonly TimeSpan ChangePatience = TimeSpan.FromSeconds(20);
 
+    /// <summary>Scripts poll the status during outages, so it waits less for the probes than a host does.</summary>
+    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1);
+
     /// <param name="lastWrite">The log index of the connection's last committed write, or 0.</param>
     internal static Task<AdminReply> AnswerAsync(ServerState server, string[] words, ulong lastWrite) =>
         HotStuffAdmin.TryAnswer(server, words) ?? SignatureAdmin.TryAnswer(server, words, lastWrite)
@@ -42,7 +47,7 @@ internal static class AdminCommand
         switch (words[0].ToUpperInvariant())
         {
             case "STATUS" when words.Length == 1:
-                return Json(writer => WriteStatus(writer, server));
+                return await StatusAsync(server);
             case "MEMBERS" when words.Length == 1:
                 return Json(writer => WriteMembers(writer, server.Group, server.PendingChange));
             case "DOCUMENTS" when words.Length == 1:
@@ -220,7 +225,14 @@ internal static class AdminCommand
 
     internal static AdminReply Refused(Refusal refusal) => AdminReply.Error($"{RefusedWord} {refusal}");
 
-    private static void WriteStatus(Utf8JsonWriter writer, ServerState server)
+    private static async ValueTask<AdminReply> StatusAsync(ServerState server)
+    {
+        using var timeout = new CancellationTokenSource(ProbeTimeout, Ambient.Time);
+        ReplicaHealth health = await server.Engine.Host.Findings.ProbeAsync(timeout.Token);
+        return Json(writer => WriteStatus(writer, server, health));
+    }
+
+    private static void WriteStatus(Utf8JsonWriter writer, ServerState server, ReplicaHealth health)
     {
         Engine engine = server.Engine.Host;
         GroupStatus status = server.Group.Status;
@@ -247,11 +259,12 @@ internal static class AdminCommand
         writer.WriteString("failing", progress.Failing.ToString().ToLowerInvariant());
         writer.WriteNumber("failing_ms", (long)progress.For.TotalMilliseconds);
         writer.WriteString("explanation", progress.Statement);
-        writer.WriteString("standing", engine.Host.Standing.Current.Name);
-        writer.WriteString("problems", server.Problems);
+        writer.WriteString("standing", health.Standing.Name);
+        writer.WriteBoolean("ready", health.IsReady);
+        writer.WriteString("problems", ServerState.ProblemsOf(health));
         writer.WriteString("change", server.PendingChange);
         WriteIfSet(writer, "zone", server.Engine.Options.Zone);
-        WriteIfSet(writer, "zone_loss", server.Zones.Summary);
+        WriteIfSet(writer, "zone_loss", health.Zones.Summary);
         SignatureAdmin.WriteStatus(writer, server);
         writer.WriteNumber("disk_latency_ms", engine.DiskLatency?.TotalMilliseconds ?? 0);
         writer.WriteStartArray("peers");

@@ -67,6 +67,7 @@ internal sealed class RespServer : IAsyncDisposable
     /// <exception cref="BadInputException">The address cannot be listened on.</exception>
     internal static RespServer Start(IPEndPoint endpoint, ServerState state)
     {
+        state.DeclareHistories();
         Socket listener = IO.Transport.PeerAddress.CreateSocket(endpoint);
         try
         {

@@ -4,6 +4,8 @@ using System.Linq;
 using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
+using CoreEngine.Histories;
+using CoreEngine.IO;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Server;
@@ -13,6 +15,8 @@ internal static class ServerReport
 {
     private static readonly string[] Sections =
         ["server", "replication", "durability", "stats", "keyspace", "documents"];
+
+    private static readonly TimeSpan ProbeWait = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
     /// The sections that were asked for; all without arguments, or for <c>all</c>, <c>default</c> and
@@ -36,7 +40,7 @@ internal static class ServerReport
                     AddServer(text, server);
                     break;
                 case "replication":
-                    AddReplication(text, server);
+                    AddReplication(text, server, await ReadHealthAsync(server.Engine.Host.Findings));
                     break;
                 case "durability":
                     AddDurability(text, server);
@@ -83,7 +87,16 @@ internal static class ServerReport
         Add(text, "fault", (server.Group.Fault ?? engine.Fault)?.Reason ?? "none");
     }
 
-    private static void AddReplication(StringBuilder text, ServerState server)
+    /// <summary>Clients send INFO when they connect, so it does not wait long. A later call shows what a slow probe
+    /// finds.</summary>
+    private static async Task<ReplicaHealth> ReadHealthAsync(FindingList findings)
+    {
+        Task<ReplicaHealth> recent = findings.RecentAsync();
+        await ((Task)recent).WaitAsync(ProbeWait, Ambient.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return recent.IsCompleted ? await recent : findings.List();
+    }
+
+    private static void AddReplication(StringBuilder text, ServerState server, ReplicaHealth health)
     {
         Group group = server.Group;
         GroupStatus status = group.Status;
@@ -100,7 +113,7 @@ internal static class ServerReport
         Add(text, "committed", at.Committed);
         Add(text, "trimmed", at.Trimmed);
         Add(text, "pending_proposals", status.PendingProposals);
-        Add(text, "problems", server.Problems);
+        Add(text, "problems", ServerState.ProblemsOf(health));
         foreach ((string name, object value) in SignatureAdmin.Status(server))
         {
             Add(text, name, value is bool flag ? Convert.ToInt32(flag) : value);

@@ -1,13 +1,12 @@
 using System;
 using System.Diagnostics;
-using System.Linq;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.Keys;
+using CoreEngine.Histories;
 using CoreEngine.IO.Transport;
-using CoreEngine.Shards;
 
 namespace CoreEngine.Cli.Server;
 
@@ -62,18 +61,21 @@ internal sealed class ServerState(
     /// <summary>Connections now.</summary>
     internal int Connections => Volatile.Read(ref _connections);
 
-    internal ZoneHealth Zones => new(Engine.Host.Host, Engine.Host.Peers);
-
-    /// <summary>What the replica waits for, and what else needs attention.</summary>
-    internal string Problems => string.Join("; ", Engine.Host.Host.Histories.Problems()
-        .Prepend(Engine.Host.Host.Standing.Current.Reason)
-        .Append(Zones.Problem)
-        .Append(Engine.Host.Host.Options.Budget!.Problem)
-        .OfType<string>().DefaultIfEmpty("none"));
-
     /// <summary>The unfinished change of machines that this replica coordinates.</summary>
     internal string PendingChange =>
         Engine.Host.PendingReplicaChange is { } change ? $"{change} ({change.Status})" : "none";
+
+    /// <summary>What the replica waits for, and what else needs attention.</summary>
+    internal static string ProblemsOf(ReplicaHealth health) =>
+        health.Causes is [_, ..] causes ? string.Join("; ", causes) : "none";
+
+    /// <summary>Makes readiness depend on the server's group and document. Call it before clients connect.</summary>
+    internal void DeclareHistories()
+    {
+        var served = new GroupHistory(Group) { Declaration = Group.Name };
+        Engine.Host.Host.Histories.Declared = () => Documents is null ? [served] : [served, Documents.History];
+        Engine.Host.Findings.Added = () => [new(true, Documents?.Failure)];
+    }
 
     /// <summary>Takes a slot for a connection. False when all are taken.</summary>
     internal bool TryEnter()

@@ -11,6 +11,7 @@ using System.Threading.Channels;
 using System.Threading.Tasks;
 using CoreEngine.Crypto;
 using CoreEngine.Diagnostics;
+using CoreEngine.Histories;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.Hosting.Dashboard;
 using CoreEngine.IO;
@@ -53,13 +54,9 @@ internal sealed class AdminCommand(
 
     internal async Task ShowAsync(string name)
     {
-        DashboardStatus status = await DashboardStatus.ReadAsync(
-            engine, response.HttpContext.RequestServices, QueryCollection.Empty, [], int.MaxValue)
-            .ConfigureAwait(false);
-        JsonNode page = JsonSerializer.SerializeToNode(status, DashboardJson.Default.DashboardStatus)!;
-        JsonObject result = page["engine"]!.DeepClone().AsObject();
-        result["groups"] = page["groups"]!["rows"]!.DeepClone();
-        result = name == "STATUS" ? result : new() { ["members"] = new JsonArray([.. engine.Members.Select(RowOf)]) };
+        JsonObject result = name == "STATUS"
+            ? await ReadStatusAsync().ConfigureAwait(false)
+            : new() { ["members"] = new JsonArray([.. engine.Members.Select(RowOf)]) };
         result["change"] = engine.PendingReplicaChange is { } change ? $"{change} ({change.Status})" : null;
         if (IsHotStuff)
         {
@@ -114,6 +111,18 @@ internal sealed class AdminCommand(
             ["error"] = status is Refused or 429 ? "refused" : status is Unknown ? "unknown" : "error",
             ["message"] = error is OperationCanceledException ? "the host is stopping; see its status" : error.Message,
         });
+    }
+
+    private async Task<JsonObject> ReadStatusAsync()
+    {
+        ReplicaHealth health = await engine.Findings.ProbeAsync(waiting).ConfigureAwait(false);
+        DashboardStatus status = await DashboardStatus.ReadAsync(
+            engine, health, response.HttpContext.RequestServices, QueryCollection.Empty, [], int.MaxValue)
+            .ConfigureAwait(false);
+        JsonNode page = JsonSerializer.SerializeToNode(status, DashboardJson.Default.DashboardStatus)!;
+        JsonObject result = page["engine"]!.DeepClone().AsObject();
+        result["groups"] = page["groups"]!["rows"]!.DeepClone();
+        return result;
     }
 
     private static JsonObject RowOf(Member member) => new()

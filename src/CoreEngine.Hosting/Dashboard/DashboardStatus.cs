@@ -6,12 +6,12 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Histories;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Recipes;
-using CoreEngine.Shards;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
@@ -42,8 +42,9 @@ internal sealed record DashboardStatus(
         // Keys and lock names are users' data, and exceptions can quote it. A mere login must not show them.
         bool showsNames = context.GetEndpoint()!.Metadata
             .Any(item => item is IAllowAnonymous || EndpointPolicy.SelectsUsers(item, services));
+        ReplicaHealth health = await engine.Findings.RecentAsync().ConfigureAwait(false);
         DashboardStatus status = await ReadAsync(
-            engine, showsNames ? services : null, context.Request.Query, history.Points).ConfigureAwait(false);
+            engine, health, showsNames ? services : null, context.Request.Query, history.Points).ConfigureAwait(false);
         foreach (GroupRow? row in showsNames ? [] : status.Groups.Rows.Append(status.Selected))
         {
             row?.Concealment = Hidden;
@@ -63,7 +64,7 @@ internal sealed record DashboardStatus(
     }
 
     internal static async Task<DashboardStatus> ReadAsync(
-        Engine engine, IServiceProvider? services, IQueryCollection query, ChartPoint[] history,
+        Engine engine, ReplicaHealth health, IServiceProvider? services, IQueryCollection query, ChartPoint[] history,
         int pageSize = PageSize)
     {
         GroupRow[] all =
@@ -73,7 +74,6 @@ internal sealed record DashboardStatus(
                 .Select(runtime => new GroupRow(new Group(runtime), services))
                 .OrderBy(static row => row.Health).ThenBy(static row => row.Name, StringComparer.OrdinalIgnoreCase),
         ];
-        IReadOnlyList<ReplicaStatus> peers = engine.Peers;
         Standing standing = engine.Host.Standing.Current;
         var summary = new EngineSummary(
             engine.Replica,
@@ -87,13 +87,15 @@ internal sealed record DashboardStatus(
             engine.Host.ClusterName,
             engine.FaultTolerance,
             engine.DiskLatency?.TotalMilliseconds,
-            [.. peers.Select(static it => new PeerRow(
+            [.. engine.Peers.Select(static it => new PeerRow(
                 it.Replica, it.IsReachable, it.Since, it.RoundTrip?.TotalMilliseconds, it.DeliveryRate,
                 it.ReceiveRate, it.Zone))],
             engine.Host.Options.Zone,
-            new ZoneHealth(engine.Host, peers).Summary,
+            health.Zones.Summary,
             standing.Name,
-            services is null && standing.Reason is not null ? Hidden : standing.Reason);
+            services is null && standing.Reason is not null ? Hidden : standing.Reason,
+            health.IsReady,
+            services is null && health.Causes is not [] ? [$"Something needs attention {Hidden}"] : health.Causes);
         GroupPage page = PageOf(all, $"{query["filter"]}", int.TryParse(query["page"], out int at) ? at : 0, pageSize);
         GroupRow? selected = uint.TryParse(query["group"], out uint id) ? Array.Find(all, row => row.Id == id) : null;
         selected ??= page.Rows.FirstOrDefault();
@@ -150,7 +152,7 @@ internal sealed record DashboardStatus(
 internal sealed record EngineSummary(
     uint Replica, string Cluster, string? Fault, int Groups, int Leading, int Degraded, int Stalled, int Stopped,
     string? ClusterName, int? FaultTolerance, double? DiskLatencyMs, PeerRow[] Peers, string? Zone, string? ZoneLoss,
-    string Standing, string? StandingReason);
+    string Standing, string? StandingReason, bool Ready, string[] Problems);
 
 internal sealed record PeerRow(
     uint Replica, bool IsReachable, DateTimeOffset Since, double? RoundTripMs, long? DeliveryRate, long? ReceiveRate,

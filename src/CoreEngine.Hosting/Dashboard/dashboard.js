@@ -1,6 +1,6 @@
 // Text from the server reaches the page only through textContent.
 const POLL_MS = 1000;
-const TIMEOUT_MS = 4000;
+const TIMEOUT_MS = 7000; // A reply may wait five seconds for a probe.
 const SLOW_DISK_MS = 1000;
 const TONES = { Healthy: "good", Degraded: "warn", Stalled: "warn", Stopped: "bad" };
 
@@ -43,14 +43,15 @@ function located({ replica, zone }) {
 
 function showEngine(engine) {
     const down = engine.peers.filter(peer => !peer.isReachable).length;
-    const problems = engine.degraded + engine.stalled + engine.stopped + down;
+    const problems = engine.problems.length;
     document.title = `${problems ? `(${problems}) ` : ""}Replica ${engine.replica} · CoreEngine`;
     set($("replica"), `replica ${located(engine)}`);
     set($("zone-loss"), engine.zoneLoss ? `The cluster ${engine.zoneLoss}.` : "");
     $("zone-loss").hidden = !engine.zoneLoss;
     set($("cluster"), `Cluster ${engine.clusterName ? `${engine.clusterName} · ` : ""}${engine.cluster}`);
-    set($("fault"), engine.fault ? `A shard has stopped: ${engine.fault}` : "");
-    set($("standing"), engine.standingReason ? `Standing: ${engine.standing}; ${engine.standingReason}` : "");
+    const verdict = `${engine.ready ? "Ready" : "Not ready"}, with the standing "${engine.standing}":`;
+    set($("findings"), problems ? [verdict, ...engine.problems].join("\n• ") : "",
+        `notice wide ${engine.ready && !engine.fault ? "warn" : "bad"}`);
     set($("total-groups"), exact(engine.groups));
     set($("total-leading"), exact(engine.leading));
     set($("total-stalled"), exact(engine.stalled), engine.stalled ? "warn" : "");

@@ -36,15 +36,4 @@ internal sealed class HistoryList(IEngineHost host, DocumentOpenings documents)
         IHistory[] open = ToArray();
         return closed.IsCanceled ? open : [.. open.Concat(await closed.ConfigureAwait(false))];
     }
-
-    /// <summary>The faults and problems of all, which takes no I/O.</summary>
-    internal IEnumerable<string> Problems() => ToArray().Select(static it => Describe(it, it.Fault?.Reason))
-        .OfType<string>();
-
-    /// <returns>Null if there is neither a cause nor a problem.</returns>
-    internal static string? Describe(IHistory history, params IEnumerable<string?> causes)
-    {
-        string text = string.Join("; ", causes.Concat(history.Problems).OfType<string>().Distinct());
-        return text.Length == 0 ? null : $"{history.Name}: {text}";
-    }
 }

@@ -45,4 +45,9 @@ internal sealed record Finding(bool Serves, string? Cause, bool NeedsPeers = fal
 {
     /// <summary>For each part that only other replicas hold, those replicas.</summary>
     internal IReadOnlyList<uint>[] RemoteHolders { get; init; } = [];
+
+    /// <summary>Its cause lies in this replica, so liveness shows it.</summary>
+    internal bool IsLocal { get; private init; }
+
+    internal static Finding Local(string? cause) => new(true, cause) { IsLocal = true };
 }

@@ -1,11 +1,12 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Raft;
 
-namespace CoreEngine.Shards;
+namespace CoreEngine.Histories;
 
 /// <summary>What health reports say about the zones and in-sync sets of this replica's groups. Any thread.</summary>
 internal sealed class ZoneHealth
@@ -13,7 +14,7 @@ internal sealed class ZoneHealth
     private readonly string _unplaced;
 
     /// <param name="ranges">The replicas of the stores' ranges that this replica does not host.</param>
-    internal ZoneHealth(EngineHost host, IEnumerable<ReplicaStatus> peers, params IReadOnlyList<uint>[] ranges)
+    internal ZoneHealth(IEngineHost host, IEnumerable<ReplicaStatus> peers, params IReadOnlyList<uint>[] ranges)
     {
         GroupRuntime[] open =
         [

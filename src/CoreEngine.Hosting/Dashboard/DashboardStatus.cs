@@ -75,6 +75,7 @@ internal sealed record DashboardStatus(
                 .OrderBy(static row => row.Health).ThenBy(static row => row.Name, StringComparer.OrdinalIgnoreCase),
         ];
         Standing standing = engine.Host.Standing.Current;
+        string[] causes = Shorten(health.Causes, pageSize);
         var summary = new EngineSummary(
             engine.Replica,
             engine.Cluster.ToString(),
@@ -95,7 +96,7 @@ internal sealed record DashboardStatus(
             standing.Name,
             services is null && standing.Reason is not null ? Hidden : standing.Reason,
             health.IsReady,
-            services is null && health.Causes is not [] ? [$"Something needs attention {Hidden}"] : health.Causes);
+            services is null && causes is not [] ? [$"Something needs attention {Hidden}"] : causes);
         GroupPage page = PageOf(all, $"{query["filter"]}", int.TryParse(query["page"], out int at) ? at : 0, pageSize);
         GroupRow? selected = uint.TryParse(query["group"], out uint id) ? Array.Find(all, row => row.Id == id) : null;
         selected ??= page.Rows.FirstOrDefault();
@@ -104,6 +105,10 @@ internal sealed record DashboardStatus(
             : [];
         return new DashboardStatus(summary, page, selected, members, history);
     }
+
+    /// <summary>Keeps both ends, because the replica's own causes come before and after those of its groups.</summary>
+    private static string[] Shorten(string[] causes, int size) => causes.Length / 2 <= size ? causes
+        : [.. causes[..size], $"{causes.Length - (2 * size)} more, which 'admin status' lists", .. causes[^size..]];
 
     private static GroupPage PageOf(GroupRow[] all, string filter, int page, int size)
     {

@@ -146,6 +146,21 @@ public sealed class DashboardTests
     }
 
     [Fact]
+    public async Task The_problems_of_many_groups_are_shortened()
+    {
+        await using var cluster = new MonitoredCluster(1);
+        await cluster.StartAsync();
+        await Task.WhenAll(
+            Enumerable.Range(1, 30).Select(async i => await cluster.FaultAsync(await cluster.OpenAsync($"g{i}"))));
+        await cluster.ServeAsync(static app => app.MapCoreEngineDashboard().AllowAnonymous());
+
+        JsonArray problems = (await StatusAsync(cluster, ""))["engine"]!["problems"]!.AsArray();
+        Assert.Equal(25, problems.Count);
+        Assert.Contains(cluster.Error, $"{problems[0]}", StringComparison.Ordinal);
+        Assert.StartsWith("6 more", $"{problems[12]}", StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task The_data_has_a_row_for_each_range_of_the_listed_groups()
     {
         await using HostCluster cluster = await StartStoreAsync("<b>");

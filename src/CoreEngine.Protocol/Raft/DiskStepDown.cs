@@ -82,12 +82,12 @@ internal static class DiskStepDown
     /// <summary>The usual time for a write, bounded so that a sick disk cannot stretch timeouts without end.</summary>
     internal static long UsualFlushNs(RaftState state) => long.Min(state.Flush.UsualNs, state.Options.StallNs);
 
-    /// <summary>If the followers' disks are stalled too, no vote can become durable, so the leader stays.</summary>
+    /// <summary>If too many followers are down or stalled to elect another, the leader stays to serve reads.</summary>
     private static void NoteOthers(RaftState state)
     {
         bool isSuspect = state.NowNs - state.DiskProgressNs >= state.Options.StallNs / 2;
-        ulong stalled = isSuspect ? CommitStall.StalledDisks(state) : 0;
-        if (stalled != 0 && !state.Quorum.IsElectionQuorum(CommitStall.Everyone(state) & ~stalled & ~state.SelfBit))
+        if (isSuspect
+            && !state.Quorum.IsElectionQuorum(Handover.OthersInContact(state) & ~CommitStall.StalledDisks(state)))
         {
             state.Stall.OthersStalledNs = state.NowNs;
         }

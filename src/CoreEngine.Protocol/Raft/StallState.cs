@@ -11,7 +11,7 @@ internal struct StallState
     /// <summary>Leader: since when entries have waited with none being committed; 0 if none waits.</summary>
     internal long WaitsSinceNs;
 
-    /// <summary>Leader: when so many followers' disks were last stalled that no successor could be elected.</summary>
+    /// <summary>Leader: when so many followers were last down or stalled that no successor could be elected.</summary>
     internal long OthersStalledNs;
 
     /// <summary>A committed index that the disk had not reached, and the time when that was noticed.</summary>

@@ -317,6 +317,7 @@ internal static class FollowerAppend
 
         flags |= ForcedRecovery.ReplyFlags(state);
         flags |= CommitStall.ReplyFlags(state);
+        flags |= PairQuorum.ReplyFlags(state);
         flags |= (ushort)(Handover.ReplyFlags(state) | SuccessorTrial.ReplyFlags(state));
         ref OutboundMessage message = ref Durability.Reply(state, outputs);
         ulong round = verdict == AppendVerdict.OldTerm ? 0 : state.RoundSeen;

@@ -102,7 +102,7 @@ internal static class LeaderReads
             confirmed = Confirmed(state);
         }
 
-        while (state.HasCommittedInTerm && state.Reads.Count > 0 && state.Reads.Oldest.Index <= state.CommitIndex
+        while (state.HasCommittedInTerm && state.Reads.Count > 0 && IsCommitted(state, state.Reads.Oldest)
             && state.Reads.Oldest.Round <= confirmed)
         {
             Complete(state, state.Reads.Take(), outputs);
@@ -191,9 +191,13 @@ internal static class LeaderReads
         return state.Quorum.Reached(echoes);
     }
 
+    /// <summary>Whether the commit index covers every write that had completed when the read arrived.</summary>
+    private static bool IsCommitted(RaftState state, in PendingRead read) =>
+        read.Index <= state.CommitIndex || PairQuorum.CoversFollowers(state, read.Round);
+
     private static void Complete(RaftState state, in PendingRead read, Outputs outputs)
     {
-        ulong index = read.Index == 0 ? state.CommitIndex : read.Index;
+        ulong index = read.Index == 0 ? state.CommitIndex : ulong.Min(read.Index, state.CommitIndex);
         ReadCertificate proof = Certify(state, read.Round, index);
         if (read.From == LocalCaller)
         {

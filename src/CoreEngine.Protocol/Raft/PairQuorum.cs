@@ -22,6 +22,10 @@ internal static class PairQuorum
     /// <summary>On a read reply: the leader does not know the index to be committed.</summary>
     internal const ushort UncommittedFlag = 1;
 
+    /// <summary>On an append reply: the follower has committed no entry by itself that it does not acknowledge.
+    /// </summary>
+    internal const ushort AcknowledgesAllFlag = 2;
+
     private const int NoticeBytes = 8;
 
     /// <summary>A light load says nothing of a path's rate, so this backlog is always short enough.</summary>
@@ -35,13 +39,42 @@ internal static class PairQuorum
         && state.Options.NearNs != long.MaxValue
         && !CorruptionRules.NeedsRepair(state);
 
+    /// <summary>Follower: after a restart, its disk can hold entries that it committed and has not matched again.
+    /// </summary>
+    internal static ushort ReplyFlags(RaftState state) =>
+        MayCountSelf(state) && state.Frontiers.Durable <= state.Matched ? AcknowledgesAllFlag : default;
+
+    /// <summary>Leader: records whether a follower is ahead of the commit index. Call it after that has moved.
+    /// </summary>
+    internal static void OnAppendReply(RaftState state, Progress peer, in MessageHeader reply, ulong durable)
+    {
+        if ((reply.Flags & AcknowledgesAllFlag) != 0 && ulong.Min(durable, peer.Noticed) <= state.CommitIndex)
+        {
+            peer.RoundCovered = ulong.Max(peer.RoundCovered, reply.Sequence);
+        }
+    }
+
+    /// <summary>Leader: whether the commit index covers all that followers had committed when a round began.</summary>
+    internal static bool CoversFollowers(RaftState state, ulong round)
+    {
+        // An uncommitted configuration may have dropped a follower that has a notice.
+        bool covers = MembershipChange.IsSettled(state);
+        foreach (Progress peer in state.Peers)
+        {
+            covers &= peer.Noticed <= state.CommitIndex || peer.RoundCovered >= round;
+        }
+
+        return covers;
+    }
+
     /// <summary>Leader: whether a member's read request completes a quorum for the term, without a round.</summary>
     internal static bool IsConfirmedBy(RaftState state, int member, in MessageHeader request) =>
         (request.Flags & ConfirmsFlag) != 0
         && request.Term == state.Term
         && IsPaired(state, member)
         && request.Correlation == state.Peers[member].Incarnation
-        && state.Peers[member].Next > ReadIndex(state);
+        && state.Peers[member].Next > ReadIndex(state)
+        && !IsNoticeStuck(state);
 
     /// <summary>Leader: whether a member is to be notified when the log is durable beyond an index.</summary>
     internal static bool AwaitsNotice(RaftState state, int member, ulong durable)
@@ -75,6 +108,7 @@ internal static class PairQuorum
         Invariant.Holds(state.Role == Role.Leader);
         Invariant.Holds(index <= state.Frontiers.Durable);
         state.LeaderDurable = ulong.Max(state.LeaderDurable, index);
+        state.Peers[member].Noticed = ulong.Max(state.Peers[member].Noticed, index);
         ref OutboundMessage message = ref outputs.Send();
         message.Header = state.HeaderTo(MessageType.DurableNotice, member, index, state.Peers[member].Incarnation);
         BinaryPrimitives.WriteUInt64LittleEndian(message.Body, state.ConfigEpoch);
@@ -130,6 +164,11 @@ internal static class PairQuorum
 
     /// <summary>The mask of this replica and another member.</summary>
     internal static ulong VotersWith(RaftState state, int member) => state.SelfBit | (1UL << member);
+
+    /// <summary>Only a round lets a read pass a write that does not commit; see <see cref="CoversFollowers"/>.
+    /// </summary>
+    private static bool IsNoticeStuck(RaftState state) => state.LeaderDurable > state.CommitIndex
+        && CommitStall.HasWaited(state, state.Options.ElectionMinNs + state.RoundTripNs);
 
     /// <summary>Reads wait for all entries before a notice's, so those must not queue for the link.</summary>
     private static bool HasShortBacklog(RaftState state, Progress peer) =>

@@ -76,6 +76,12 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
     /// <summary>The highest read round that the follower has echoed in this term.</summary>
     internal ulong RoundEchoed;
 
+    /// <summary>The highest index of a durable notice to it in this term, up to which it may commit.</summary>
+    internal ulong Noticed;
+
+    /// <summary>The highest round that it has echoed while it had committed no more than the leader.</summary>
+    internal ulong RoundCovered;
+
     /// <summary>0 until it replies in this term; see <see cref="ConfigurationRule.TryIdentify"/>.</summary>
     internal ulong Incarnation;
 
@@ -147,6 +153,8 @@ internal sealed class Progress(int messagesMax, int bytesMax, PeerPath path)
         Match = 0;
         Received = 0;
         RoundEchoed = 0;
+        Noticed = 0;
+        RoundCovered = 0;
         Incarnation = 0;
         FlushMicros = 0;
         Level = 0;

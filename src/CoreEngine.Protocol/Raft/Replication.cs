@@ -219,6 +219,7 @@ internal static class Replication
             AdvanceCommit(state, outputs);
         }
 
+        PairQuorum.OnAppendReply(state, peer, header, body.Durable);
         if (body.Verdict == AppendVerdict.Rejected)
         {
             RollbackDetection.NotifyIfRolledBack(state, member, body, outputs);

@@ -164,6 +164,8 @@ internal static class LocalEncoding
             writer.Add(peer.Awaited);
             writer.Add(peer.CommitSent);
             writer.Add(peer.RoundEchoed);
+            writer.Add(peer.Noticed);
+            writer.Add(peer.RoundCovered);
         }
 
         writer.Add((ulong)peer.State);

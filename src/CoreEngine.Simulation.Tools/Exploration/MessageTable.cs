@@ -4,6 +4,7 @@ using System.Collections.Generic;
 using System.Globalization;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
+using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Simulation.Exploration;
@@ -149,6 +150,7 @@ internal sealed class MessageTable(Permutations permutations)
         Invariant.Holds(header.Type == MessageType.AppendReply);
         Invariant.Holds(AppendReplyBody.TryRead(body, out AppendReplyBody reply));
         writer.Add(header.Sequence);
+        writer.Add(header.Sequence > 0 && (header.Flags & PairQuorum.AcknowledgesAllFlag) != 0);
         writer.Add(reply.Durable);
         writer.Add(reply.Received);
         writer.Add((ulong)reply.Verdict);

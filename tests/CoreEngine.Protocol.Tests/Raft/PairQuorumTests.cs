@@ -47,6 +47,29 @@ public sealed class PairQuorumTests
         Assert.Equal(2ul, cluster.Outcome(reader, 7).Index);
     }
 
+    [Theory]
+    [InlineData("nothing", true)]
+    [InlineData("older build", false)]
+    [InlineData("repair", false)]
+    [InlineData("restart", false)]
+    public void ARead_PassesANoticedEntryOnlyIfTheFollowerCannotHaveCommittedIt(string doubt, bool passes)
+    {
+        Cluster cluster = Elected();
+        cluster.Isolate(3);
+        Forward(cluster);
+        Flush(cluster, doubt == "restart" ? [1, 2] : [1]);
+        cluster.Drop();
+
+        // A restart forgets how far the log matches, so the follower acknowledges less than it has committed.
+        cluster[2].State.Matched = doubt == "restart" ? 0 : cluster[2].State.Matched;
+        cluster[2].State.Repair.PossibleLoss = doubt == "repair" ? StateLoss.Log : StateLoss.None;
+        cluster.Read(1, 7);
+        cluster.Deliver(static mail => mail.To == 2);
+        Mail echo = cluster.Wire.Single(static mail => mail.Type == MessageType.AppendReply);
+        cluster[1].Deliver(doubt == "older build" ? echo with { Header = echo.Header with { Flags = 0 } } : echo);
+        Assert.Equal(passes ? [1ul] : [], cluster[1].Reads.Select(static read => read.Index));
+    }
+
     [Fact]
     public void AFollower_StillCommitsWhileTheThirdVoterIsDown()
     {

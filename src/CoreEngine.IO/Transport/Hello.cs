@@ -151,9 +151,12 @@ internal readonly record struct Hello(
     /// <summary>Feature bit: the sender knows the histories of sessions and of formatted HotStuff groups.</summary>
     internal const ulong KnowsHistories = 1 << 2;
 
+    /// <summary>Feature bit: the sender opens the documents' control group when a peer bootstraps it.</summary>
+    internal const ulong JoinsControl = 1 << 3;
+
     /// <summary>This side's feature bits. Only TLS connections need to move.</summary>
     internal static ulong FeaturesOf(TransportOptions options) =>
-        KnowsHistories | (options.Credentials is null ? 0 : CanMove);
+        KnowsHistories | JoinsControl | (options.Credentials is null ? 0 : CanMove);
 
     /// <summary>Writes the whole frame.</summary>
     /// <param name="frame">At least <see cref="FrameBytes"/> bytes.</param>

@@ -10,9 +10,9 @@ using CoreEngine.Model;
 namespace CoreEngine;
 
 /// <summary>Creates, opens, lists and deletes documents by name. All members are thread-safe.</summary>
-/// <remarks>A replica's first call needs a majority, and the cluster's first needs every initial member, unless the
-/// replica has already opened a document of either kind. After that no call needs another replica. Every member stores
-/// every named document, whether it opens it or not.</remarks>
+/// <remarks>A replica's first call needs a majority, and the cluster's first needs every initial member to be
+/// running, unless the replica has already opened a document of either kind. After that no call needs another replica.
+/// Every member stores every named document, whether it opens it or not.</remarks>
 public sealed class DocumentCatalog
 {
     private readonly IEngineHost _host;

@@ -37,7 +37,8 @@ internal static class OpeningStall
             : [.. loop.Shard.Options.Peers.Select(static peer => peer.Replica)];
         uint[] down = [.. peers.Where(peer => !loop.Peers.IsLinked(peer))];
         string need = control.Runtime.Configuration.Epoch == 0
-            ? "The cluster's first document needs every initial member to be running and to open a document."
+            ? "The cluster's first document needs every initial member to be running. If one runs 0.5.0 or older, "
+                + "each must open a document."
             : document is { ControlClient.AwaitsAllMembers: true }
             ? "This replica needs a new actor ID, for which every member must have the document open."
             : "This opening needs a majority of the members, and one that has the document's data.";

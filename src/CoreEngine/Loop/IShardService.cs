@@ -22,6 +22,11 @@ internal interface IShardService
     /// <returns>The result, which the loop counts.</returns>
     ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body) => ReceiveResult.Malformed;
 
+    /// <summary>A frame was dropped, because its group is not open.</summary>
+    void GroupMissing(in FrameHeader header)
+    {
+    }
+
     /// <summary>Runs after frames have been received. Returns true if any work was done.</summary>
     bool Turn() => false;
 

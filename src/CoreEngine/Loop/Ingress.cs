@@ -158,7 +158,11 @@ internal static class Ingress
         }
 
         GroupRuntime? group = loop.Find(header.Group);
-        if (group is not null && loop.Stages.TryHold(group, header, body))
+        if (group is null)
+        {
+            loop.Services.GroupMissing(header);
+        }
+        else if (loop.Stages.TryHold(group, header, body))
         {
             return false;
         }

@@ -52,6 +52,14 @@ internal sealed class ShardServices : IPeerObserver
     /// <returns>Null if frames of this type belong to a group.</returns>
     internal IShardService? HandlerOf(MessageType type) => _handlers[(byte)type];
 
+    internal void GroupMissing(in FrameHeader header)
+    {
+        foreach (IShardService service in _running)
+        {
+            service.GroupMissing(header);
+        }
+    }
+
     internal bool Turn()
     {
         bool any = false;

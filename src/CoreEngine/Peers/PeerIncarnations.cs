@@ -2,6 +2,7 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
@@ -31,7 +32,7 @@ internal sealed class PeerIncarnations
     private readonly ConcurrentDictionary<uint, ulong> _accepted = new();
     private readonly ConcurrentDictionary<uint, ulong> _seen = new();
     private readonly ConcurrentDictionary<uint, ulong> _refused = new();
-    private readonly ConcurrentDictionary<uint, bool> _knowsHistories = new();
+    private readonly ConcurrentDictionary<uint, ulong> _features = new();
     private readonly Dictionary<uint, ulong> _linked = [];
     private readonly Dictionary<uint, ulong> _removed = [];
     private readonly HashSet<uint> _silenced = [];
@@ -69,16 +70,17 @@ internal sealed class PeerIncarnations
     internal uint KnownBy { get; set; }
 
     /// <summary>Any thread: a peer last came without <see cref="Hello.KnowsHistories"/>.</summary>
-    internal bool HasOlderPeer => _knowsHistories.Values.Contains(false);
+    internal bool HasOlderPeer => _features.Values.Any(static it => (it & Hello.KnowsHistories) == 0);
 
     /// <summary>The peers are other processes, so one that has not connected yet may run any release.</summary>
     internal bool AreRemote { get; set; }
 
-    internal bool? KnowsHistories(uint replica) =>
-        _knowsHistories.TryGetValue(replica, out bool knows) ? knows : AreRemote ? null : true;
+    internal bool? KnowsHistories(uint replica) => Has(replica, Hello.KnowsHistories);
 
-    internal void RecordFeatures(uint replica, ulong features) =>
-        _knowsHistories[replica] = (features & Hello.KnowsHistories) != 0;
+    /// <summary>Whether a peer is known to have <see cref="Hello.JoinsControl"/>.</summary>
+    internal bool JoinsControl(uint replica) => Has(replica, Hello.JoinsControl) == true;
+
+    internal void RecordFeatures(uint replica, ulong features) => _features[replica] = features;
 
     /// <summary>Any thread: whether a replica may connect.</summary>
     internal bool Admits(uint replica, ulong incarnation) => CheckAndRecord(replica, incarnation) || _queriesRefused;
@@ -147,7 +149,7 @@ internal sealed class PeerIncarnations
     internal void Forget(uint replica, ulong incarnation)
     {
         _removed[replica] = incarnation;
-        _ = _knowsHistories.TryRemove(replica, out _);
+        _ = _features.TryRemove(replica, out _);
     }
 
     /// <summary>Makes this the replica's accepted incarnation, because a configuration contains it.</summary>
@@ -256,4 +258,7 @@ internal sealed class PeerIncarnations
         _acceptsAll = true;
         _silenced.Clear();
     }
+
+    private bool? Has(uint replica, ulong feature) =>
+        _features.TryGetValue(replica, out ulong features) ? (features & feature) != 0 : AreRemote ? null : true;
 }

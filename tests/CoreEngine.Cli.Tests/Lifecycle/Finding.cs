@@ -17,7 +17,6 @@ internal sealed record Finding(string Text, IReadOnlySet<string> Facts, string S
     internal static readonly KnownFault[] Expected =
     [
         new("hanging backup before a join", "is ready, but takes no change", "HungBackups", "Outage|Isolation"),
-        new("first named document", "are Healthy, but .* takes no write to (Named|Rooms)", "Idle"),
     ];
 
     /// <summary>The known fault that explains it, or null.</summary>

@@ -1,0 +1,71 @@
+using System;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Documents;
+using CoreEngine.IO.Transport;
+using CoreEngine.Tests.Support;
+using Xunit;
+
+namespace CoreEngine.Tests.Documents;
+
+/// <summary>A cluster's first document, when the request for it reaches only one replica.</summary>
+public sealed class FirstDocumentTests
+{
+    [SimulatedTheory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task The_first_named_document_reaches_replicas_that_never_asked_for_one(int shards)
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, options => options with { Shards = shards });
+        _ = await cluster.LeaderAsync();
+        await Ambient.Delay(5000);
+        Assert.DoesNotContain(cluster.Replicas, id => HasControlGroup(cluster, id));
+
+        Document cart = await cluster.Engine(2).Documents.OpenAsync("cart");
+        Assert.Equal(3, (await cart.Set("items").AddAsync("milk", 3)).Copies);
+    }
+
+    [SimulatedFact]
+    public async Task The_first_named_document_needs_no_group()
+    {
+        await using var cluster = new DiskCluster(3);
+        _ = await Task.WhenAll(cluster.Replicas.Select(cluster.StartEngineAsync));
+        await Ambient.Delay(30_000);
+        Document cart = await cluster.Engine(3).Documents.OpenAsync("cart");
+        Assert.Equal(3, (await cart.Set("items").AddAsync("milk", 3)).Copies);
+    }
+
+    [SimulatedFact]
+    public async Task A_replica_that_was_down_completes_the_control_group_when_it_returns()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3);
+        _ = await cluster.LeaderAsync();
+        await cluster.StopAsync(3);
+        EngineOpenException error = await Assert.ThrowsAsync<EngineOpenException>(
+            () => cluster.Engine(1).Documents.OpenAsync("cart").AsTask());
+        Assert.Contains("Unreachable: replica 3", error.Message, StringComparison.Ordinal);
+
+        await cluster.StartAsync(3);
+        Document cart = await cluster.Engine(1).Documents.OpenAsync("cart");
+        Assert.Equal(3, (await cart.Set("items").AddAsync("milk", 3)).Copies);
+    }
+
+    [SimulatedFact]
+    public async Task A_replica_opens_no_control_group_that_an_older_release_would_leave_waiting()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3);
+        _ = await cluster.LeaderAsync();
+        await Ambient.Delay(2000);
+        cluster.Engine(2).Host.Loop.Peers.RecordFeatures(3, Hello.KnowsHistories);
+        cluster.Engine(3).Host.Loop.Peers.RecordFeatures(2, Hello.KnowsHistories);
+        _ = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.Engine(1).Documents.OpenAsync("cart").AsTask());
+        Assert.Equal([true, false, false], cluster.Replicas.Select(id => HasControlGroup(cluster, id)));
+
+        cluster.Engine(2).Host.Loop.Peers.RecordFeatures(3, Hello.KnowsHistories | Hello.JoinsControl);
+        Document cart = await cluster.Engine(1).Documents.OpenAsync("cart");
+        Assert.Equal(3, (await cart.Set("items").AddAsync("milk", 3)).Copies);
+    }
+
+    private static bool HasControlGroup(Cluster cluster, uint replica) =>
+        cluster.Engine(replica).Host.Documents.IsStored(ControlGroup.Id);
+}

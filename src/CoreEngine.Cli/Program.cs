@@ -39,6 +39,7 @@ internal static class Program
             CheckCommand.Create(),
             InspectCommand.Create(),
             VerifyCommand.Create(),
+            RepairCommand.Create(),
             VerifyCertificateCommand.Create(),
             SimulateCommand.Create(),
             ExploreCommand.Create(),

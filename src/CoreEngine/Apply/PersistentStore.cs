@@ -286,7 +286,8 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
     {
         Fault = new EngineFault(
             $"the database of group '{group.Name}' {problem}. Restart with the database that belongs to this data "
-            + "directory, or move it away so that it is rebuilt from the snapshot and the log",
+            + "directory, or with an empty one, which is rebuilt from the snapshot and the log. For SQLite, run "
+            + "'coreengine repair discard-database'",
             null);
         return new InvalidOperationException(Fault.Reason);
     }

@@ -218,7 +218,9 @@ internal sealed class DocumentOpening(
         bool hasBegun = !IsBorrowed && File.Exists(marker);
         if (hasBegun && options.BeginsAnew)
         {
-            host.Options.Report(LogEvent.OptionIgnored, $"{Identity} was discarded already; remove BeginsAnew");
+            host.Options.Report(
+                LogEvent.OptionIgnored,
+                $"{Identity} was discarded already; remove BeginsAnew. It applies again after a start without it");
         }
         else if (hasBegun)
         {
@@ -226,7 +228,7 @@ internal sealed class DocumentOpening(
         }
         else if (options.BeginsAnew && marker is not null)
         {
-            DurableFile.Write(host.Options.Directory, markerName, "Delete this file to let BeginsAnew apply again.");
+            DurableFile.Write(host.Options.Directory, markerName, "BeginsAnew applies again after a start without it.");
         }
 
         GroupOptions local = new()

@@ -113,8 +113,17 @@ internal sealed class ReplicaStanding
         if (File.Exists(path))
         {
             throw new EngineOpenException(
-                $"{File.ReadAllText(path)}. To keep this data instead, stop the other cluster and delete {path}");
+                $"{File.ReadAllText(path)}. To keep this data instead, stop the other cluster and run "
+                + $"'coreengine repair keep-cluster {options.Directory}'");
         }
+    }
+
+    /// <summary>Lets a locked directory open again. False if it has not led a second cluster.</summary>
+    internal static bool TryKeepCluster(string directory)
+    {
+        bool wasStopped = File.Exists(Path.Combine(directory, SecondClusterFile));
+        DurableFile.Delete(directory, SecondClusterFile);
+        return wasStopped;
     }
 
     /// <summary>The request to be added then outlasts a restart.</summary>

@@ -75,14 +75,17 @@ internal sealed class RetirementFence
             (_isRaised, _generation) = (false, _generation + 1);
             try
             {
-                if (Marker is { } marker)
+                if (Marker is not null)
                 {
                     DurableFile.Delete(_options.Directory, FileName);
                 }
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
-                _options.Report(LogEvent.CallbackFailed, $"delete {Marker} before the next start: {error.Message}");
+                _options.Report(
+                    LogEvent.CallbackFailed,
+                    $"after a restart, this replica will refuse changes of documents for {LeaseNs / 1_000_000_000} "
+                    + $"seconds, because it cannot delete {Marker}: {error.Message}");
             }
         }
     }

@@ -91,7 +91,7 @@ internal sealed class CommandRunner : IDisposable
         {
             throw new InvalidOperationException(
                 $"{Connection.DataSource} was deleted or replaced while it was open, or the connection factory now "
-                + "opens another file. Stop this replica, delete the file with its -wal and -shm files, and start it "
+                + "opens another file. Stop this replica, run 'coreengine repair discard-database', and start it "
                 + "again, so that the file is rebuilt");
         }
     }

@@ -269,8 +269,8 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         if (connection.Column<long>("SELECT 1 FROM coreengine_progress WHERE idx = $1", Unused) is [])
         {
             throw new InvalidOperationException(
-                $"{difference}. If this release is right and a faulty one wrote {connection.DataSource}, delete that "
-                + "file while the replica is stopped, so that it is rebuilt");
+                $"{difference}. If this release is right and a faulty one wrote {connection.DataSource}, stop the "
+                + "replica and run 'coreengine repair discard-database', so that it is rebuilt");
         }
 
         return true;

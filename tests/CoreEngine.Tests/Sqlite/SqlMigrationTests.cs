@@ -111,7 +111,7 @@ public sealed class SqlMigrationTests : IDisposable
         _ = await replica.SendAsync("SELECT 1");
         replica.Dispose();
         Exception error = await Assert.ThrowsAsync<InvalidOperationException>(() => _replicas.OpenAsync(Schema, "x"));
-        Assert.Matches("Undo the edit.*x.db, delete that file while the replica is stopped", error.Message);
+        Assert.Matches("Undo the edit.*x.db, stop the replica and run.*repair discard-database", error.Message);
 
         replica = await _replicas.OpenAsync(Faulty, "y");
         replica.Index = 3;

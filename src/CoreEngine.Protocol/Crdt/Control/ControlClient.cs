@@ -458,7 +458,7 @@ internal sealed class ControlClient(IControlPort port, ControlClientOptions opti
             $"{Label} stopped: actor ID {actor} was retired because this replica was removed or restored from an older "
             + $"copy. Its last {lost} events are on no other replica and exceed DocumentOptions.EventBytes, so they "
             + "cannot be reapplied. A Document that is already open still serves local reads: save what you need, "
-            + "restart the engine, open it with DocumentOptions.BeginsAnew, and write it again.");
+            + $"restart with {(options.IsReserved ? "Named" : "")}DocumentOptions.BeginsAnew, and write it again.");
     }
 
     private bool IsCaughtUp()

@@ -67,7 +67,8 @@ internal static class Election
         bool granted = term > state.Term && !IsLeaderAlive(state) && IsUpToDate(state, body);
         ref OutboundMessage reply = ref Durability.Reply(state, outputs);
         FillReply(state, ref reply, MessageType.PreVoteReply, message.Header.From, message.Header.Sequence, granted);
-        reply.Header = reply.Header with { Flags = SuccessorTrial.PreVoteFlags(state) };
+        ushort flags = (ushort)(SuccessorTrial.PreVoteFlags(state) | ColdStart.PreVoteFlags(state));
+        reply.Header = reply.Header with { Flags = flags };
         if (granted)
         {
             reply.Header = reply.Header with { Term = term };
@@ -114,7 +115,8 @@ internal static class Election
         }
 
         state.Grants |= 1UL << member;
-        if (state.Quorum.IsElectionQuorum(state.Grants))
+        ColdStart.OnGrant(state, message.Header.Flags);
+        if (state.Quorum.IsElectionQuorum(state.Grants) && !ColdStart.Waits(state))
         {
             StartVote(state, isTransfer: false, outputs);
         }

@@ -31,6 +31,9 @@ internal sealed record RaftOptions
     /// </summary>
     internal ulong Backup { get; init; }
 
+    /// <summary>The log was recovered from a disk without a clean stop; see <see cref="ColdStart"/>.</summary>
+    internal bool MayBeCopy { get; init; }
+
     /// <summary>The highest of the <see cref="FeatureLevels"/> that this replica supports.</summary>
     internal int Level { get; init; } = FeatureLevels.Newest;
 

@@ -67,6 +67,9 @@ internal sealed class RaftState
     /// <summary>Whether any leader has been known since this core was created.</summary>
     internal bool WasLed;
 
+    /// <summary>When the wait of <see cref="ColdStart"/> ends; null until it begins.</summary>
+    internal long? ColdUntilNs;
+
     /// <summary>The certificate for the commit index; default until the first commit is known.</summary>
     internal CommitCertificate CommitProof;
 

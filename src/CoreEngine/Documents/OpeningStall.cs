@@ -7,6 +7,11 @@ namespace CoreEngine.Documents;
 /// <summary>Explains why opening a document makes no progress. Shard thread only.</summary>
 internal static class OpeningStall
 {
+    /// <summary>The cause and remedies of <see cref="ControlClient.AwaitsAllMembers"/>.</summary>
+    internal const string NeedsActorId = "This replica needs a new actor ID, for which every member must have the "
+        + "document open. Start or remove those that are down. If all were restored from snapshots of their volumes, "
+        + "restore them again and start the newest copy first.";
+
     /// <param name="document">Null until the document's log is recovered.</param>
     internal static string Explain(EngineLoop loop, Group control, DocumentReplication? document)
     {
@@ -40,7 +45,7 @@ internal static class OpeningStall
             ? "The cluster's first document needs every initial member to be running. If one runs 0.5.0 or older, "
                 + "each must open a document."
             : document is { ControlClient.AwaitsAllMembers: true }
-            ? "This replica needs a new actor ID, for which every member must have the document open."
+            ? NeedsActorId
             : "This opening needs a majority of the members, and one that has the document's data.";
         string stall = control.ExplainProgress().Statement;
         return need + (down.Length > 0 ? $" Unreachable: {List(down)}." : $" Connected: {List(peers)}.")

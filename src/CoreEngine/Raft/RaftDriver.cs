@@ -401,7 +401,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         {
             loop.Fail(group, new EngineFault(
                 $"replica {header.From} sent a {type} of term {header.Term} that contradicts what is proven here; "
-                + "compare the replicas' logs before restarting", null));
+                + "compare the replicas' logs before restarting. If all were restored from snapshots of their "
+                + "volumes, restore them again and start the newest copy first", null));
         }
 
         return result;

@@ -2,6 +2,7 @@ using System;
 using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Recovery;
@@ -61,6 +62,7 @@ internal sealed class RaftFactory : IProtocolFactory
         // Read request IDs derive from the seed: a late reply must not match a request of the reopened group.
         seed ^= (ulong)loop.Shard.GroupsClosed << 32;
         Contract contract = ContractOf(options);
+        CommitCertificate stop = CleanStop.ProofOf(recovered, descriptor.Contract);
         var raft = new RaftOptions
         {
             Group = options.Group,
@@ -71,6 +73,7 @@ internal sealed class RaftFactory : IProtocolFactory
             Backup = RestorePoint.Of(recovered.Snapshot) is { } point && point.Incarnation == incarnation
                 ? point.Backup | 1
                 : 0,
+            MayBeCopy = loop.Peers.AreRemote && recovered.First is not null && !stop.IsValid,
             Paths = loop.Shard.Paths,
             OwnProgress = loop.Service<NodeLiveness>().OwnProgress,
             PreferredZones = options.PreferredZones ?? loop.Shard.Options.PreferredZones,
@@ -98,7 +101,7 @@ internal sealed class RaftFactory : IProtocolFactory
         var found = new RaftRecovery(term, vote, recovered.Commit, recovered.Suffix, recovered.PossibleLoss)
         {
             Base = recovered.Base,
-            Proof = CleanStop.ProofOf(recovered, descriptor.Contract),
+            Proof = stop,
         };
         var core = new RaftCore(raft, found);
         core.State.RemovedAt = options.RemovedAt;
@@ -106,7 +109,7 @@ internal sealed class RaftFactory : IProtocolFactory
         IRaftCore tapped = loop.Shard.Options.Taps?.Core(core) ?? core;
         return new ProtocolInstance(tapped, core.Frontiers, group => new RaftDriver(loop, group, tapped))
         {
-            WasStoppedCleanly = found.Proof.IsValid,
+            WasStoppedCleanly = stop.IsValid,
         };
     }
 

@@ -340,7 +340,7 @@ internal sealed class ControlClient(IControlPort port, ControlClientOptions opti
                 $"{Label}: this replica has applied {State.Vector[0]} events of the control group, which knows of "
                 + $"{known}. Too many members lost their directories or were restored from older copies. Changes still "
                 + "replicate, but tombstones are never freed and ordered changes fail. Copy the data into a new "
-                + "document.");
+                + "document. After a restore of all volumes, restore them again and start the newest copy first.");
         }
     }
 

@@ -50,7 +50,6 @@ internal sealed class Operator(Site site, Random random)
     internal async Task FormIdleAsync()
     {
         site.IsIdle = true;
-        _ = site.Facts.Add("Idle");
         await FormAsync();
         site.IsIdle = false;
         Array.ForEach(site.Running, site.StartClients);
@@ -78,7 +77,6 @@ internal sealed class Operator(Site site, Random random)
     internal async Task RunAsync(Act act)
     {
         site.Say($"== {act}");
-        _ = site.Facts.Add($"{act}");
 
         // A disaster does not wait for permission.
         await (act == Act.RestoreAdvised ? Ambient.Delay(random.Next(3000)) : site.ReachAsync(HealthStatus.Degraded));

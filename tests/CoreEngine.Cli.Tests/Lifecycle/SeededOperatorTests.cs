@@ -18,7 +18,6 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Limit = TimeSpan.FromHours(2);
 
-    private readonly SortedDictionary<string, List<int>> _seedsByFault = [];
     private int _steps;
 
     [Theory]
@@ -28,7 +27,7 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
-    public Task A_simulated_site_shows_only_the_known_faults(int seed) => SimulateAsync(seed);
+    public Task A_simulated_site_loses_nothing_and_ends_healthy(int seed) => SimulateAsync(seed);
 
     [Fact]
     [Trait("Category", "Slow")]
@@ -43,7 +42,7 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task FreshSeeds_ShowOnlyTheKnownFaults()
+    public async Task FreshSeeds_FindNothing()
     {
         int first = Setting("SEED") ?? Random.Shared.Next(1 << 30);
         int next = first;
@@ -120,21 +119,8 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
         // The first numbers of consecutive seeds would be alike.
         var random = new Random(unchecked((int)new Model.Prng((ulong)seed).Next()));
         await using var site = new Site(DrawDeployment(random));
-        try
-        {
-            await OperateAsync(site, random);
-        }
-        catch (FindingException error)
-        {
-            site.Findings.Add(error.Finding);
-        }
-
-        foreach (Finding finding in site.Findings)
-        {
-            Assert.True(finding.Fault is not null, $"seed {seed}: {finding}");
-            _ = _seedsByFault.TryAdd(finding.Fault.Name, []);
-            _seedsByFault[finding.Fault.Name].Add(seed);
-        }
+        await OperateAsync(site, random);
+        Assert.True(site.Findings is [], site.Findings.FirstOrDefault());
     }
 
     private async Task OperateAsync(Site site, Random random)
@@ -145,8 +131,6 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
         site.Configure = it => it with { Zone = hasZones ? $"eu/{it.Id % 3}" : null, IsListed = isListed };
         site.Say($"{site.Deployment.GetType().Name} with {site.Deployment.Parts}; zones {hasZones}; backups {backups}");
         site.WritePause = TimeSpan.FromMilliseconds(random.GetItems([250, 1000, 2000, 4000], 1)[0]);
-        site.Facts.UnionWith(isListed ? ["Listed"] : []);
-        site.Facts.UnionWith(site.Deployment.Parts == Parts.Tenant ? ["OnlyTenant"] : []);
         if (Ambient.IsSimulated)
         {
             site.ChooseEnding = () => random.GetItems(Enum.GetValues<Ending>(), 1)[0];
@@ -186,7 +170,6 @@ public sealed class SeededOperatorTests(ITestOutputHelper output)
             [
                 $"operator: {run}, {failures} failed",
                 $"{_steps} steps in {minutes:F1} CPU minutes: {_steps / minutes:F0} steps per CPU minute",
-                .. _seedsByFault.Select(it => $"known fault '{it.Key}': seeds {string.Join(' ', it.Value.Distinct())}"),
             ]);
     }
 }

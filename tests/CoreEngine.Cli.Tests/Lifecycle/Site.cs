@@ -52,11 +52,8 @@ internal sealed class Site : IAsyncDisposable
     /// <summary>What has gone wrong beside the operator's steps. Null unless the site is simulated.</summary>
     internal Troubles? Troubles { get; set; }
 
-    /// <summary>What has happened since the last audit of all parts.</summary>
-    internal HashSet<string> Facts { get; } = [];
-
     /// <summary>The findings that lose nothing, and so do not end the run.</summary>
-    internal List<Finding> Findings { get; } = [];
+    internal List<string> Findings { get; } = [];
 
     /// <summary>Between two writes of one client. There is one for each part at each replica.</summary>
     internal TimeSpan WritePause { get; set; } = TimeSpan.FromMilliseconds(250);
@@ -90,7 +87,7 @@ internal sealed class Site : IAsyncDisposable
     {
         if (!holds)
         {
-            throw new FindingException(FindingOf(failure!));
+            Assert.Fail(FindingOf(failure!));
         }
     }
 
@@ -141,7 +138,6 @@ internal sealed class Site : IAsyncDisposable
         foreach (int id in ids)
         {
             Say($"wipe {id}");
-            _ = Facts.Add("Wipe");
             Directory.Delete(Deployment.DirectoryOf(id), recursive: true);
             if (mayLose)
             {
@@ -238,7 +234,6 @@ internal sealed class Site : IAsyncDisposable
 
         int jobs = Deployment.Parts.HasFlag(Parts.Job) ? 1 : 0;
         await UntilAsync(() => Task.FromResult(Deployment.RunningJobs == jobs ? null : "the job does not run once"));
-        _ = Facts.RemoveWhere(fact => Deployment.Closed == 0 && fact is not ("Listed" or "OnlyTenant"));
     }
 
     internal async Task AuditWritesAsync()
@@ -251,8 +246,7 @@ internal sealed class Site : IAsyncDisposable
     internal Task WriteAsync(int id, Parts part) => UntilAsync(async () =>
         await Clients.TryWriteAsync(id, Disks[id], part) ? null : $"replica {id} takes no write to {part}");
 
-    private Finding FindingOf(string text) =>
-        new(text, Facts.ToHashSet(), string.Join('\n', [.. _story, .. Deployment.Log.TakeLast(200)]));
+    private string FindingOf(string text) => string.Join('\n', [text, .. _story, .. Deployment.Log.TakeLast(200)]);
 
     /// <summary>Ready is permission to destroy the next replica, so no single disk excuses a loss any longer. Real
     /// time cannot bound the lag.</summary>

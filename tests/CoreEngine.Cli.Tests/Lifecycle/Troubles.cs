@@ -147,7 +147,6 @@ internal sealed class Troubles(Site site, HostedDeployment hosts, Random random)
         if (happens)
         {
             site.Say(trouble);
-            _ = site.Facts.Add(trouble);
         }
 
         return happens;

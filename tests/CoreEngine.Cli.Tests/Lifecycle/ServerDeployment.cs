@@ -71,7 +71,9 @@ internal sealed class ServerDeployment : IDeployment
     {
         JsonNode status = await StatusAsync(id);
         string problems = (string)status["problems"]!;
-        if ((string?)status["standing"] is not ("member" or null)
+
+        // Older releases report only their standing, or nothing.
+        if ((bool?)status["ready"] == false || (string?)status["standing"] is not ("member" or null)
             || !(await CallAsync(id, "GET", "probe")).IsDone || !(await CallAsync(id, "C.GET", "probe")).IsDone)
         {
             return new(HealthStatus.Unhealthy, $"{problems}; {status["explanation"]}");

@@ -195,6 +195,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         using CommandRunner.EngineScope scope = Runner.Enter();
         Runner.VerifyFile();
         PrepareConnection();
+        Runner.Checkpoints.BeforeRead();
         return new SqliteSnapshot(SqlConnections.Open(_connect, Connection), Runner, Rules);
     }
 

@@ -16,6 +16,8 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
 
     /// <summary>The connection factory's threshold. Zero if the application runs the checkpoints itself.</summary>
     private readonly long _pages = writer.Column<long>("PRAGMA wal_autocheckpoint")[0];
+    private readonly bool _isWriterOnly =
+        HasResetBug(Version.Parse(writer.Column<string>("SELECT sqlite_version()")[0]));
     private readonly WalTruncation _truncation = new(writer);
     private readonly Lock _gate = new();
     private int _readers;
@@ -30,6 +32,23 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
 
     /// <inheritdoc cref="WalTruncation.FileBytes"/>
     internal long FileBytes => _truncation.FileBytes;
+
+    /// <summary>On the writer's thread, before a reader's transaction: runs a checkpoint that was left to the next
+    /// commit. Otherwise the WAL would never restart while one reader follows another.</summary>
+    internal void BeforeRead()
+    {
+        try
+        {
+            if (_isWriterOnly && _isPaused && _pages > 0 && Volatile.Read(ref _readers) == 0)
+            {
+                _ = writer.Execute("PRAGMA wal_checkpoint(PASSIVE)");
+            }
+        }
+        catch (DbException)
+        {
+            // The WAL keeps the pages, and a database on a full disk can still be read.
+        }
+    }
 
     /// <summary>On the writer's thread. <see cref="EndRead"/> must follow.</summary>
     internal void BeginRead() => Interlocked.Increment(ref _readers);
@@ -53,6 +72,11 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
         try
         {
             reader.RollBack();
+            if (_isWriterOnly)
+            {
+                return;
+            }
+
             lock (_gate)
             {
                 if (!_isRunning)
@@ -80,6 +104,11 @@ internal sealed unsafe class WalCheckpoints(DbConnection writer)
     /// <summary>Blocks until no checkpoint is running or due, or until the token is cancelled.</summary>
     internal void Wait(CancellationToken cancellationToken) => _ = Ambient.SpinUntil(
         () => !Volatile.Read(ref _isRunning) || cancellationToken.IsCancellationRequested, Timeout.Infinite);
+
+    /// <summary>These versions lose pages if one connection's commit restarts the WAL while another connection begins
+    /// a checkpoint: https://sqlite.org/wal.html#the_wal_reset_bug.</summary>
+    private static bool HasResetBug(Version version) => version < new Version(3, 51, 3)
+        && version is not ({ Minor: 50, Build: >= 7 } or { Minor: 44, Build: >= 6 });
 
     private bool Step()
     {

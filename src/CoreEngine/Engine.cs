@@ -256,7 +256,7 @@ public sealed partial class Engine : IAsyncDisposable
 
     /// <summary>Creates the data directory of a new cluster's replica from a backup, in place of
     /// <see cref="Format"/>. Restore the same backup on every initial member, then open them as usual.</summary>
-    /// <param name="backup">Read twice and left open. If it cannot seek, it is copied to a temporary file.</param>
+    /// <param name="backup">Read twice and left open. If it cannot seek, it is copied to the data directory.</param>
     /// <param name="options">The replica's options. Members and addresses may differ from the old cluster's. Without
     /// <see cref="EngineOptions.Cluster"/>, the backup's ID is kept. Groups with signing keys need a new ID.</param>
     /// <param name="sourceCluster">The cluster that the backup must come from. The default is

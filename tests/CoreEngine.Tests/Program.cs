@@ -21,6 +21,7 @@ internal static class Program
     {
         [nameof(IdleGroupTests.MeasureAsync)] => string.Join(',', await IdleGroupTests.MeasureAsync()),
         [nameof(WrongClockTests), .. var words] => await WrongClockTests.ServeAsync(words),
+        [nameof(Sqlite.SqlDeploymentTests), string root] => await Sqlite.SqlDeploymentTests.RunAsync(root),
         _ => throw new ArgumentException("There is no such measurement. Run the tests with dotnet test.", nameof(args)),
     });
 }

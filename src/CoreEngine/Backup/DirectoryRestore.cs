@@ -32,8 +32,9 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
             return await RestoreAsync(backup).ConfigureAwait(false);
         }
 
-        using var copy = new FileStream(
-            Path.GetTempFileName(), FileMode.Open, FileAccess.ReadWrite, FileShare.None, 0, FileOptions.DeleteOnClose);
+        // The system's temporary directory may be read-only, or kept in memory.
+        DataVolume.CreateDirectory(options.Directory);
+        using FileStream copy = PrivateFiles.CreateScratch(options.Directory);
         await backup.CopyToAsync(copy, cancellationToken).ConfigureAwait(false);
         copy.Position = 0;
         return await RestoreAsync(copy).ConfigureAwait(false);

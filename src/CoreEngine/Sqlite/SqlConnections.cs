@@ -54,7 +54,7 @@ internal static partial class SqlConnections
             throw new NotSupportedException($"Snapshots need SQLite 3.37 or later. Upgrade it from {version}.");
         }
 
-        string path = writer.Column<string>("SELECT file FROM pragma_database_list WHERE name = 'main'")[0];
+        string path = PathOf(writer);
         foreach (string file in (string[])[path, $"{path}-wal", $"{path}-shm"])
         {
             if (isNew && path is not "" && File.Exists(file) && !OperatingSystem.IsWindows())
@@ -65,6 +65,10 @@ internal static partial class SqlConnections
 
         return path is "" ? null : PrivateFiles.FindExposure(path);
     }
+
+    /// <returns>The full path of the database, or "" if it is not a file.</returns>
+    internal static string PathOf(DbConnection connection) =>
+        connection.Column<string>("SELECT file FROM pragma_database_list WHERE name = 'main'")[0];
 
     [GeneratedRegex("""(?<=\bcache\s*=\s*["']?)shared""", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex SharedCache();

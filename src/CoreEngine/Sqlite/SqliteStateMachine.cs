@@ -24,6 +24,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
     private const long Unused = -1;
 
     private readonly Func<DbConnection> _connect;
+    private readonly TemporaryFiles _temporary;
     private CommandRunner? _runner;
     private SchemaRecord? _record;
     private bool _isRecorded;
@@ -46,7 +47,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         : base(commands, replies)
     {
         ArgumentNullException.ThrowIfNull(connect);
-        _connect = connect;
+        (_connect, _temporary) = (connect, new(connect));
     }
 
     /// <summary>A hash of which commands were rejected. The engine compares the tables separately.</summary>
@@ -114,6 +115,8 @@ public abstract class SqliteStateMachine<TCommand, TReply>
             throw new NotSupportedException("Snapshots need SQLite's WAL mode. Use a file on a local disk.");
         }
 
+        _temporary.Provide(Connection);
+
         // A power loss may undo the latest transactions, which the engine then applies again from its log.
         _ = Connection.Execute("PRAGMA synchronous = NORMAL");
         if (!isNew && VerifySchema(Connection))
@@ -144,6 +147,7 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         using CommandRunner.EngineScope scope = Runner.Enter();
         Runner.VerifyFile();
         Runner.Checkpoints.BeforeBatch();
+        _temporary.ProvideIfLost(Connection);
         PrepareConnection();
         Runner.KeepsOldSql = Rules.KeepsOldSql;
         try

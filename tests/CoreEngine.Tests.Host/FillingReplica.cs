@@ -19,6 +19,7 @@ internal sealed class FillingReplica(Engine engine, ShardedStore store, Document
 
     /// <summary>The application's own objects.</summary>
     private byte[][] _own = [];
+    private Group? _ownGroup;
 
     internal static async Task RunAsync(string directory, string replica, string valueBytes, string[] addresses)
     {
@@ -68,6 +69,9 @@ internal sealed class FillingReplica(Engine engine, ShardedStore store, Document
             "edit" => $"{(await document.Text("text").OpenAsync()).Refusal.Code}",
             "compact" => $"{(await document.Text("text").CompactAsync()).Refusal.Code}",
             "hold" => Hold(batch),
+            "drop" => Drop(),
+            "collections" => $"{GC.CollectionCount(2)}",
+            "blocking" => $"{GC.GetGCMemoryInfo(GCKind.FullBlocking).Index}",
             "live" => $"{GC.GetTotalMemory(forceFullCollection: true) >> 20}",
             "check" => await CheckOwnMachineAsync(),
             _ => await SnapshotAsync(),
@@ -87,10 +91,16 @@ internal sealed class FillingReplica(Engine engine, ShardedStore store, Document
         return "ok";
     }
 
+    private string Drop()
+    {
+        Array.Clear(_own);
+        return "ok";
+    }
+
     private async Task<string> CheckOwnMachineAsync()
     {
-        Group group = await engine.OpenGroupAsync("own", new Program.CountingMachine(), new GroupOptions { Group = 7 });
-        return $"{group.CheckMemory(1 << 20).Code}";
+        _ownGroup ??= await engine.OpenGroupAsync("own", new Program.CountingMachine(), new GroupOptions { Group = 7 });
+        return $"{_ownGroup.CheckMemory(1 << 20).Code}";
     }
 
     private async Task<string> SnapshotAsync()

@@ -24,6 +24,7 @@ public sealed class FullHeapTests : IDisposable
 
     /// <summary>The replicas up to this ID get 320 MiB.</summary>
     private int _largerHeaps;
+    private bool _collectsInBackground = true;
 
     [Theory]
     [InlineData(ResidentBytes, true)]
@@ -167,11 +168,14 @@ public sealed class FullHeapTests : IDisposable
 
     /// <summary>Until its events are stable, a document takes three times the size of its data.</summary>
     [Theory]
-    [InlineData(160)]
-    [InlineData(180)]
-    [InlineData(200)]
-    public async Task The_data_loses_its_share_before_the_heap_is_exhausted(int heldMiB)
+    [InlineData(160, true)]
+    [InlineData(180, true)]
+    [InlineData(200, true)]
+    [InlineData(160, false)]
+    [InlineData(200, false)]
+    public async Task The_data_loses_its_share_before_the_heap_is_exhausted(int heldMiB, bool inBackground)
     {
+        _collectsInBackground = inBackground;
         await StartAsync(1, ResidentBytes);
         _ = await AskAsync(_replicas[0], $"hold {heldMiB}");
 
@@ -188,15 +192,55 @@ public sealed class FullHeapTests : IDisposable
         Assert.Equal("MemoryFull", await AskAsync(_replicas[0], "check 0"));
     }
 
+    [Theory]
+    [InlineData(true, 130, "None")]
+    [InlineData(true, 170, "MemoryFull")]
+    [InlineData(false, 130, "None")]
+    [InlineData(false, 170, "MemoryFull")]
+    public async Task An_idle_replica_stops_collecting(bool inBackground, int heldMiB, string refusal)
+    {
+        _collectsInBackground = inBackground;
+        await StartAsync(1, 16 << 10);
+        ChildProcess replica = _replicas[0];
+        Assert.Equal("None", await AskAsync(replica, "check 0"));
+        _ = await AskAsync(replica, $"hold {heldMiB}");
+        string blocking = await AskAsync(replica, "blocking 0");
+        Assert.Equal(refusal, await AskAsync(replica, "check 0"));
+        if (inBackground || refusal == "None")
+        {
+            Assert.Equal(blocking, await AskAsync(replica, "blocking 0"));
+        }
+
+        // One more collection may follow the last write.
+        int collections = await CollectionsAsync();
+        await Task.Delay(TimeSpan.FromSeconds(9));
+        Assert.InRange(await CollectionsAsync() - collections, 0, 1);
+
+        _ = await AskAsync(replica, "drop 0");
+        await UntilAsync(async () => await AskAsync(replica, "check 0") == "None");
+
+        async Task<int> CollectionsAsync() =>
+            int.Parse(await AskAsync(replica, "collections 0"), CultureInfo.InvariantCulture);
+    }
+
+    [Fact]
+    public async Task A_full_replica_measures_again_for_a_writer_at_its_peer()
+    {
+        _collectsInBackground = false;
+        await StartAsync(2, 16 << 10);
+        _ = await Task.WhenAll(_replicas.Select(static replica => AskAsync(replica, "check 0")));
+        _ = await AskAsync(_replicas[1], "hold 170");
+        await UntilAsync(async () => await AskAsync(_replicas[0], "put 0") == "full");
+
+        _ = await AskAsync(_replicas[1], "drop 0");
+        await UntilAsync(async () => await AskAsync(_replicas[0], "put 0") == "ok");
+    }
+
     public void Dispose()
     {
         _replicas.ForEach(static replica => replica.Dispose());
         _root.Dispose();
     }
-
-    private static ChildProcess Spawn(string[] arguments, int heapMiB = 256) => ChildProcess.Spawn(
-        HostProcess.Command(arguments),
-        new() { OnError = static _ => { }, Environment = { ["DOTNET_GCHeapHardLimit"] = $"0x{heapMiB << 20:x}" } });
 
     private static async Task<string> AskAsync(ChildProcess replica, string line)
     {
@@ -204,6 +248,18 @@ public sealed class FullHeapTests : IDisposable
         return await replica.ReadLineAsync().WaitAsync(Timeout)
             ?? throw new InvalidOperationException($"The process ended at '{line}': {replica.Tail()}");
     }
+
+    private ChildProcess Spawn(string[] arguments, int heapMiB = 256) => ChildProcess.Spawn(
+        HostProcess.Command(arguments),
+        new()
+        {
+            OnError = static _ => { },
+            Environment =
+            {
+                ["DOTNET_GCHeapHardLimit"] = $"0x{heapMiB << 20:x}",
+                ["DOTNET_gcConcurrent"] = _collectsInBackground ? "1" : "0",
+            },
+        });
 
     private async Task<bool> AddAsync(string command, int batch)
     {

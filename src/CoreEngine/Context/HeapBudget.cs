@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Concurrent;
+using System.Runtime;
 using System.Threading;
 using CoreEngine.IO;
 using CoreEngine.IO.Pools;
@@ -8,7 +9,10 @@ using CoreEngine.IO.Ring;
 namespace CoreEngine.Context;
 
 /// <summary>Compares the process's live heap with an engine's memory budget. Thread-safe.</summary>
-/// <remarks>Only proposers consult it. Heaps differ between replicas and restarts, so applying never does.</remarks>
+/// <remarks>Only proposers consult it. Heaps differ between replicas and restarts, so applying never does.
+/// Only a full collection tells live objects from garbage. One is requested only if something has been written since
+/// the last, and runs in the background. A process without background collections gets one only instead of a refusal.
+/// </remarks>
 internal sealed class HeapBudget(long? configuredBytes)
 {
     /// <summary>Up to here garbage counts as live, so measuring needs no collection. Above, caches evict.</summary>
@@ -26,11 +30,15 @@ internal sealed class HeapBudget(long? configuredBytes)
     /// <summary>The data may use one such part of the default budget, however large the application's heap.</summary>
     private const int DataParts = 8;
 
-    /// <summary>A small heap could fill during a background collection; a large one would pause for too long.</summary>
-    private const long BlockingBytesMax = 256 * MiB;
+    /// <summary>A small heap could fill during a background collection, so its writers wait for the result.</summary>
+    private const long AwaitedBytesMax = 256 * MiB;
+    private const int AwaitedMsMax = 5000;
 
-    /// <summary>While memory is short, a collection looks for deleted data: once a second for each 64 MiB.</summary>
+    /// <summary>Collections that look for deleted data are a second apart for each 64 MiB. While they find none, that
+    /// time doubles up to a minute.</summary>
     private const long CollectedBytesPerMs = 64 * 1024;
+    private const int RetryMsMax = 60_000;
+    private const int WritersMs = 3000;
 
     /// <summary>A larger live heap leaves the collector too little space.</summary>
     private static readonly long CeilingBytes = HeapLimit.Bytes / 10 * 9;
@@ -48,6 +56,20 @@ internal sealed class HeapBudget(long? configuredBytes)
     /// <summary>The smallest heap since the last full collection that this class started.</summary>
     private long _lowest;
     private long _collectedMs;
+    private long _retryMs;
+
+    /// <summary>The largest <see cref="DataBytes"/> that was seen since that collection.</summary>
+    private long _mostData;
+
+    /// <summary>The index of the full collection before that one.</summary>
+    private long _previousIndex = -1;
+
+    /// <summary>Something was written since that collection, or a writer was refused.</summary>
+    private bool _isActive;
+
+    /// <summary>A refusal for the sake of snapshots waits for that collection.</summary>
+    private bool _isConfirming;
+    private long _writersUntilMs;
     private long _evictsUntilMs;
 
     /// <summary>The largest recent forecast. No refusal reads it, so a torn read is harmless.</summary>
@@ -77,6 +99,9 @@ internal sealed class HeapBudget(long? configuredBytes)
     /// <summary>Saves writers from enumerating <see cref="FullPeers"/>.</summary>
     internal bool HasFullPeers { get; set; }
 
+    /// <summary>Whether a local caller has recently written, or tried to.</summary>
+    internal bool HasWriters => NowMs < Volatile.Read(ref _writersUntilMs);
+
     internal string? Problem => PercentOf(Volatile.Read(ref _used) + Expected) is >= WarningPercent and var percent
         ? $"memory is at {percent}% of its budget of {Bytes / MiB} MiB, and writes that add data are refused from "
             + "100%. Delete data, or raise the heap limit or MemoryBudgetBytes"
@@ -89,7 +114,12 @@ internal sealed class HeapBudget(long? configuredBytes)
 
     private long Expected => NowMs < _expected.UntilMs ? _expected.Bytes : 0;
 
+    private bool IsCollecting => LastFullCollection().Index == _previousIndex;
+
     internal int PercentOf(long bytes) => int.CreateSaturating(100.0 * bytes / Bytes);
+
+    /// <summary>A peer refuses its writers because this budget is full.</summary>
+    internal void RecordRefusal() => Volatile.Write(ref _isActive, true);
 
     internal void RecordEviction() => Volatile.Write(ref _evictsUntilMs, NowMs + EvictionWarningMs);
 
@@ -103,7 +133,8 @@ internal sealed class HeapBudget(long? configuredBytes)
     {
         lock (_gate)
         {
-            long live = SurelyFits(bytes) ? 0 : MeasureLive(isShort: true);
+            _isActive = true;
+            long live = SurelyFits(bytes) ? 0 : MeasureLive(bytes);
             percent = PercentOf(live + _reserved + long.Min(bytes, long.MaxValue / 2));
             return Fits(live, bytes);
         }
@@ -126,49 +157,66 @@ internal sealed class HeapBudget(long? configuredBytes)
         return PercentOf(Volatile.Read(ref _used) + bytes);
     }
 
-    /// <summary>Returns the bytes in use. Near the budget, it is at most a sixteenth of the budget too low.</summary>
-    internal long Measure()
+    /// <summary>Returns the bytes in use. At the budget, it is at most a sixteenth of the budget too low.</summary>
+    internal long Measure() => Measure(isActive: true);
+
+    /// <param name="isActive">Whether a write was applied or refused. Local callers count in any case.</param>
+    internal long Measure(bool isActive)
     {
         lock (_gate)
         {
+            bool hasWriters = Volatile.Read(ref _unmeasured) > 0;
+            Volatile.Write(ref _writersUntilMs, hasWriters ? NowMs + WritersMs : _writersUntilMs);
+            _isActive |= isActive || hasWriters;
             long used = Ambient.HeapBytes;
             _lowest = long.Min(_lowest, used);
-            long needed = WithCopies(used);
-            if (PercentOf(needed + Expected) >= AmplePercent)
+            if (PercentOf(WithCopies(used) + Expected) >= AmplePercent)
             {
-                long share = CountsWholeHeap || DataBytes is null ? needed : DataParts * DataBytes();
-                if (used > ShareCeilingBytes || PercentOf(share + Expected) >= AmplePercent)
-                {
-                    used = long.Min(used, MeasureLive(isShort: PercentOf(_used + Expected) >= WarningPercent));
-                }
-
-                used = used > ShareCeilingBytes ? used : long.Min(used, share);
+                bool mayBeShort = used > ShareCeilingBytes || Reaches(AmplePercent, used);
+                used = mayBeShort ? long.Min(used, MeasureLive(0)) : used;
+                used = ShareOf(used, used);
             }
 
-            needed = WithCopies(used);
+            long needed = WithCopies(used);
             bool wasRefusing = IsLimitedByCopies && PercentOf(_used) >= FullPercent;
-            if (needed > used && PercentOf(needed) >= FullPercent && !wasRefusing)
+            bool mayRefuse = needed > used && PercentOf(needed) >= FullPercent && !wasRefusing;
+            if (mayRefuse && _isActive && !_isConfirming)
             {
                 // The last collection may have seen a snapshot's copies, which would then count twice.
-                GC.Collect();
+                Collect(isUrgent: true);
                 used = SurvivedBytes();
                 needed = WithCopies(used);
             }
 
-            IsLimitedByCopies = needed > used;
-            Volatile.Write(ref _used, needed);
+            _isConfirming = mayRefuse && IsCollecting;
+            if (!_isConfirming)
+            {
+                IsLimitedByCopies = needed > used;
+                Volatile.Write(ref _used, needed);
+            }
+
             Volatile.Write(ref _unmeasured, 0);
-            return needed;
+            return _used;
         }
     }
 
     /// <summary>The live heap at the last full collection.</summary>
-    internal static long SurvivedBytes()
+    internal static long SurvivedBytes() => LastFullCollection().PromotedBytes;
+
+    private static GCMemoryInfo LastFullCollection()
     {
         GCMemoryInfo blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
         GCMemoryInfo background = GC.GetGCMemoryInfo(GCKind.Background);
-        return (blocking.Index > background.Index ? blocking : background).PromotedBytes;
+        return blocking.Index > background.Index ? blocking : background;
     }
+
+    /// <summary>Whether a heap of this size would use so much of the budget if all of it were live.</summary>
+    private bool Reaches(int percent, long heap) => PercentOf(ShareOf(heap, WithCopies(heap)) + Expected) >= percent;
+
+    /// <summary>Leaves out what the application's own objects add to the bytes that a heap needs.</summary>
+    private long ShareOf(long heap, long needed) => heap > ShareCeilingBytes || CountsWholeHeap || DataBytes is null
+        ? needed
+        : long.Min(needed, DataParts * DataBytes());
 
     /// <summary>Scales the heap to fill the budget when a snapshot would reach its share of the limit.</summary>
     private long WithCopies(long heap)
@@ -181,24 +229,51 @@ internal sealed class HeapBudget(long? configuredBytes)
     private bool Fits(long heap, long bytes) =>
         bytes < MiB || heap + Volatile.Read(ref _reserved) <= long.Max(CeilingBytes, Bytes) - bytes;
 
-    private long MeasureLive(bool isShort)
+    /// <param name="bytes">A temporary allocation that has to fit.</param>
+    private long MeasureLive(long bytes)
     {
-        long grown = _lowest + long.Max(Bytes / 16, MiB);
-        if (Ambient.HeapBytes > grown)
+        // The runtime's own full collections serve as well as ours.
+        long grown = long.Max(_lowest, SurvivedBytes()) + long.Max(Bytes / 16, MiB);
+        if (Ambient.HeapBytes > grown && MayCollect(bytes))
         {
             // Most growth is young garbage, which is cheap to rule out.
             GC.Collect(1);
         }
 
         long heap = Ambient.HeapBytes;
-        bool isOutdated = isShort && NowMs - _collectedMs > long.Max(1000, heap / CollectedBytesPerMs);
-        if (heap > grown || isOutdated)
+        long data = DataBytes?.Invoke() ?? 0;
+        _mostData = long.Max(_mostData, data);
+        int percent = PercentOf(_used + Expected);
+        bool hasShrunk = percent >= WarningPercent && data < _mostData - (Bytes / 128);
+
+        // Nothing but a collection shows what the application or a state of unknown size has released.
+        bool isRefusing = percent >= FullPercent || !Fits(long.Min(heap, SurvivedBytes()), bytes);
+        long gapMs = long.Max(1000, heap / CollectedBytesPerMs);
+        bool isOutdated = (hasShrunk || isRefusing) && NowMs - _collectedMs > long.Max(gapMs, hasShrunk ? 0 : _retryMs);
+        if ((heap > grown || isOutdated) && MayCollect(bytes))
         {
-            GC.Collect(2, GCCollectionMode.Forced, blocking: heap > grown && Bytes <= BlockingBytesMax);
-            (_lowest, _collectedMs) = (Ambient.HeapBytes, NowMs);
+            _retryMs = heap > grown || hasShrunk ? 0 : long.Min(2 * long.Max(gapMs, _retryMs), RetryMsMax);
+            _mostData = data;
+            Collect(isUrgent: heap > grown);
         }
 
         return long.Min(heap, SurvivedBytes());
+    }
+
+    /// <summary>The batch mode has no background collections, so each would stop all threads.</summary>
+    private bool MayCollect(long bytes) => _isActive && (GCSettings.LatencyMode != GCLatencyMode.Batch
+        || !SurelyFits(bytes) || Reaches(FullPercent, Ambient.HeapBytes));
+
+    private void Collect(bool isUrgent)
+    {
+        _previousIndex = LastFullCollection().Index;
+        GC.Collect(2, GCCollectionMode.Forced, blocking: false);
+        if (isUrgent && Bytes <= AwaitedBytesMax)
+        {
+            _ = Ambient.SpinUntil(() => !IsCollecting, AwaitedMsMax);
+        }
+
+        (_lowest, _collectedMs, _isActive) = (Ambient.HeapBytes, NowMs, false);
     }
 
     /// <summary>Keeps concurrent calls from counting on the same free memory. Thread-safe.</summary>

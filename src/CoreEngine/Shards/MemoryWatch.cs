@@ -2,6 +2,7 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Linq;
+using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Loop;
@@ -17,6 +18,9 @@ internal static class MemoryWatch
 
     private const string Service = "coreengine.memory";
     private const int ReportLifetimeMs = 3000;
+
+    /// <summary>The reply of a peer that has no writer to refuse. Any other reply is empty.</summary>
+    private static readonly ReadOnlyMemory<byte> NoWriters = new byte[1];
 
     /// <summary>Runs until the engine is disposed.</summary>
     internal static void Start(EngineHost host, PeerCalls calls)
@@ -35,17 +39,19 @@ internal static class MemoryWatch
                 budget.HasFullPeers = true;
             }
 
-            return default;
+            return budget.HasWriters ? default : new(NoWriters);
         });
         bool hasWarned = false;
         string? evictions = null;
+        ulong applied = 0;
         host.Housekeeping.Add(Check);
 
         void Check()
         {
             growth.Poll();
             LogBuffers.ReleaseIfIdle(HeapBudget.NowMs);
-            int percent = budget.PercentOf(budget.Measure());
+            (ulong before, applied) = (applied, AppliedSum(host));
+            int percent = budget.PercentOf(budget.Measure(isActive: applied != before));
             copies.Refine(budget, percent);
             hasWarned &= percent >= HeapBudget.AmplePercent || budget.Problem is not null;
             if (!hasWarned && budget.Problem is { } problem)
@@ -78,13 +84,38 @@ internal static class MemoryWatch
     internal static long KeyBytesOf(GroupRuntime group) =>
         group.Sessions.Keys is { } keys ? (keys.Count * KeyBytes) + keys.Replies.BytesHeld : 0;
 
+    /// <summary>Changes when any group applies an entry. Allocates nothing.</summary>
+    private static ulong AppliedSum(EngineHost host)
+    {
+        ulong sum = 0;
+        foreach (EngineShard shard in host.Shards)
+        {
+            foreach (GroupRuntime group in shard.Meter.Groups)
+            {
+                sum = unchecked(sum + group.View.Read().Frontiers.Applied);
+            }
+        }
+
+        return sum;
+    }
+
     private static void Report(EngineHost host, PeerCalls calls, int percent)
     {
         byte[] report = new byte[sizeof(int)];
         BinaryPrimitives.WriteInt32LittleEndian(report, percent);
         foreach (uint peer in host.ConfiguredReplicas().Except([host.Options.Replica]))
         {
-            _ = calls.CallAsync(peer, Service, report, TimeSpan.FromMilliseconds(ReportLifetimeMs));
+            _ = SendAsync(peer);
+        }
+
+        async Task SendAsync(uint peer)
+        {
+            CallResult result = await calls
+                .CallAsync(peer, Service, report, TimeSpan.FromMilliseconds(ReportLifetimeMs)).ConfigureAwait(false);
+            if (result is { Status: CallStatus.Replied, Reply.IsEmpty: true })
+            {
+                host.Options.Budget!.RecordRefusal();
+            }
         }
     }
 

@@ -72,15 +72,26 @@ internal sealed class BackupWriter(Stream target, BackupSummary info, Cancellati
         }
     }
 
-    internal async Task AddStateAsync(ISnapshot view)
+    /// <summary>Writes an item with the bytes of a view.</summary>
+    /// <param name="item">Its header.</param>
+    /// <param name="view">Stays the caller's, unless <paramref name="hold"/> is given.</param>
+    /// <param name="hold">Ends as soon as the view has been read, which need not wait for the target.</param>
+    internal async Task AddAsync(ItemHeader item, ISnapshot view, ViewHold? hold = null)
     {
         var pipe = new WorkerScheduler(PoolWorkers.Current).CreatePipe(64 * 1024);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task writing = ProduceAsync(view, pipe.Writer, stop.Token);
+        Task writing = ProduceAsync(view, hold, pipe.Writer, stop.Token);
         try
         {
-            using Stream state = pipe.Reader.AsStream();
-            await AddStateAsync(state).ConfigureAwait(false);
+            using Stream bytes = pipe.Reader.AsStream();
+            using var state = new ViewReader(bytes);
+            if (hold is { Directory: { } directory })
+            {
+                state.SpoolWhen(() => state.IsStalled || hold.IsInTheWay(), directory, pipe.Writer.CancelPendingFlush);
+            }
+
+            await AddItemAsync(item).ConfigureAwait(false);
+            await AddStateAsync(state.FillAsync).ConfigureAwait(false);
         }
         finally
         {
@@ -99,10 +110,11 @@ internal sealed class BackupWriter(Stream target, BackupSummary info, Cancellati
         BackupFormat.Complete(info, checksum, _items);
     }
 
-    private static async Task ProduceAsync(ISnapshot view, PipeWriter pipe, CancellationToken stop)
+    private static async Task ProduceAsync(ISnapshot view, ViewHold? hold, PipeWriter pipe, CancellationToken stop)
     {
         try
         {
+            using IDisposable? owned = hold is null ? null : (IDisposable)view;
             await view.WriteAsync(pipe, stop).ConfigureAwait(false);
             await pipe.CompleteAsync().ConfigureAwait(false);
         }
@@ -135,3 +147,8 @@ internal sealed class BackupWriter(Stream target, BackupSummary info, Cancellati
         return target.WriteAsync(_frame.Memory, cancellationToken);
     }
 }
+
+/// <summary>A disposable view that keeps memory which its owner may need.</summary>
+/// <param name="IsInTheWay">Any thread: whether the owner needs it now.</param>
+/// <param name="Directory">Takes the rest of the view then. Null if the engine has no disk.</param>
+internal sealed record ViewHold(Func<bool> IsInTheWay, string? Directory);

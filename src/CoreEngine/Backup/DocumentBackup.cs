@@ -68,9 +68,10 @@ internal sealed class DocumentBackup(BackupWriter writer)
             (ItemHeader item, ISnapshot view) = await EngineBackup
                 .OnShardAsync((run, lost) => document.Post(run, lost, refuse: null), () => Capture(document))
                 .ConfigureAwait(false);
-            using var owned = (IDisposable)view;
-            await writer.AddItemAsync(item).ConfigureAwait(false);
-            await writer.AddStateAsync(view).ConfigureAwait(false);
+            EngineOptions options = document.Log.EngineOptions;
+            var hold = new ViewHold(
+                () => document.Machine.NeedsViewsClosed, options.Memory is null ? options.Directory : null);
+            await writer.AddAsync(item, view, hold).ConfigureAwait(false);
         }
 
         var control = ControlState.Restored(_actors, _captured);

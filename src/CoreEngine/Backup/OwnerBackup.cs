@@ -41,8 +41,7 @@ internal sealed class OwnerBackup(CancellationToken cancellationToken) : IAsyncD
                 (uint id, ISnapshot state, ulong digest) = groups.Current;
                 int shard = ShardPlacement.Of(id, shards);
                 var item = new ItemHeader(ItemKind.Owned, id, shard, name, Contract.Raft.Fingerprint());
-                await writer.AddItemAsync(item with { Digest = digest }).ConfigureAwait(false);
-                await writer.AddStateAsync(state).ConfigureAwait(false);
+                await writer.AddAsync(item with { Digest = digest }, state).ConfigureAwait(false);
             }
             while (await groups.MoveNextAsync().ConfigureAwait(false));
         }

@@ -37,10 +37,9 @@ internal sealed class StreamedBackup(EngineLoop loop, GroupRuntime group) : IDis
 
         EngineBackup.ThrowIfRefused(group, refusal);
         _state = new ViewReader(_export.Machine.AsStream());
-        if (group.Machine is IJournaledViews database && group.EngineOptions.Memory is null)
+        if (group.EngineOptions.Memory is null)
         {
-            long limit = database.JournalBytes + long.Max(JournalBytesMin, group.Snapshots.Size.Bytes);
-            _state.SpoolWhen(() => database.JournalBytes > limit, group.EngineOptions.Directory);
+            _state.SpoolWhen(CostOf(_state), group.EngineOptions.Directory, _export.Dispose);
         }
     }
 
@@ -67,6 +66,19 @@ internal sealed class StreamedBackup(EngineLoop loop, GroupRuntime group) : IDis
         {
             throw Failure(error);
         }
+    }
+
+    /// <summary>A database's view makes its journal grow. Any other keeps the group from taking and installing
+    /// snapshots.</summary>
+    private Func<bool> CostOf(ViewReader state)
+    {
+        if (group.Machine is not IJournaledViews database)
+        {
+            return () => state.IsStalled;
+        }
+
+        long limit = database.JournalBytes + long.Max(JournalBytesMin, group.Snapshots.Size.Bytes);
+        return () => database.JournalBytes > limit;
     }
 
     private StateExport Begin()

@@ -13,14 +13,23 @@ namespace CoreEngine.Backup;
 internal sealed class ViewReader(Stream view) : IDisposable
 {
     private const int PollMs = 250;
+    private const int StallMs = 10_000;
 
     private readonly SemaphoreSlim _gate = new(1);
     private readonly CancellationTokenSource _disposed = new();
     private Task<Stream> _source = Task.FromResult(view);
+    private long _readAtMs = Ambient.TickCount;
+
+    /// <summary>The backup has not asked for bytes for so long that its destination may hang.</summary>
+    internal bool IsStalled => Ambient.TickCount - Volatile.Read(ref _readAtMs) > StallMs;
 
     public void Dispose() => _disposed.Cancel();
 
-    internal void SpoolWhen(Func<bool> isTooCostly, string directory) => _ = WatchAsync(isTooCostly, directory);
+    /// <param name="isTooCostly">Is polled until it holds.</param>
+    /// <param name="directory">For the file.</param>
+    /// <param name="release">Closes the view once it is not read any more, also if the file cannot be written.</param>
+    internal void SpoolWhen(Func<bool> isTooCostly, string directory, Action release) =>
+        _ = WatchAsync(isTooCostly, directory, release);
 
     /// <returns>Fewer bytes than fit only at the end.</returns>
     internal async ValueTask<int> FillAsync(Memory<byte> target, CancellationToken token)
@@ -34,11 +43,12 @@ internal sealed class ViewReader(Stream view) : IDisposable
         }
         finally
         {
+            Volatile.Write(ref _readAtMs, Ambient.TickCount);
             _ = _gate.Release();
         }
     }
 
-    private async Task WatchAsync(Func<bool> isTooCostly, string directory)
+    private async Task WatchAsync(Func<bool> isTooCostly, string directory, Action release)
     {
         while (!isTooCostly())
         {
@@ -48,6 +58,8 @@ internal sealed class ViewReader(Stream view) : IDisposable
         await _gate.WaitAsync(_disposed.Token).ConfigureAwait(false);
         _source = SpoolAsync(directory);
         _ = _gate.Release();
+        await ((Task)_source).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        release();
     }
 
     private async Task<Stream> SpoolAsync(string directory)

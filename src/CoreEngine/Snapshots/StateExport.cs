@@ -43,7 +43,7 @@ internal sealed class StateExport(GroupContext group, Applier applier) : IThread
 
     internal bool IsOver => _isDisposed && (Producer is null || Captured.IsCompleted);
 
-    /// <summary>Any thread: the backup has ended.</summary>
+    /// <summary>Any thread: the backup no longer reads the view.</summary>
     public void Dispose()
     {
         _isDisposed = true;

@@ -120,8 +120,8 @@ public sealed class SqlGrowthTests : IAsyncLifetime
         using var reader = new ViewReader(view);
         byte[] copy = new byte[6];
         Assert.Equal(2, await reader.FillAsync(copy.AsMemory(0, 2), default));
-        reader.SpoolWhen(static () => true, Directory.CreateDirectory(_cluster.Directory(1)).FullName);
-        await UntilAsync(() => view.Position == 5);
+        reader.SpoolWhen(static () => true, Directory.CreateDirectory(_cluster.Directory(1)).FullName, view.Dispose);
+        await UntilAsync(() => !view.CanRead);
         Assert.Equal(3, await reader.FillAsync(copy.AsMemory(2), default));
         Assert.Equal([1, 2, 3, 4, 5, 0], copy);
     }

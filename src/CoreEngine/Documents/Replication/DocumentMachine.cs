@@ -34,7 +34,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     private const long EditBytesMin = 1024 * 1024;
     private const long LargeJoinBytes = 4 * 1024 * 1024;
 
-    /// <summary>Changes wait meanwhile, so a slower backup is aborted, and one that hangs is passed over.</summary>
+    /// <summary>Changes wait meanwhile, so a slower snapshot is aborted, and a hanging disk is passed over.</summary>
     private const int SnapshotWaitMs = 15_000;
 
     private readonly ByteBuffer _reply = new(256);
@@ -48,6 +48,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     private bool _hasClosedViews;
     private bool _isReleasing;
     private int _images;
+    private volatile bool _awaitsImages;
     private volatile bool _abortsImages;
     private ulong _latestTimestamp;
 
@@ -88,6 +89,9 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
 
     /// <summary>Any thread sets it: a change was refused while a view kept removed entries.</summary>
     internal bool IsShortOfMemory { get; set; }
+
+    /// <summary>Any thread: changes wait, or are refused, for the memory that views keep.</summary>
+    internal bool NeedsViewsClosed => _awaitsImages || IsShortOfMemory;
 
     internal TypeReplayGuard ReplayGuard { get; } = new();
 
@@ -303,19 +307,21 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
 
     /// <summary>A snapshot in progress would keep all that a large join replaces in memory. Reads go on meanwhile.
     /// </summary>
+    /// <remarks>Only the local disk sets the pace: a backup moves the rest of its view to a scratch file.</remarks>
     private void AwaitSnapshots()
     {
         // The simulator has no files, and writes snapshots on this thread.
         if (IsOnWorker && Files is not null && State.Staged.Entries.SpilledBytes > LargeJoinBytes)
         {
             Gate.ExitWrite();
+            _awaitsImages = true;
             if (!TryAwaitImages())
             {
                 _abortsImages = true;
                 _ = TryAwaitImages();
-                _abortsImages = false;
             }
 
+            (_awaitsImages, _abortsImages) = (false, false);
             Gate.EnterWrite();
             ReleaseViews();
         }
@@ -370,7 +376,10 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
                 writer.Advance(sizeof(int));
                 writer.Write(chunk.Written);
                 chunk.Clear();
-                _ = await writer.FlushAsync(cancellationToken).ConfigureAwait(false);
+                if ((await writer.FlushAsync(cancellationToken).ConfigureAwait(false)).IsCanceled)
+                {
+                    throw new OperationCanceledException();
+                }
             }
         }
 

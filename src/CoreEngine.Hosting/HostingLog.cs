@@ -66,6 +66,10 @@ internal static partial class HostingLog
         + "every signed-in user. Give RequireAuthorization a policy for operators, or set {Section}:AdminTokenFile.")]
     internal static partial void AdminOpenToAll(this ILogger logger, string section);
 
+    [LoggerMessage(5025, LogLevel.Warning, "A backup has waited {Seconds} seconds for its destination. Check the "
+        + "directory or the service that takes the backups.")]
+    internal static partial void BackupHangs(this ILogger logger, long seconds);
+
     [LoggerMessage(EventId = 5030, Message = "'{Name}' is stored on this replica, but this release does not add it. "
         + "Its data is kept and is not backed up. To bring it back, add it again. To delete it for good, list its name "
         + "in {Section}:Delete on every replica.")]

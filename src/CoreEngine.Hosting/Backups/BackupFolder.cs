@@ -44,13 +44,12 @@ internal sealed class BackupFolder(Engine engine, string path)
         return null;
     }
 
-    internal Task<BackupSummary> WriteAsync(DateTimeOffset now, CancellationToken stop)
+    internal Task<BackupSummary> WriteAsync(DateTimeOffset now, Func<Stream, Task> write, CancellationToken stop)
     {
         _ = Directory.CreateDirectory(path);
         Delete(Find($"{_suffix}.tmp"));
         string file = PathOf(now);
-        return BackupFile.WriteAsync(
-            file, $"{file}.tmp", stream => engine.BackupAsync(stream, null, false, stop).AsTask(), stop);
+        return BackupFile.WriteAsync(file, $"{file}.tmp", write, stop);
     }
 
     /// <summary>Keeps the backup that was just written, even if the clock has been set back. Files from the

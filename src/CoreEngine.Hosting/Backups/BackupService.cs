@@ -6,6 +6,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.IO;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
@@ -20,6 +21,9 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
     private static readonly TimeSpan RetryMax = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan TimeoutMin = TimeSpan.FromHours(6);
 
+    /// <summary>For removing an unfinished backup. The engine needs the rest of the host's time to stop.</summary>
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
+
     /// <summary>A replica that has just started normally lacks a quorum for a while.</summary>
     private static readonly TimeSpan Startup = TimeSpan.FromMinutes(1);
 
@@ -27,6 +31,9 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
     private readonly ILogger _logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
     private BackupFolder? _folder;
     private string _cause = "none has failed";
+
+    /// <summary>The destination has hung since the last good backup.</summary>
+    private volatile bool _hasHung;
 
     /// <summary>When the last good backup began, relative to the start. Zero if none is known.</summary>
     private long _goodTicks;
@@ -37,8 +44,13 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
 
     private TimeSpan Age => Uptime - TimeSpan.FromTicks(Volatile.Read(ref _goodTicks));
 
+    /// <summary>A destination can ignore the cancellation, or block the thread that delivers it.</summary>
+    public override Task StopAsync(CancellationToken cancellationToken) => Task.WhenAny(
+        Task.Run(() => base.StopAsync(cancellationToken), CancellationToken.None),
+        Ambient.Delay(StopTimeout, CancellationToken.None));
+
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken) =>
-        Task.FromResult(Age > 2 * Schedule?.Interval
+        Task.FromResult(_hasHung || Age > 2 * Schedule?.Interval
             ? HealthCheckResult.Degraded($"No good backup for {Age.TotalSeconds:0} seconds: {_cause}")
             : HealthCheckResult.Healthy());
 
@@ -57,6 +69,9 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
             () => new Measurement<double>(Age.TotalSeconds, [new("replica.id", $"{engine.Replica}")]),
             "s",
             "Time since the last good scheduled backup began, or since the host started if none is known.");
+
+        // An attempt that hangs can outlive the host.
+        using CancellationTokenRegistration unpublish = stoppingToken.Register(meter.Dispose);
         TimeSpan wait = await FirstWaitAsync(schedule, stoppingToken).ConfigureAwait(false);
         for (TimeSpan retry = RetryMin; ;)
         {
@@ -71,10 +86,21 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
 
     private static TimeSpan Max(TimeSpan left, TimeSpan right) => left > right ? left : right;
 
+    /// <summary>For work of unknown size at the destination, such as verifying or committing a backup.</summary>
+    private static TimeSpan LongWait(BackupSchedule schedule) => Max(schedule.Interval, DestinationWatch.WarningAfter);
+
+    private void ReportHang(TimeSpan waited)
+    {
+        (_cause, _hasHung) = ($"its destination did not respond for {waited.TotalSeconds:0} seconds", true);
+        _logger.BackupHangs((long)waited.TotalSeconds);
+    }
+
     /// <summary>Continues the schedule of earlier runs.</summary>
     private async Task<TimeSpan> FirstWaitAsync(BackupSchedule schedule, CancellationToken stop)
     {
         (TimeSpan uptime, DateTimeOffset now) = (Uptime, time.GetUtcNow());
+        using var watch = new DestinationWatch(ReportHang);
+        watch.Expect(LongWait(schedule));
         try
         {
             if (_folder is not null && await _folder.FindGoodAsync(now, Warn, stop).ConfigureAwait(false) is { } last)
@@ -97,6 +123,7 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
     {
         using var timeout = new CancellationTokenSource(Max(schedule.Interval, TimeoutMin), time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(stopping, timeout.Token);
+        using var watch = new DestinationWatch(ReportHang);
         bool isGood = false;
         try
         {
@@ -112,10 +139,12 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
                 .WaitAsync(stop.Token).ConfigureAwait(false);
             _cause = "the current one has not finished";
             (TimeSpan began, DateTimeOffset now) = (Uptime, time.GetUtcNow());
-            BackupSummary summary = await (_folder?.WriteAsync(now, stop.Token)
-                ?? UploadAsync(engine, schedule, now, stop.Token)).ConfigureAwait(false);
+            watch.Expect(DestinationWatch.WarningAfter);
+            BackupSummary summary = await (_folder?.WriteAsync(now, WriteAsync, stop.Token)
+                ?? UploadAsync(schedule, BackupFolder.NameOf(engine, now), WriteAsync, stop.Token))
+                .ConfigureAwait(false);
             Volatile.Write(ref _goodTicks, began.Ticks);
-            isGood = true;
+            (isGood, _hasHung) = (true, false);
             _logger.BackedUp(summary.Id, summary.Bytes);
             _folder?.Prune(now, schedule.Keep);
         }
@@ -129,17 +158,19 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
         }
 
         return isGood;
+
+        Task<BackupSummary> WriteAsync(Stream stream) =>
+            watch.BackUpAsync(engine, stream, LongWait(schedule), stop.Token);
     }
 
     private static async Task<BackupSummary> UploadAsync(
-        Engine engine, BackupSchedule schedule, DateTimeOffset now, CancellationToken stop)
+        BackupSchedule schedule, string name, Func<Stream, Task<BackupSummary>> write, CancellationToken stop)
     {
         BackupSummary? summary = null;
-        async Task<BackupSummary> WriteAsync(Stream stream) =>
-            summary = await engine.BackupAsync(stream, null, false, stop).ConfigureAwait(false);
+        async Task<BackupSummary> WriteAsync(Stream stream) => summary = await write(stream).ConfigureAwait(false);
 
-        await (schedule.UploadAs?.Invoke(BackupFolder.NameOf(engine, now), WriteAsync, stop)
-            ?? schedule.Upload!(WriteAsync, stop)).ConfigureAwait(false);
+        await (schedule.UploadAs?.Invoke(name, WriteAsync, stop) ?? schedule.Upload!(WriteAsync, stop))
+            .ConfigureAwait(false);
         return summary ?? throw new InvalidOperationException("Upload returned without a complete backup.");
     }
 }

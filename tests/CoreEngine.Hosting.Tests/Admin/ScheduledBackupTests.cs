@@ -9,8 +9,14 @@ using System.Threading;
 using System.Threading.Tasks;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Xunit;
+using Upload = System.Func<
+    System.Func<System.IO.Stream, System.Threading.Tasks.Task<CoreEngine.BackupSummary>>,
+    System.Threading.CancellationToken,
+    System.Threading.Tasks.Task>;
 
 namespace CoreEngine.Hosting.Tests.Admin;
 
@@ -141,6 +147,51 @@ public sealed class ScheduledBackupTests
         }
     }
 
+    /// <summary>The destination ignores its token. The first backup hangs, long before one is overdue.</summary>
+    [SimulatedTheory]
+    [InlineData("open")]
+    [InlineData("write")]
+    [InlineData("commit")]
+    public async Task A_hanging_destination_is_logged_degrades_health_and_does_not_hold_up_a_stop(string step)
+    {
+        using var log = new WarningLog();
+        var never = new TaskCompletionSource();
+        await using HostCluster cluster = CreateLogged(log, UploadAsync, "Interval=2m");
+        await cluster.StartAsync(1);
+        await UntilAsync(
+            async () => (await CheckAsync(cluster)).Status == HealthStatus.Degraded, timeout: TimeSpan.FromMinutes(3));
+        Assert.Contains("destination", (await CheckAsync(cluster)).Description, StringComparison.Ordinal);
+        Assert.Contains("BackupHangs", log.Events);
+        await cluster.StopAsync(1).Within(TimeSpan.FromSeconds(10));
+
+        async Task UploadAsync(Func<Stream, Task<BackupSummary>> write, CancellationToken stop)
+        {
+            await Step("open");
+            await using var stream = new GatedStream(Step("write"));
+            await write(stream);
+            await Step("commit");
+        }
+
+        Task Step(string name) => name == step ? never.Task : Task.CompletedTask;
+    }
+
+    [SimulatedFact]
+    public async Task A_write_that_hangs_is_given_up_and_the_next_backup_restores_health()
+    {
+        using var log = new WarningLog();
+        Task gate = new TaskCompletionSource().Task;
+        await using HostCluster cluster = CreateLogged(log, (write, _) => write(new GatedStream(gate)), "Interval=1h");
+        await cluster.StartAsync(1);
+        await UntilAsync(() => log.Events.Contains("BackupHangs"));
+        gate = Task.CompletedTask;
+        await Ambient.Delay(TimeSpan.FromMinutes(10));
+        Assert.Equal(HealthStatus.Degraded, (await CheckAsync(cluster)).Status);
+        await _clock.UntilWaitingAsync(5);
+        _clock.Advance(5);
+        await _clock.UntilWaitingAsync(3600);
+        Assert.Equal(HealthStatus.Healthy, (await CheckAsync(cluster)).Status);
+    }
+
     [SimulatedTheory]
     [InlineData("Directory is required", "Interval=1h")]
     [InlineData("Keep must be 1 or more", "Directory=b", "Keep=0")]
@@ -175,18 +226,26 @@ public sealed class ScheduledBackupTests
         return Assert.Single(ages);
     }
 
-    private HostCluster Create(
-        Func<Func<Stream, Task<BackupSummary>>, CancellationToken, Task>? upload, params string[] settings)
+    private HostCluster Create(Upload? upload, params string[] settings) =>
+        CreateLogged(NullLoggerProvider.Instance, upload, settings);
+
+    private HostCluster CreateLogged(ILoggerProvider log, Upload? upload, params string[] settings)
     {
         var cluster = new HostCluster(1, engine =>
             (upload is null ? engine : engine.ScheduleBackups(schedule => schedule with { Upload = upload }))
-            .AddGroup<Tally>("tally").Services.AddSingleton<TimeProvider>(_clock));
+            .AddGroup<Tally>("tally").Services.AddSingleton<TimeProvider>(_clock).AddSingleton(log));
         foreach (string[] setting in settings.Select(static setting => setting.Split('=')))
         {
             cluster.Settings[$"Backups:{setting[0]}"] = setting[1];
         }
 
         return cluster;
+    }
+
+    private sealed class GatedStream(Task gate) : MemoryStream
+    {
+        public override ValueTask WriteAsync(
+            ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) => new(gate);
     }
 
     private sealed class ManualClock : TimeProvider

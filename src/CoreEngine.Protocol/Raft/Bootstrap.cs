@@ -76,6 +76,7 @@ internal static class Bootstrap
             {
                 ref OutboundMessage message = ref outputs.Send();
                 Fill(state, ref message, MessageType.FoundRequest, member.Replica, SelfReport(state, table));
+                message.Header = message.Header with { Flags = state.BootstrapFlags };
             }
         }
     }

@@ -67,6 +67,9 @@ internal sealed class RaftState
     /// <summary>Whether any leader has been known since this core was created.</summary>
     internal bool WasLed;
 
+    /// <summary>The flags of its bootstrap requests, which mean nothing to Raft.</summary>
+    internal ushort BootstrapFlags;
+
     /// <summary>When the wait of <see cref="ColdStart"/> ends; null until it begins.</summary>
     internal long? ColdUntilNs;
 

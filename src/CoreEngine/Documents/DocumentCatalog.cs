@@ -173,6 +173,7 @@ public sealed class DocumentCatalog
     private async Task<DocumentOpening[]> OpenPartitionsAsync()
     {
         ControlGroup control = await _openings.ControlAsync(CancellationToken.None).ConfigureAwait(false);
+        ControlInvitations.Send(_host.Loop, control.Group.Runtime);
         DocumentOpening[] partitions =
         [
             .. Enumerable.Range(0, _host.Options.Shards).Select(shard => new DocumentOpening(

@@ -297,6 +297,9 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         Volatile.Read(ref _transfers)?.EndAll(refusal);
     }
 
+    /// <summary>Sets flags on the bootstrap requests, for replicas that do not have the group open.</summary>
+    internal void FlagBootstrap(ushort flags) => (core as RaftCore)?.State.BootstrapFlags = flags;
+
     private void ReceiveHeartbeat(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         ulong bytes = loop.Shard.Transport.BulkBytesFrom(header.From);

@@ -36,6 +36,15 @@ public sealed class FirstDocumentTests
     }
 
     [SimulatedFact]
+    public async Task A_release_that_adds_a_numbered_document_leaves_the_other_replicas_alone()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3);
+        _ = await Assert.ThrowsAsync<EngineOpenException>(
+            () => cluster.Engine(1).OpenDocumentAsync("carts", new() { Number = 9 }).AsTask());
+        Assert.Equal([true, false, false], cluster.Replicas.Select(id => HasControlGroup(cluster, id)));
+    }
+
+    [SimulatedFact]
     public async Task A_replica_that_was_down_completes_the_control_group_when_it_returns()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -62,6 +71,7 @@ public sealed class FirstDocumentTests
         Assert.Equal([true, false, false], cluster.Replicas.Select(id => HasControlGroup(cluster, id)));
 
         cluster.Engine(2).Host.Loop.Peers.RecordFeatures(3, Hello.KnowsHistories | Hello.JoinsControl);
+        cluster.Engine(3).Host.Loop.Peers.RecordFeatures(2, Hello.KnowsHistories | Hello.JoinsControl);
         Document cart = await cluster.Engine(1).Documents.OpenAsync("cart");
         Assert.Equal(3, (await cart.Set("items").AddAsync("milk", 3)).Copies);
     }

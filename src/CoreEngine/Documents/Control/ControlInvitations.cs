@@ -4,33 +4,40 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Protocol;
+using CoreEngine.Raft;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Opens the control group when a peer bootstraps it, so that the first document needs a call at only one
-/// replica.</summary>
-/// <remarks>Runs in the control group's shard.</remarks>
+/// <summary>Opens the control group when a peer bootstraps it for named documents, so that the first one needs a
+/// call at only one replica.</summary>
+/// <remarks>Runs in the control group's shard. A numbered document invites nobody: it is stored only where it is
+/// opened, so a release that adds the first one must be on every replica before it takes a change.</remarks>
 internal sealed class ControlInvitations(IEngineHost host, DocumentOpenings documents) : IShardService
 {
+    private const ushort InvitesFlag = 1;
+
     private Task _opening = Task.CompletedTask;
 
     public bool TrustsPeers => true;
 
+    /// <summary>Any thread: invites the other initial members, unless the group has formed.</summary>
+    internal static void Send(EngineLoop loop, GroupRuntime control) =>
+        loop.Post(() => RaftDriver.Of(control).FlagBootstrap(InvitesFlag), static () => { });
+
     public void GroupMissing(in FrameHeader header)
     {
-        if (header.Group == ControlGroup.Id && _opening.IsCompleted
-            && IsInvitation((MessageType)header.Type, header.From))
+        if (header.Group == ControlGroup.Id && _opening.IsCompleted && IsInvitation(header))
         {
             // A failure is reported to the first local caller. The peer repeats its message.
             _opening = Task.WhenAny(Task.Run(() => documents.ControlAsync(default)));
         }
     }
 
-    private bool IsInvitation(MessageType type, uint sender) => type switch
+    private bool IsInvitation(in FrameHeader header) => (MessageType)header.Type switch
     {
         // An older release does not follow, and would leave the group waiting on every replica that did.
-        MessageType.FoundRequest => host.Roster.InitialMembers
-            .Except([sender, host.Options.Replica]).All(host.Loop.Peers.JoinsControl),
+        MessageType.FoundRequest => (header.Flags & InvitesFlag) != 0 && host.Roster.InitialMembers
+            .Except([header.From, host.Options.Replica]).All(host.Loop.Peers.JoinsControl),
 
         // The others completed the bootstrap while this replica restarted.
         MessageType.AppendEntries or MessageType.PreVoteRequest => documents.IsStored(ControlGroup.Id),

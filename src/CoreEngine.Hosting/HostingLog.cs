@@ -70,6 +70,9 @@ internal static partial class HostingLog
         + "directory or the service that takes the backups.")]
     internal static partial void BackupHangs(this ILogger logger, long seconds);
 
+    [LoggerMessage(5026, LogLevel.Warning, "The scheduled backup {Backup} has warnings: {Warnings}")]
+    internal static partial void BackupHasWarnings(this ILogger logger, string backup, string warnings);
+
     [LoggerMessage(EventId = 5030, Message = "'{Name}' is stored on this replica, but this release does not add it. "
         + "Its data is kept and is not backed up. To bring it back, add it again. To delete it for good, list its name "
         + "in {Section}:Delete on every replica.")]

@@ -32,6 +32,9 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
     private BackupFolder? _folder;
     private string _cause = "none has failed";
 
+    /// <summary>Those of the last good backup, which are not logged again.</summary>
+    private string _warnings = "";
+
     /// <summary>The destination has hung since the last good backup.</summary>
     private volatile bool _hasHung;
 
@@ -145,7 +148,7 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
                 .ConfigureAwait(false);
             Volatile.Write(ref _goodTicks, began.Ticks);
             (isGood, _hasHung) = (true, false);
-            _logger.BackedUp(summary.Id, summary.Bytes);
+            Log(summary);
             _folder?.Prune(now, schedule.Keep);
         }
         catch (Exception error)
@@ -161,6 +164,18 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
 
         Task<BackupSummary> WriteAsync(Stream stream) =>
             watch.BackUpAsync(engine, stream, LongWait(schedule), stop.Token);
+    }
+
+    private void Log(BackupSummary summary)
+    {
+        _logger.BackedUp(summary.Id, summary.Bytes);
+        string warnings = HostLog.Escape(string.Join(' ', summary.Warnings));
+        if (warnings is not "" && warnings != _warnings)
+        {
+            _logger.BackupHasWarnings(summary.Id, warnings);
+        }
+
+        _warnings = warnings;
     }
 
     private static async Task<BackupSummary> UploadAsync(

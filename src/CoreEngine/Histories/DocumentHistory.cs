@@ -55,8 +55,7 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
 
         if (AwaitsAllMembers)
         {
-            return new(false, "this replica needs a new actor ID, for which every member must have the document open. "
-                + "Start or remove those that are down");
+            return new(false, OpeningStall.NeedsActorId);
         }
 
         if (IsOpen && opening is not null)

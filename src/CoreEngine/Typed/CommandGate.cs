@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
+using System.Linq;
 using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.Model;
@@ -33,7 +34,7 @@ internal abstract class CommandGate(int waitingMax)
     /// <summary>Whether this release can apply the bytes without pausing.</summary>
     internal abstract bool CanRead(ReadOnlySpan<byte> command);
 
-    /// <summary>Returns what to propose: the bytes, their strict form, or <see cref="Invalid"/>.</summary>
+    /// <summary>Returns what to propose: the bytes, the form that all members read, or <see cref="Invalid"/>.</summary>
     internal abstract ReadOnlySpan<byte> Screen(ReadOnlySpan<byte> command, out Refusal refusal);
 
     /// <summary>Runs a call once the gate opens, or passes it the reason why it cannot run.</summary>
@@ -109,6 +110,9 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
     private volatile bool _checksLenient;
     private volatile bool _isStrict;
 
+    /// <summary>A member runs a release whose commands differ.</summary>
+    private volatile bool _hasOtherReaders;
+
     /// <summary>Why commands are refused while a member may run 0.2.0; null if that release reads them.</summary>
     internal string? UpgradeReason { get; init; }
 
@@ -117,8 +121,12 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
 
     internal override byte[] Shape => (lenient as ICommandFormat<T>)?.Shape ?? [];
 
-    internal override void SetReaders(CommandReaders readers, bool isStrict) =>
+    internal override void SetReaders(CommandReaders readers, bool isStrict)
+    {
         (_writer, _checksLenient, _isStrict) = (StrictOf(lenient, readers), !isStrict && Shape.Length > 0, isStrict);
+        _hasOtherReaders = Shape is not []
+            && readers.Members.Any(member => member.Shape is not [] && !member.Shape.AsSpan().SequenceEqual(Shape));
+    }
 
     /// <exception cref="CommandRefusedException">A member would not read the command whole.</exception>
     internal void Serialize(T command, ArrayBufferWriter<byte> buffer)
@@ -147,28 +155,16 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
     internal override ReadOnlySpan<byte> Screen(ReadOnlySpan<byte> command, out Refusal refusal)
     {
         refusal = default;
-        if (TryRead(Reader, command, out _) is not { } error)
+        if (TryRead(Reader, command, out T read) is not { } error)
         {
-            return command;
+            return _hasOtherReaders ? Fit(command, read, out refusal) : command;
         }
 
-        if (TryRead(lenient, command, out T read) is null)
+        if (TryRead(lenient, command, out _) is null)
         {
-            var rewritten = new ArrayBufferWriter<byte>();
-            try
-            {
-                _writer.Serialize(read, rewritten);
-            }
-            catch (CommandRefusedException refused)
-            {
-                refusal = refused.Refusal;
-                return default;
-            }
-
-            if (TryRead(Reader, rewritten.WrittenSpan, out _) is null)
-            {
-                return rewritten.WrittenSpan;
-            }
+            warn("a proposal was refused, because its command would lose a part", error);
+            refusal = new Refusal(RefusalCode.NotSerializable);
+            return default;
         }
 
         warn("a proposal cannot be read back, so it will be rejected", error);
@@ -189,6 +185,24 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
             command = default!;
             return error;
         }
+    }
+
+    /// <summary>Untyped calls bring bytes that nobody has compared with the other members' releases.</summary>
+    private ReadOnlySpan<byte> Fit(ReadOnlySpan<byte> bytes, T command, out Refusal refusal)
+    {
+        var fitted = new ArrayBufferWriter<byte>();
+        try
+        {
+            _writer.Serialize(command, fitted);
+        }
+        catch (CommandRefusedException refused)
+        {
+            refusal = refused.Refusal;
+            return default;
+        }
+
+        refusal = default;
+        return fitted.WrittenSpan.SequenceEqual(bytes) ? bytes : fitted.WrittenSpan;
     }
 
     private static CommandRefusedException NotUpgraded(string cause) => new(

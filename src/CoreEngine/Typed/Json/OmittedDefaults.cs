@@ -59,21 +59,13 @@ internal static class OmittedDefaults
             return reply;
         }
 
-        try
+        if (JsonTree.IsExactCopy(json, reply, type, contract.Shape))
         {
-            if (JsonTree.IsExactCopy(json, reply, type, contract.Shape))
-            {
-                return reply;
-            }
-
-            T cleared = contract.WithDefaults.Read<T>(json);
-            return JsonTree.IsExactCopy(json, cleared, type, contract.Shape) ? cleared : reply;
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            // The application's code needs its initializers. The replicas have checked the reply as first read.
             return reply;
         }
+
+        T cleared = contract.WithDefaults.Read<T>(json);
+        return JsonTree.IsExactCopy(json, cleared, type, contract.Shape) ? cleared : reply;
     }
 
     private static bool IsOmitted(JsonMember member) =>
@@ -108,18 +100,10 @@ internal static class OmittedDefaults
 
     private static bool LosesDefault<T>(T value, JsonContract contract)
     {
-        try
-        {
-            var json = new ArrayBufferWriter<byte>();
-            JsonOutput.Write(json, value, contract.Writing);
-            Dictionary<JsonMember, int> kept = CountDefaults(contract.Read<T>(json.WrittenSpan), contract);
-            return CountDefaults(value, contract).Any(each => each.Value > kept.GetValueOrDefault(each.Key));
-        }
-        catch (Exception error) when (error is not OutOfMemoryException)
-        {
-            // The real write or read fails in the same way, and reports it.
-            return false;
-        }
+        var json = new ArrayBufferWriter<byte>();
+        JsonOutput.Write(json, value, contract.Writing);
+        Dictionary<JsonMember, int> kept = CountDefaults(contract.Read<T>(json.WrittenSpan), contract);
+        return CountDefaults(value, contract).Any(each => each.Value > kept.GetValueOrDefault(each.Key));
     }
 
     /// <summary>Counts how often each omittable member has its default. A copy may order its items differently.

@@ -25,8 +25,8 @@ internal static class RecursiveReplies
         return Writers.GetValue(contract.Writing, static type => JsonOutput.WithoutGeneratedCode(type));
     }
 
-    /// <summary>Returns null if there is nothing to put back, or the application's code refuses it.</summary>
-    internal static object? Read(byte[] json, JsonContract contract) => JsonContract.Attempt(() =>
+    /// <summary>Returns the JSON with the omitted values put back.</summary>
+    internal static byte[] Restore(byte[] json, JsonContract contract)
     {
         var root = JsonNode.Parse(json, documentOptions: JsonTree.Deep);
         Slot[] slots = [.. SlotsOf(root, contract.Shape)];
@@ -42,8 +42,8 @@ internal static class RecursiveReplies
             }
         }
 
-        return omitted is [] ? null : contract.Read<object?>(Encoding.UTF8.GetBytes(root!.ToJsonString()));
-    });
+        return omitted is [] ? json : Encoding.UTF8.GetBytes(root!.ToJsonString());
+    }
 
     private static IEnumerable<Slot> SlotsOf(JsonNode? json, Shape shape)
     {

@@ -192,11 +192,9 @@ internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> ru
         }
 
         bool mayLackDefaults = _recursive is not null && !rules().HasUnsignedReplies;
-        if (mayLackDefaults && RecursiveReplies.Read(bytes.ToArray(), contract) is T reply)
-        {
-            return reply;
-        }
-
-        return OmittedDefaults.ReadReply<T>(bytes, Writer, contract);
+        byte[] sent = mayLackDefaults ? bytes.ToArray() : [];
+        return mayLackDefaults && RecursiveReplies.Restore(sent, contract) is var whole && whole != sent
+            ? contract.Read<T>(whole)
+            : OmittedDefaults.ReadReply<T>(bytes, Writer, contract);
     }
 }

@@ -31,7 +31,7 @@ public sealed class JournalMachine : IKeyedMachine
 
     /// <inheritdoc/>
     public ulong StateDigest =>
-        Flaw ^ (Hosted is null ? _digest : unchecked((_digest * 31) + Hosted.Machine.StateDigest));
+        Flaw ^ (Hosted is null ? _digest : unchecked((_digest * 31) + Hosted.Digest));
 
     internal int Count => _entries.Count;
 

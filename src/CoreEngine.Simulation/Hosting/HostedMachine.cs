@@ -1,4 +1,5 @@
 using System.Buffers;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Simulation.Hosting;
 
@@ -13,6 +14,18 @@ internal abstract class HostedMachine
 
     /// <summary>The first violation of the user's invariant; null while it holds.</summary>
     internal string? Error { get; private set; }
+
+    /// <summary>A typed state machine's own digest covers only its rejections, so this adds the hash of its state.
+    /// </summary>
+    internal ulong Digest
+    {
+        get
+        {
+            IComparableState? view = (Machine as IReleasedMachine)?.CaptureComparable();
+            using var owned = view as System.IDisposable;
+            return Machine.StateDigest ^ (view?.Hash(default) is { IsConclusive: true } summary ? summary.Hash : 0);
+        }
+    }
 
     /// <summary>Unwraps a batch of commands and applies it to the state machine.</summary>
     internal void Apply(in CommittedBatch batch, ref ReplyWriter replies)

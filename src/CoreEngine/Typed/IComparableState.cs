@@ -12,6 +12,7 @@ internal interface IComparableState : ISnapshot
 
 /// <param name="Hash">Equal for equal states, in every process and in all compatible releases.</param>
 /// <param name="Bytes">About how much was hashed. Larger states are compared less often.</param>
-/// <param name="Format">Only hashes of the same format are compared: the number of state migrations.</param>
+/// <param name="Format">Only hashes of the same format are compared. It depends on the number of state migrations,
+/// the initial values and the kind of serializer.</param>
 /// <param name="IsConclusive">False if equal states may hash differently, as with the application's serializer.</param>
 internal readonly record struct StateSummary(ulong Hash, long Bytes, int Format = 0, bool IsConclusive = true);

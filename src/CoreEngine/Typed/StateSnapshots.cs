@@ -25,6 +25,10 @@ internal sealed class StateSnapshots<TState>
     private const int LinksHeaderBytes = 8;
     private const int ChunkBytes = 64 * 1024;
 
+    /// <summary>Marks the format of a hash of the application's own bytes. It differs from that of equal JSON.
+    /// </summary>
+    private const int HashOfBytes = 0x80;
+
     private readonly ISerializer<TState> _serializer;
     private readonly IJsonFormat<TState>? _format;
     private readonly StateJson? _json;
@@ -197,7 +201,7 @@ internal sealed class StateSnapshots<TState>
         {
             if (owner._json is not { } json)
             {
-                return new(JsonTree.Hash(state.Span), state.Length, migrations, IsConclusive: false);
+                return new(JsonTree.Hash(state.Span), state.Length, migrations ^ HashOfBytes, IsConclusive: false);
             }
 
             // What an outer format writes without the JSON, such as an outbox's backlog, is hashed as bytes.

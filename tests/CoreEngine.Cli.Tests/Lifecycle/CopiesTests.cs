@@ -48,6 +48,20 @@ public sealed class CopiesTests
     }
 
     [SimulatedFact]
+    public async Task A_replica_that_restarts_on_a_full_disk_serves_reads_of_its_documents()
+    {
+        await using Site site = await FormAsync(Parts.Named, replicas: 1);
+        VirtualEnvironment.Current.VolumeAt(site.Deployment.DirectoryOf(1)).FreeBytes = 0;
+        await new Troubles(site, (HostedDeployment)site.Deployment, new(1)).BurstAsync(1);
+        await UntilAsync(() => EngineOf(site, 1).Host.Loop.Shard.IsLogFull);
+
+        await site.KillAsync(1);
+        await site.StartAsync(1);
+        await site.AuditWritesAsync();
+        Assert.Matches("Degraded.*is full", $"{await site.Deployment.CheckAsync(1)}");
+    }
+
+    [SimulatedFact]
     public async Task After_a_partition_one_side_is_unready_until_it_has_the_changes_of_the_other()
     {
         await using Site site = await FormAsync(Parts.Named);
@@ -202,7 +216,8 @@ public sealed class CopiesTests
             EngineOf(site, id).OpenDocumentAsync("notes", new() { Number = 9 }).AsTask();
     }
 
-    private static async Task<Site> FormAsync(Parts parts, bool isListed = false, int writePauseMs = 1000)
+    private static async Task<Site> FormAsync(
+        Parts parts, bool isListed = false, int writePauseMs = 1000, int replicas = 3)
     {
         VirtualEnvironment.Current.Network.BytesPerSecond = 4_000_000;
         var site = new Site(new HostedDeployment(parts))
@@ -210,7 +225,7 @@ public sealed class CopiesTests
             Configure = it => it with { IsListed = isListed },
             WritePause = TimeSpan.FromMilliseconds(writePauseMs),
         };
-        await new Operator(site, new(1)).FormAsync();
+        await new Operator(site, new(1)).FormAsync(replicas);
         return site;
     }
 

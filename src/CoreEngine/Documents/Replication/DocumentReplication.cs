@@ -419,7 +419,9 @@ internal sealed class DocumentReplication : ISyncPort
             return Backlog.EmitCommand(command.ToArray());
         }
 
-        if (_loop.Shard.IsLogFull || _log.Fault is not null)
+        // The few bytes that begin a boot may use the log's reserve, or a full replica could not open to serve reads.
+        bool isBegin = command is [(byte)DocumentCommand.Begin, ..];
+        if ((_loop.Shard.IsLogFull && !isBegin) || _log.Fault is not null)
         {
             return false;
         }

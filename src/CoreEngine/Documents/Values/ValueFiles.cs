@@ -96,7 +96,7 @@ internal sealed class ValueFiles(EngineOptions options, HeapBudget budget, Docum
             options.Report(
                 LogEvent.MemoryFilling,
                 $"{document} keeps new values in memory, because its scratch file cannot be written: {cause}. Free "
-                + $"disk space in {options.Directory}");
+                + $"disk space in {options.Directory}. Those values stay in memory until this replica restarts");
         }
     }
 

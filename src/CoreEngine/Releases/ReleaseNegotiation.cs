@@ -7,6 +7,7 @@ using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Typed;
+using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Releases;
 
@@ -18,6 +19,7 @@ internal sealed class ReleaseNegotiation(
 {
     private readonly ShardContext _shard = group.Shard;
     private readonly Release _own = Describe(group, machine, gate);
+    private readonly Shape? _shape = Shape.Parse(gate.Shape);
 
     /// <summary>An announcement up to this index is from an earlier start, or precedes a rebuild.</summary>
     private ulong _announceAfter = group.Suffix.LastIndex;
@@ -63,6 +65,9 @@ internal sealed class ReleaseNegotiation(
         IsAnnounced = ledger.Find(_shard.Replica) is { } own
             && own.Release.BootId == _own.BootId && own.Index > _announceAfter;
         IsCaughtUp |= IsAnnounced;
+        gate.Misreading = ledger.Members.Select(static it => it.Release.Shape)
+            .Where(shape => !shape.AsSpan().SequenceEqual(_own.Shape) && _shape is not null)
+            .Select(shape => EnumNumbers.FindChange(_shape, shape)).OfType<string>().FirstOrDefault();
         _isChanged = true;
     }
 

@@ -28,6 +28,9 @@ internal abstract class CommandGate(int waitingMax)
     /// <summary>See <see cref="ICommandFormat{T}.Shape"/>.</summary>
     internal abstract byte[] Shape { get; }
 
+    /// <summary>Why this release would misread the commands of a member, or null.</summary>
+    internal string? Misreading { get; set; }
+
     /// <summary>Sets what the members read, and whether they already read strictly.</summary>
     internal abstract void SetReaders(CommandReaders readers, bool isStrict);
 

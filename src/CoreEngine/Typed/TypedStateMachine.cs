@@ -141,6 +141,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         bool isInvalid = Rules.IsStrict && bytes.SequenceEqual(CommandGate.Invalid);
         Exception? error = isInvalid
             ? new FormatException("Its proposer could not read it, and has logged why.")
+            : Rules.IsStrict && Gate.Misreading is { } misreading ? new FormatException(misreading)
             : CommandGate<TCommand>.TryRead(Rules.IsStrict ? Gate.Reader : CommandSerializer, bytes, out command);
         if (error is null)
         {

@@ -25,8 +25,8 @@ internal static class RecursiveReplies
         return Writers.GetValue(contract.Writing, static type => JsonOutput.WithoutGeneratedCode(type));
     }
 
-    /// <summary>Returns the JSON with the omitted values put back.</summary>
-    internal static byte[] Restore(byte[] json, JsonContract contract)
+    /// <summary>Returns the JSON with the omitted values put back, or null if there are none.</summary>
+    internal static byte[]? Restore(byte[] json, JsonContract contract)
     {
         var root = JsonNode.Parse(json, documentOptions: JsonTree.Deep);
         Slot[] slots = [.. SlotsOf(root, contract.Shape)];
@@ -42,7 +42,7 @@ internal static class RecursiveReplies
             }
         }
 
-        return omitted is [] ? json : Encoding.UTF8.GetBytes(root!.ToJsonString());
+        return omitted is [] ? null : Encoding.UTF8.GetBytes(root!.ToJsonString());
     }
 
     private static IEnumerable<Slot> SlotsOf(JsonNode? json, Shape shape)

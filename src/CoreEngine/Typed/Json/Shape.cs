@@ -26,6 +26,9 @@ internal sealed class Shape(string kind, Type? declared = null)
     internal const string Choice = "enum";
     private const byte Version = 1;
 
+    /// <summary>The names of a larger enum could make a shape too large for its announcement.</summary>
+    private const int NumberedValuesMax = 512;
+
     internal static Shape Any { get; } = new(Opaque) { IsNullable = true };
 
     internal string Kind => kind;
@@ -46,6 +49,10 @@ internal sealed class Shape(string kind, Type? declared = null)
 
     /// <summary>The derived types by discriminator, or the values of an enum.</summary>
     internal OrderedDictionary<string, Shape> Cases { get; } = [];
+
+    /// <summary>For an enum that is written as numbers: NAME=NUMBER of each value, separated by commas. It is stored in
+    /// place of the discriminator, which older releases ignore for an enum.</summary>
+    internal string Numbering { get; private set; } = "";
 
     internal Shape Item { get => field ?? Any; set; }
 
@@ -71,11 +78,16 @@ internal sealed class Shape(string kind, Type? declared = null)
     internal static Shape OfEnum(Type declared, Func<object, string?> render)
     {
         var shape = new Shape(Choice, declared);
-        foreach (object number in Enum.GetValuesAsUnderlyingType(shape.Type!))
+        string[] names = Enum.GetNames(shape.Type!);
+        List<string> numbering = [];
+        foreach ((int at, object number) in Enum.GetValuesAsUnderlyingType(shape.Type!).Cast<object>().Index())
         {
-            shape.Cases[JsonElement.Parse(render(Enum.ToObject(shape.Type!, number)) ?? "null").ToString()] = Any;
+            var written = JsonElement.Parse(render(Enum.ToObject(shape.Type!, number)) ?? "null");
+            shape.Cases[written.ToString()] = Any;
+            numbering.AddRange(written.ValueKind == JsonValueKind.Number ? [$"{names[at]}={written}"] : []);
         }
 
+        shape.Numbering = names.Length > NumberedValuesMax ? "" : string.Join(',', numbering);
         return shape;
     }
 
@@ -100,7 +112,8 @@ internal sealed class Shape(string kind, Type? declared = null)
         }
     }
 
-    internal byte[] ToBytes()
+    /// <param name="hasNumbering">False gives the bytes of releases up to 0.5.0.</param>
+    internal byte[] ToBytes(bool hasNumbering = true)
     {
         OrderedDictionary<Shape, int> all = Reachable();
         using var bytes = new MemoryStream();
@@ -116,6 +129,7 @@ internal sealed class Shape(string kind, Type? declared = null)
 
         foreach (Shape shape in all.Keys)
         {
+            writer.Write(shape.Kind == Choice && hasNumbering ? shape.Numbering : shape.Discriminator);
             shape.WriteParts(writer, all);
         }
 
@@ -184,7 +198,6 @@ internal sealed class Shape(string kind, Type? declared = null)
 
     private void WriteParts(BinaryWriter writer, OrderedDictionary<Shape, int> all)
     {
-        writer.Write(Discriminator);
         writer.Write7BitEncodedInt(all[Item]);
         writer.Write7BitEncodedInt(all[Key]);
         writer.Write7BitEncodedInt(Members.Count);
@@ -208,7 +221,8 @@ internal sealed class Shape(string kind, Type? declared = null)
     private void ReadParts(BinaryReader reader, List<Shape> all)
     {
         Shape Next() => all[reader.Read7BitEncodedInt()];
-        (Discriminator, Item, Key) = (reader.ReadString(), Next(), Next());
+        (string text, Item, Key) = (reader.ReadString(), Next(), Next());
+        (Numbering, Discriminator) = kind == Choice ? (text, "") : ("", text);
         for (int count = reader.Read7BitEncodedInt(); count > 0; count--)
         {
             Members.Add(reader.ReadString(), new(Next(), reader.ReadBoolean(), reader.ReadBoolean())

@@ -74,12 +74,22 @@ internal sealed class StateJson
         return loss is null ? copy : throw new InvalidDataException(loss);
     }
 
+    /// <summary>Whether a stored shape is this release's, with or without the names of enums.</summary>
+    internal bool IsOwn(ReadOnlySpan<byte> shape) =>
+        shape.SequenceEqual(ShapeBytes) || shape.SequenceEqual(Contract.Shape.ToBytes(hasNumbering: false));
+
     /// <param name="shape">The writer's shape, which is empty for 0.2.0.</param>
     internal object? Restore(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations)
     {
-        if (migrations is [] && shape.AsSpan().SequenceEqual(ShapeBytes))
+        if (migrations is [] && IsOwn(shape))
         {
             return Contract.Read<object?>(json);
+        }
+
+        if (migrations is [] && EnumNumbers.FindChange(Contract.Shape, shape) is { } change)
+        {
+            throw new InvalidDataException(
+                $"The snapshot cannot be read, because {change}, or add a migration to StateMigrations.");
         }
 
         JsonContract contract = shape is [] ? new(Contract.Original, JsonUse.OldState, _comparers) : Contract;

@@ -18,8 +18,9 @@ internal sealed class StrictCommands<T> : ISerializer<T>
 
     internal StrictCommands(JsonContract contract, CommandReaders readers)
     {
-        byte[] own = contract.Shape.ToBytes();
-        Shape? Other(byte[] shape) => shape.AsSpan().SequenceEqual(own) ? null : Shape.Parse(shape);
+        byte[] own = contract.Shape.ToBytes(hasNumbering: false);
+        Shape? Other(byte[] bytes) =>
+            Shape.Parse(bytes) is { } shape && !shape.ToBytes(hasNumbering: false).SequenceEqual(own) ? shape : null;
         _contract = contract;
         _peers =
         [
@@ -192,8 +193,7 @@ internal sealed class WholeReplies<T>(JsonContract contract, Func<ApplyRules> ru
         }
 
         bool mayLackDefaults = _recursive is not null && !rules().HasUnsignedReplies;
-        byte[] sent = mayLackDefaults ? bytes.ToArray() : [];
-        return mayLackDefaults && RecursiveReplies.Restore(sent, contract) is var whole && whole != sent
+        return mayLackDefaults && RecursiveReplies.Restore(bytes.ToArray(), contract) is { } whole
             ? contract.Read<T>(whole)
             : OmittedDefaults.ReadReply<T>(bytes, Writer, contract);
     }

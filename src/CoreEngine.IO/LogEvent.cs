@@ -71,6 +71,7 @@ internal enum LogEvent
     PeerMisbehaved = 3003,
     VotingDisabled = 3004,
     ReplicaPaused = 3005,
+    ReplayDiffers = 3006,
     TransportFailed = 3100,
     CredentialsInvalid = 3101,
     DiskFull = 3200,

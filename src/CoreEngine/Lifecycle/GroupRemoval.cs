@@ -3,6 +3,7 @@ using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Recovery;
+using CoreEngine.Releases;
 
 namespace CoreEngine.Lifecycle;
 
@@ -64,6 +65,7 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
             }
 
             recovery.Delete(id);
+            ReplayCheck.Delete(loop.Shard.Options, id);
             _lastLsn = loop.Shard.Log.StagedEnd;
             loop.Shard.Options.Report(LogEvent.GroupDeleted, $"group {id} is deleted on this replica");
         }

@@ -18,8 +18,8 @@ internal static class Closing
     }
 
     /// <summary>
-    /// Whether no proposal, leadership transfer or handover of a document is pending, apart from those in groups that
-    /// can no longer reach a quorum.
+    /// Whether no proposal, leadership transfer, handover of a document or last snapshot is pending, apart from those
+    /// in groups that can no longer reach a quorum.
     /// </summary>
     internal static bool IsDrained(EngineLoop loop)
     {
@@ -47,7 +47,19 @@ internal static class Closing
             }
         }
 
-        return !owesPeers && IsHopeless(loop, loop.Proposals.Undecided) && IsHopeless(loop, loop.Proposals.Retrying);
+        return IsHopeless(loop, loop.Proposals.Undecided) && IsHopeless(loop, loop.Proposals.Retrying)
+            && !IsDelayed(loop) && !owesPeers;
+    }
+
+    private static bool IsDelayed(EngineLoop loop)
+    {
+        bool isDelayed = false;
+        foreach (GroupRuntime group in loop.Groups)
+        {
+            isDelayed |= group.Fault is null && group.DelaysStop?.Invoke() == true;
+        }
+
+        return isDelayed;
     }
 
     private static bool IsHopeless(EngineLoop loop, UndecidedProposals proposals)

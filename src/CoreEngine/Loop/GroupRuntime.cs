@@ -126,6 +126,9 @@ internal sealed class GroupRuntime : IGroupControl
     /// <summary>For a local log: whether closing must wait until peers have its last changes.</summary>
     internal Func<bool>? OwesPeers { get; set; }
 
+    /// <summary>Asked once the shard has drained: whether its shutdown must wait for this group's last work.</summary>
+    internal Func<bool>? DelaysStop { get; set; }
+
     internal ulong IdentityHash => Context.IdentityHash;
 
     internal CommitCertificate CommitProof

@@ -44,7 +44,10 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         machine.WarnOfUncheckedFields(text => group.Report(LogEvent.FieldsUnchecked, text));
         _outbox = new ReleaseOutbox(group, runtime.Driver);
         _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose);
-        _comparison = new StateComparison(group, _outbox);
+        _comparison = new StateComparison(group, _outbox, isInMemory: _applier.Store is null);
+        var last = new StopSnapshot(group, runtime.Snapshots, machine);
+        runtime.DelaysStop = _applier.Store is not null ? null : () => last.DelaysStop(
+            _negotiation.IsAnnounced && _comparison.IsTrusted ? _ledger.Find(group.Shard.Replica) : null);
         _rebuilds = new RebuildRequests(group, runtime.Snapshots, _outbox, runtime.Driver);
         _snapshotAfter = _skipped.LastIndex;
         (_applier.Releases, _applier.Sessions.Rewritten) = (this, new());
@@ -374,7 +377,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
                 SnapshotDatabaseAfter(index);
                 break;
             case ReleaseAction.Compare:
-                _comparison.Begin(index, _negotiation.IsCaughtUp && index >= _applier.ResumeIndex);
+                _comparison.Begin(index, record.Stamp, _negotiation.IsCaughtUp && index >= _applier.ResumeIndex);
                 break;
             case ReleaseAction.Report when index > _applier.ResumeIndex:
                 return TryContinue(_comparison.Verify(_ledger, _negotiation.IsCaughtUp, _rebuilds.IsHolding), index);

@@ -11,7 +11,7 @@ namespace CoreEngine.Releases;
 /// </summary>
 /// <remarks>The reports are log entries, and a diverged replica never applies the one that completes its verdict. So a
 /// restart arrives at the same verdict, and only another replica's snapshot leads past it.</remarks>
-internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
+internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, bool isInMemory)
 {
     private const long SecondNs = 1_000_000_000;
 
@@ -28,6 +28,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     private const long QuietNs = 60 * SecondNs;
 
     private readonly ShardContext _shard = group.Shard;
+    private readonly ReplayCheck _replay = new(group, isInMemory);
     private StateProbe? _probe;
     private StateProbe? _uncaptured;
     private long _commands;
@@ -61,6 +62,9 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     /// <summary>The last verdict left it to the operator to choose a state, by letting its replica lead.</summary>
     internal bool IsDisputed { get; private set; }
 
+    /// <summary>Nothing suggests that this replica's state is wrong.</summary>
+    internal bool IsTrusted => _replay.Difference is null && !group.Problems.ContainsKey(LogEvent.StateDiverged);
+
     private long PauseNs => long.Max(SecondNs, _stateBytes * NsPerByte);
 
     internal void Count(int commands) => (_commands, HasData) = (_commands + commands, HasData || commands > 0);
@@ -70,6 +74,8 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     internal void Restored(ReleaseLedger ledger, ulong copiedAt, bool isResumed)
     {
         Cancel();
+        _replay.Forget();
+        group.ClearProblem(LogEvent.ReplayDiffers);
         _stateBytes = _shard.Snapshots.Newest(group.Id)?.Manifest.MachineBytes ?? 0;
         _isResumed = isResumed && _stateBytes > SnapshotSchedule.SmallStateBytes;
         (HasData, _isUnchecked, _probe, IsDisputed) = (true, true, null, false);
@@ -109,14 +115,16 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
 
     /// <summary>A comparison's entry is applied next.</summary>
     /// <param name="isCurrent">False in a replay, when nobody waits for this replica's report any more.</param>
-    internal void Begin(ulong index, bool isCurrent)
+    internal void Begin(ulong index, ulong stamp, bool isCurrent)
     {
         // A faulty HotStuff member could ask at every entry.
         bool isTooSoon = !group.Options.Protocol.TrustsPeers && _shard.Now - _probedNs < PauseNs / 8;
         (_commands, _comparedNs) = (0, _shard.Now);
-        if (isCurrent && !isTooSoon && group.Options.DigestEvery != 0 && !IsHashing)
+        bool isWanted = (isCurrent && !isTooSoon) || _replay.Expects(index, stamp);
+        if (isWanted && group.Options.DigestEvery != 0 && !IsHashing)
         {
-            (_uncaptured, _probedNs, _isUnchecked) = (_probe = new StateProbe(group, index), _shard.Now, false);
+            _uncaptured = _probe = new StateProbe(group, index, report => _replay.Observe(index, stamp, report));
+            (_probedNs, _isUnchecked) = isCurrent ? (_shard.Now, false) : (_probedNs, _isUnchecked);
         }
     }
 
@@ -147,7 +155,8 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
             }
         }
 
-        if (_probe is null && members.Length > 1 && group.Options.DigestEvery != 0
+        // A lone replica compares only with its next replay.
+        if (_probe is null && (members.Length > 1 || _replay.IsEnabled) && group.Options.DigestEvery != 0
             && (IsAwaited(ledger, members, heldSince) || IsDue(ledger, members))
             && outbox.IsDue(ReleaseAction.Compare, ledger.ComparedAt))
         {
@@ -259,6 +268,11 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     private void RecordOutcome(StateProbe probe)
     {
         _stateBytes = probe.Error is null ? probe.Bytes : _stateBytes;
+        if (_replay.Difference is { } difference)
+        {
+            group.SetProblem(LogEvent.ReplayDiffers, difference);
+        }
+
         if (probe.Error is null)
         {
             group.ClearProblem(LogEvent.CallbackFailed);

@@ -10,7 +10,7 @@ namespace CoreEngine.Releases;
 /// <summary>Captures a state machine at a comparison, and hashes the view on a worker while commands continue.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "the source has no timer, and a worker may still use its token")]
-internal sealed class StateProbe(GroupContext group, ulong index) : IThreadPoolWorkItem
+internal sealed class StateProbe(GroupContext group, ulong index, Action<StateReport> record) : IThreadPoolWorkItem
 {
     private readonly CancellationTokenSource _stopped = new();
     private IComparableState? _view;
@@ -24,7 +24,7 @@ internal sealed class StateProbe(GroupContext group, ulong index) : IThreadPoolW
 
     internal long Bytes { get; private set; }
 
-    /// <summary>Why the report has no hash, although the state machine supports one.</summary>
+    /// <summary>Why the report has no hash although the state machine supports one, or was not recorded.</summary>
     internal Exception? Error { get; private set; }
 
     /// <summary>On the state machine's thread.</summary>
@@ -51,6 +51,11 @@ internal sealed class StateProbe(GroupContext group, ulong index) : IThreadPoolW
             });
         }
 
+        if (Error is null && !_stopped.IsCancellationRequested)
+        {
+            Attempt(() => record(report));
+        }
+
         (_view, _report) = (null, report);
         group.Shard.Calls.End(this);
         group.Control.Signal();
@@ -65,7 +70,7 @@ internal sealed class StateProbe(GroupContext group, ulong index) : IThreadPoolW
         }
         catch (Exception error)
         {
-            // The application's serializer or database threw. The shard's thread reports it.
+            // The application's serializer or database threw, or the disk failed. The shard's thread reports it.
             Error = error;
         }
     }

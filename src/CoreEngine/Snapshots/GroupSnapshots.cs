@@ -47,6 +47,9 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     internal bool IsTaking => _taking is not null;
 
+    /// <summary>A requested snapshot has been neither taken nor refused.</summary>
+    internal bool IsRequested => _isRequested || _requests.HasNew;
+
     /// <summary>False once the state machine has shown that it has no snapshots.</summary>
     internal bool IsSupported => !_isUnsupported;
 

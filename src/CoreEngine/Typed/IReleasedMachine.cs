@@ -15,6 +15,9 @@ internal interface IReleasedMachine : ITypedMachine
     /// <summary>The command that was being applied when the state machine threw, if it was.</summary>
     CommandContext? Failed { get; }
 
+    /// <summary>It has restored a snapshot whose JSON had this release's members and migrations.</summary>
+    bool HasRestoredOwnLayout { get; }
+
     /// <summary>On the thread that opens the group. Throws if this release contradicts the stored data.</summary>
     void VerifyRelease();
 

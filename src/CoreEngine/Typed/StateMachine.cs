@@ -60,6 +60,8 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     /// be deterministic. A release refuses a snapshot that has had more migrations than it has.</remarks>
     protected virtual IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [];
 
+    private protected override bool HasRestoredOwnLayout => _snapshots.HasReadOwnLayout;
+
     void IStateMachine.Apply(in CommittedBatch batch, ref ReplyWriter replies)
     {
         foreach (CommittedEntry entry in batch)

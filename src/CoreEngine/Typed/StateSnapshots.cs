@@ -49,6 +49,9 @@ internal sealed class StateSnapshots<TState>
 
     internal Action<string>? Warn { get; init; }
 
+    /// <inheritdoc cref="IReleasedMachine.HasRestoredOwnLayout"/>
+    internal bool HasReadOwnLayout { get; private set; }
+
     /// <summary>An immutable state is serialized later, beside the commands that replace it.</summary>
     internal IComparableState Capture(TState state, ulong digest, ApplyRules rules = default, int migrations = 0) =>
         Immutability.IsProven(state)
@@ -89,6 +92,7 @@ internal sealed class StateSnapshots<TState>
 
         byte[] shape = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(more.AsSpan(4))).ConfigureAwait(false);
         byte[] state = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(4))).ConfigureAwait(false);
+        HasReadOwnLayout = done == migrations.Count && _json?.IsOwn(shape) == true;
         Func<string> next = Split(await ReadLinksAsync(reader, stream, cancellationToken).ConfigureAwait(false));
         object? Restore(ReadOnlySpan<byte> json)
         {

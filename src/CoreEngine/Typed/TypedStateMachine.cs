@@ -42,6 +42,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     CommandContext? IReleasedMachine.Failed => Current;
 
+    bool IReleasedMachine.HasRestoredOwnLayout => HasRestoredOwnLayout;
+
     internal ISerializer<TCommand> CommandSerializer { get; }
 
     internal ISerializer<TReply> ReplySerializer { get; }
@@ -76,6 +78,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     /// <summary>A hash of the indexes of rejected commands. It exposes a replica that rejects what the others apply.
     /// </summary>
     private protected ulong RejectionDigest { get; set; }
+
+    private protected virtual bool HasRestoredOwnLayout => false;
 
     /// <summary>The command that has been decoded and has no reply yet.</summary>
     private protected CommandContext? Current { get; set; }

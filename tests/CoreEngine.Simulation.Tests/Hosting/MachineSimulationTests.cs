@@ -1,6 +1,7 @@
 using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
+using System.Text.Json.Serialization;
 using System.Threading;
 using Xunit;
 
@@ -10,7 +11,7 @@ namespace CoreEngine.Simulation.Tests.Hosting;
 /// Goal: a host's own machine in the world is judged rightly. Method: a sound machine, and one for each way in which
 /// machines are wrong; the find names what it is, and the same seed shows it again.
 /// </summary>
-public sealed class MachineSimulationTests
+public sealed partial class MachineSimulationTests
 {
     [Fact]
     [Trait("Category", "Slow")]
@@ -52,6 +53,23 @@ public sealed class MachineSimulationTests
         SimulationReport report =
             Simulation(() => new Ledger { Salt = (ulong)Interlocked.Increment(ref instances) }).Run();
         Assert.Contains("has a different state", report.Failure, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ATypedState_IsCompared_AlsoIfTheRepliesAreEqual(bool isSalted)
+    {
+        int instances = 0;
+        SimulationReport report = new MachineSimulation<Sum>
+        {
+            Machine = () => new(isSalted ? Interlocked.Increment(ref instances) : 0),
+            Command = static _ => "1"u8.ToArray(),
+            Seeds = 2,
+            Faults = TimeSpan.FromSeconds(3),
+        }.Run();
+        Assert.Equal(isSalted, report.Failure?.Contains("has a different state", StringComparison.Ordinal) ?? false);
+        Assert.Equal(!isSalted, report.IsSound);
     }
 
     [Fact]
@@ -96,6 +114,18 @@ public sealed class MachineSimulationTests
         Seeds = 10,
         Faults = TimeSpan.FromSeconds(3),
     };
+
+    private sealed class Sum(int salt) : StateMachine<int, int, int>(0, SumJson.Default)
+    {
+        protected override int Apply(int command, CommandContext context)
+        {
+            State += command + salt;
+            return 0;
+        }
+    }
+
+    [JsonSerializable(typeof(int))]
+    private sealed partial class SumJson : JsonSerializerContext;
 
     private sealed class Ledger : IStateMachine
     {

@@ -44,6 +44,7 @@ internal static class RepairCommand
     {
         using DirectoryLock held = Lock(directory);
         Syntax.Check(!File.Exists(database) || IsDatabase(database), $"FILE: {database} is not a SQLite database");
+        Syntax.Check(!IsInUse(database), $"FILE: a process has {database} open. Name the stopped replica's file");
 
         // The database goes first: SQLite ignores a log without one, but would use one that has lost its log.
         string[] files = Array.FindAll([database, $"{database}-wal", $"{database}-shm"], File.Exists);
@@ -62,8 +63,34 @@ internal static class RepairCommand
         return DirectoryLock.Acquire(directory);
     }
 
+    /// <summary>Every connection to a database in WAL mode holds a shared lock on these bytes.</summary>
+    private static bool IsInUse(string path)
+    {
+        if (!File.Exists(path) || OperatingSystem.IsMacOS())
+        {
+            return false;
+        }
+
+        using var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
+        try
+        {
+            file.Lock(0x4000_0000, 512);
+            return false;
+        }
+        catch (IOException)
+        {
+            return true;
+        }
+    }
+
+    /// <summary>A corrupt database may have lost its header, so its name counts too.</summary>
     private static bool IsDatabase(string path)
     {
+        if (Path.GetExtension(path) is ".db" or ".sqlite" or ".sqlite3" || File.Exists($"{path}-wal"))
+        {
+            return true;
+        }
+
         using FileStream file = File.OpenRead(path);
         Span<byte> start = stackalloc byte[16];
         _ = file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);

@@ -171,7 +171,8 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
         {
             Fault ??= new EngineFault(
                 $"the database of group '{group.Name}' cannot be opened: {error.Message.TrimEnd('.')}; "
-                + "fix the cause and restart",
+                + "fix the cause and restart. If a SQLite file is corrupt, first run 'coreengine repair "
+                + "discard-database'",
                 error);
             throw;
         }

@@ -47,6 +47,20 @@ public sealed class RepairTests
         Assert.Equal(2, await AddAsync(cluster, "CREATE TABLE t (n)"));
     }
 
+    [Fact]
+    public async Task A_database_without_its_header_is_rebuilt()
+    {
+        await using var cluster = new DiskCluster(1);
+        Assert.Equal(1, await AddAsync(cluster, "CREATE TABLE t (n)"));
+        await cluster.StopAsync(1);
+        Array.ForEach(Directory.GetFiles(cluster.Directory(1), "app.db-*"), File.Delete);
+        await File.WriteAllTextAsync(DatabaseOf(cluster), new string('x', 4096));
+
+        Assert.Equal(
+            ExitCode.Ok, await Program.Main(["repair", "discard-database", cluster.Directory(1), DatabaseOf(cluster)]));
+        Assert.Equal(2, await AddAsync(cluster, "CREATE TABLE t (n)"));
+    }
+
     private static string DatabaseOf(DiskCluster cluster) => Path.Combine(cluster.Directory(1), "app.db");
 
     /// <summary>Starts the replica, adds a row and returns the number of rows.</summary>

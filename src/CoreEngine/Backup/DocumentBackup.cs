@@ -43,8 +43,8 @@ internal sealed class DocumentBackup(BackupWriter writer)
             string lack = copies is null ? "is too busy to compare it with its peers"
                 : $"lacks changes that replica {copies.Ahead.First().Replica} has";
             throw new BackupException(
-                $"Cannot back up {document.Identity}: this replica {lack}. Try again once it is ready, back up another "
-                + "replica, or allow a stale backup.")
+                $"Cannot back up {document.Identity}: this replica {lack}. See its health and try again, back up "
+                + "another replica, or allow a stale backup.")
             {
                 Refusal = new Refusal(RefusalCode.Behind),
             };

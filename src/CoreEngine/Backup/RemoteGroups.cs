@@ -28,7 +28,7 @@ internal static class RemoteGroups
     internal static void Serve(IEngineHost host, DocumentOpenings documents) => _ = host.Shards[0].Rpc!.Handlers
         .Register(Service, (_, request, token) => ReplyAsync(host, documents, request, token));
 
-    /// <returns>A warning for each numbered document that the backup lacks.</returns>
+    /// <returns>A warning for each numbered document that the backup lacks, whole or in part.</returns>
     /// <exception cref="BackupException">It would lack anything else.</exception>
     internal static async Task<IEnumerable<string>> CheckAsync(
         IEngineHost host, IEnumerable<uint> groups, IGroupOwner[] owners, CancellationToken cancellationToken)
@@ -56,7 +56,7 @@ internal static class RemoteGroups
                 $"'{missing}' is stored on replica {holder} but is not open on this one, so the backup would be "
                 + "incomplete. Back up a replica that has everything open, or pass the names to back up.")
             : lacked.DistinctBy(static it => it.Name).Select(
-                static it => $"'{it.Name[1..]}' is left out: replica {it.Peer} stores it, and this one does not.");
+                static it => $"The backup lacks all or part of '{it.Name[1..]}', which replica {it.Peer} stores.");
     }
 
     private static async ValueTask<ReadOnlyMemory<byte>> ReplyAsync(
@@ -74,6 +74,10 @@ internal static class RemoteGroups
         if (known.Contains(ControlGroup.Id))
         {
             UnopenedGroup[] closed = await host.ListClosedAsync(cancellationToken).ConfigureAwait(false);
+
+            // The caller may have such a document open, but cannot have fetched its last changes.
+            OnlyCopies onlyCopies = host.Loop.Service<DocumentTurns>().OnlyCopies;
+            known.ExceptWith(closed.Select(static it => it.Id).Where(onlyCopies.Contains));
             stored.AddRange(
                 closed.Select(it => (it.Id, documents.NameOf(it.Id) is null ? it.Label : Optional + it.Name)));
             stored.AddRange(documents.All.Where(static it => it.OwnsLog).Select(static it => it.Identity).Select(

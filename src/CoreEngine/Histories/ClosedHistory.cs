@@ -49,7 +49,7 @@ internal sealed class ClosedHistory(UnopenedGroup stored, string? problem) : IHi
     /// <summary>First shard's thread.</summary>
     private static string? FindProblem(IEngineHost host, UnopenedGroup stored, uint[] members)
     {
-        if (host.Loop.Service<DocumentTurns>().ClosedOnlyCopies.Contains(stored.Id))
+        if (host.Loop.Service<DocumentTurns>().OnlyCopies.Contains(stored.Id))
         {
             return "it was closed with changes that no other replica has confirmed. Keep this replica's disk, and open "
                 + "the document here and on another replica";

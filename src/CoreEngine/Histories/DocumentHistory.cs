@@ -96,9 +96,15 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
         Copies? copies = await document.Copies.CompareAsync(
             it => it is { IsCurrent: true } and not { IsOnlyCopy: true, IsSpreading: true } && FindAwaited(it) is null,
             timeout).ConfigureAwait(false);
+        if (document.Log.IsClosing)
+        {
+            return new(true, null);
+        }
+
         if (copies is null)
         {
-            return new(lag.WasReady, lag.WasReady ? null : "this replica is catching up with its peers");
+            bool wasReady = lag.WasReady ?? !isOnAll;
+            return new(wasReady, wasReady ? null : "this replica is catching up with its peers");
         }
 
         bool isFull = document.Loop.Shard.IsLogFull;
@@ -108,8 +114,8 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
             ? Describe(copies, isFull)
             : $"this replica has just started, and waits to hear which changes replica {awaited.Replica} has");
 
-        PeerCopy? FindAwaited(Copies seen) => !lag.IsStarting ? null : seen.Peers.FirstOrDefault(
-            it => (isOnAll && it.IsExpected) || it is { IsListening: true, HasAnswered: false });
+        PeerCopy? FindAwaited(Copies seen) => !isOnAll || !lag.IsStarting ? null : seen.Peers.FirstOrDefault(
+            static it => it is { IsExpected: true } or { IsListening: true, HasAnswered: false });
     }
 
     private static string? Describe(Copies copies, bool isFull)
@@ -117,13 +123,13 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
         if (copies.Ahead.MaxBy(static it => (!it.IsRefused, it.Lacked)) is not { } peer)
         {
             return !copies.IsOnlyCopy ? null
-                : "no other replica has confirmed this one's latest changes. Keep its disk until one has. Start the "
-                    + "others, or open the document there";
+                : "no other replica has confirmed this one's latest changes. Keep its disk until one has. See that "
+                    + "the others run, have the document open, and can write to their disks";
         }
 
         string remedy = peer.IsRefused ? "It refuses them, and its log says why"
             : isFull ? "Its disk is full: free space on the volume, or enlarge it"
-            : "It is catching up";
+            : "It is catching up. If that lasts, check its disk and its network";
         return $"this replica lacks {peer.Lacked} changes that replica {peer.Replica} has. {remedy}";
     }
 }

@@ -196,6 +196,10 @@ public sealed class CopiesTests
     {
         await using Site site = await FormAsync(Parts.Named);
         Document[] notes = await Task.WhenAll(site.Running.Select(OpenAsync));
+        await site.ReachAsync(HealthStatus.Healthy);
+
+        // The peers have been asked nothing since that probe, which is no silence.
+        await Ambient.Delay(5000);
         site.Links.Delay(TimeSpan.FromMilliseconds(100));
         for (int i = 0; i < 40; i++)
         {
@@ -208,12 +212,33 @@ public sealed class CopiesTests
         await notes[1].CloseAsync();
         _ = await notes[2].Set("numbers").AddAsync("alone");
         await notes[2].CloseAsync();
+        await site.KillAsync(3);
+        await site.StartAsync(3);
+        await site.ReachAsync(HealthStatus.Degraded);
         Assert.Matches("Degraded.*notes: it was closed with changes", $"{await site.Deployment.CheckAsync(3)}");
-        _ = await Task.WhenAll(OpenAsync(1), OpenAsync(3));
+        _ = await OpenAsync(1);
+        BackupSummary backup = await EngineOf(site, 1).BackupAsync(System.IO.Stream.Null);
+        Assert.Contains("part of 'notes', which replica 3", Assert.Single(backup.Warnings), StringComparison.Ordinal);
+
+        _ = await OpenAsync(3);
         await site.ReachAsync(HealthStatus.Healthy);
 
         Task<Document> OpenAsync(int id) =>
             EngineOf(site, id).OpenDocumentAsync("notes", new() { Number = 9 }).AsTask();
+    }
+
+    [SimulatedFact]
+    public async Task A_document_that_opens_and_closes_during_a_probe_leaves_its_replica_ready()
+    {
+        await using Site site = await FormAsync(Parts.Named);
+        for (int openMs = 0; openMs < 400; openMs += 50)
+        {
+            Document own = await EngineOf(site, 1).OpenDocumentAsync("own", new() { Number = 9 });
+            Task<Health> probe = site.Deployment.CheckAsync(1);
+            await Ambient.Delay(openMs);
+            await own.CloseAsync();
+            Assert.Equal(HealthStatus.Healthy, (await probe).Status);
+        }
     }
 
     private static async Task<Site> FormAsync(

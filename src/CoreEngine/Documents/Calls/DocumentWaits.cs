@@ -245,6 +245,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         for (int i = 0; i < sync.Peers.Count; i++)
         {
             _ = document.TrySend(sync.Peers[i].Id, VectorRequest, round, Lane.Control);
+            document.Copies.RecordRequest(sync.Peers[i]);
         }
     }
 

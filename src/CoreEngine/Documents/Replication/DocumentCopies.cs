@@ -68,8 +68,15 @@ internal sealed class DocumentCopies(DocumentReplication document)
     internal bool DelaysClose() =>
         document.Members > 1 && (document.IsBusy || Look(_closing ??= new(isLeaving: true)).IsSpreading);
 
-    /// <summary>The log has closed: whether it may have the only copy of a change.</summary>
-    internal bool HasClosedOnlyCopy() => _closing?.Latest is { IsOnlyCopy: true };
+    /// <summary>The log has closed: whether it may have the only copy of a change. Null if that is unknown.</summary>
+    internal bool? HasClosedOnlyCopy() => document.Members == 1 ? false : _closing?.Latest?.IsOnlyCopy;
+
+    /// <summary>A request for the peer's version vector has been sent.</summary>
+    internal void RecordRequest(SyncPeer peer)
+    {
+        Report report = ReportOf(peer.Id);
+        report.AskedNs = report.IsOpen(peer) ? report.AskedNs : _loop.Shard.Now;
+    }
 
     /// <summary>Keeps a peer's reply to a request for its version vector. Allocates only for its first.</summary>
     internal void Record(uint peer, ulong round, VersionVector vector)
@@ -77,7 +84,7 @@ internal sealed class DocumentCopies(DocumentReplication document)
         Report report = ReportOf(peer);
         if (round > report.Round)
         {
-            (report.Round, report.AtNs) = (round, _loop.Shard.Now);
+            (report.Round, report.AskedNs) = (round, null);
             report.Vector.CopyFrom(vector);
         }
     }
@@ -173,16 +180,11 @@ internal sealed class DocumentCopies(DocumentReplication document)
     /// </summary>
     private bool IsSilent(SyncPeer peer, Report report)
     {
-        long nowNs = _loop.Shard.Now;
-        if (report.AskedNs is not { } askedNs || long.Max(report.AtNs, peer.HeardNs) >= askedNs)
-        {
-            report.AskedNs = nowNs;
-        }
-
         long limitNs = peer.HasSentDigest || report.Round != 0
             ? SilenceNs
             : ShardContext.Nanoseconds(_loop.Shard.Options.ElectionMin);
-        return nowNs - report.AskedNs > limitNs + (2 * _loop.Shard.Paths.RoundTripNs(peer.Id));
+        return report.IsOpen(peer)
+            && _loop.Shard.Now - report.AskedNs > limitNs + (2 * _loop.Shard.Paths.RoundTripNs(peer.Id));
     }
 
     private Report ReportOf(uint peer) =>
@@ -196,10 +198,11 @@ internal sealed class DocumentCopies(DocumentReplication document)
         /// <summary>The request that it answers; 0 if there was none.</summary>
         internal ulong Round { get; set; }
 
-        internal long AtNs { get; set; }
-
-        /// <summary>When a comparison first looked for an answer after the peer's last message.</summary>
+        /// <summary>When the first request since that answer was sent, or null.</summary>
         internal long? AskedNs { get; set; }
+
+        /// <summary>The peer has sent nothing since that request.</summary>
+        internal bool IsOpen(SyncPeer peer) => AskedNs >= peer.HeardNs;
     }
 
     /// <param name="isLeaving">This replica takes no more changes, and those in flight count too.</param>

@@ -34,8 +34,8 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
 
     internal IReadOnlyList<DocumentReplication> All => _all;
 
-    /// <summary>The documents that were closed before another replica had confirmed all their changes.</summary>
-    internal HashSet<uint> ClosedOnlyCopies { get; } = [];
+    /// <summary>Any thread. Only the first shard has numbered documents.</summary>
+    internal OnlyCopies OnlyCopies { get; } = new(loop.Shard.Options);
 
     /// <summary>Null unless the control group runs in this shard.</summary>
     internal ControlFeed? Feed { get; private set; }
@@ -51,7 +51,6 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     {
         _all.Add(document);
         _byId.Add(document.Id, document);
-        _ = ClosedOnlyCopies.Remove(document.Id);
         Wake(document);
     }
 
@@ -184,7 +183,13 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
 
     private void RecordClosed(DocumentReplication document)
     {
-        if (document.Copies.HasClosedOnlyCopy() && ClosedOnlyCopies.Add(document.Id))
+        bool? isOnlyCopy = document.Copies.HasClosedOnlyCopy();
+        if (isOnlyCopy is not null && document.Machine.Directory is null)
+        {
+            OnlyCopies.Set(document.Id, isOnlyCopy.Value);
+        }
+
+        if (isOnlyCopy == true)
         {
             loop.Shard.Options.Report(
                 LogEvent.OnlyCopy,

@@ -46,7 +46,8 @@ internal static class ClosedState
         {
             uint[] listed = [.. group.Members.Members.ToArray().Select(static row => row.Replica)];
             uint[] missing = [.. plan.Add.Where(it => !HasVoter(group, it)).Select(static it => it.Replica)];
-            bool isAffected = listed.Intersect(missing).Any() || !request.Members.Except(listed).Except(missing).Any()
+            bool spans = !request.Members.Except(listed).Except(missing.Except(plan.Remove)).Any();
+            bool isAffected = spans || listed.Intersect(missing).Any()
                 || group.FindLostCopies(self, request.Members, IncarnationOf) is not [];
             return group.Members.Epoch == 0 || listed.Any(plan.Retires) || (missing is not [] && isAffected);
         }

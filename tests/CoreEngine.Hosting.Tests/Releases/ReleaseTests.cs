@@ -195,7 +195,7 @@ public partial class ReleaseTests
         [
             ("{", CommandStatus.Rejected),
             ("""{"$type":"refund","Amount":1}""", CommandStatus.Rejected),
-            ("""{"$type":"deposit","Amount":2,"Colour":"red"}""", CommandStatus.Applied),
+            ("""{"$type":"deposit","Amount":2}""", CommandStatus.Applied),
         ];
         foreach ((string bytes, CommandStatus status) in commands)
         {
@@ -206,6 +206,8 @@ public partial class ReleaseTests
             Assert.Equal(status, (CommandStatus)reply[0]);
         }
 
+        Receipt extra = await service[1].ProposeAsync("""{"$type":"deposit","Amount":2,"Colour":"red"}"""u8.ToArray());
+        Assert.Equal(RefusalCode.NotSerializable, extra.Refusal.Code);
         await service.ExpectAsync(3);
     }
 

@@ -109,8 +109,10 @@ internal sealed class TypedSample(int size, Func<Replica, GroupOptions> protocol
             await ExpectAsync(CommandStatus.Applied, shop.ProposeAsync(alter));
         }
 
+        // Releases after 0.5.0 refuse the entries of which they would lose a member.
         await Task.WhenAll(ForeignEntries.Select(async entry =>
-            Expect(Outcome.Committed, (await shop.Group.ProposeAsync(Encoding.Latin1.GetBytes(entry))).Outcome)));
+            Expect(true, await shop.Group.ProposeAsync(Encoding.Latin1.GetBytes(entry)) is var receipt
+                && (receipt.Outcome == Outcome.Committed || $"{receipt.Refusal.Code}" == "NotSerializable"))));
         Expect(Outcome.Committed, (await shop.Group.ProposeAsync("garbage"u8, Key(half, 2))).Outcome);
     }
 

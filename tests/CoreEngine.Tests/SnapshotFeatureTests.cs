@@ -1,3 +1,4 @@
+using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
@@ -23,7 +24,10 @@ public sealed class SnapshotFeatureTests
         int? level, bool isMarked)
     {
         await using var cluster = new DiskCluster(3);
-        cluster.Options = options => level is { } held ? options with { FeatureLevel = held } : options;
+
+        // An orderly stop would take a snapshot, and replica 3 is to get its first one from a peer.
+        cluster.Options = options =>
+            (level is { } held ? options with { FeatureLevel = held } : options) with { CloseTimeout = TimeSpan.Zero };
         await Task.WhenAll(cluster.Replicas.Select(replica => StartAsync(cluster, replica)));
         await UntilAsync(() => !isMarked || !GroupReleases.Of(cluster.Group(1).Runtime)!.Capture().IsEmpty);
         await AddAsync(cluster, 3);

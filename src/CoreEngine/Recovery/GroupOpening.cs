@@ -173,6 +173,7 @@ internal static class GroupOpening
         ImmutableArray<IGroupStage> stages = [new KeyTableWatch(context.Shard, context, group.Applier)];
         if (context.Machine is IReleasedMachine typed)
         {
+            typed.SeedRandom(context.Options.Group);
             var skipped = new SkippedEntries(context, hasDirectory: context.EngineOptions.Memory is null);
             stages = stages.Add(new GroupReleases(group, typed, skipped));
         }

@@ -21,6 +21,9 @@ internal interface IReleasedMachine : ITypedMachine
     /// <summary>On the thread that opens the group. Throws if this release contradicts the stored data.</summary>
     void VerifyRelease();
 
+    /// <summary>Keeps two groups from drawing the same random values for entries of the same time and index.</summary>
+    void SeedRandom(ulong groupId);
+
     /// <summary>Joins the state machine to its group, before any other call.</summary>
     CommandGate Attach(Action<string> warn, Predicate<CommandContext> skips, int waitingMax);
 

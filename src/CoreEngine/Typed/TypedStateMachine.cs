@@ -13,6 +13,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 {
     private readonly ArrayBufferWriter<byte> _reply = new();
     private readonly ISerializer<TReply> _replies;
+    private readonly CommandRandom _random = new();
+    private ulong _groupId;
     private Predicate<CommandContext>? _skips;
     private Action<string>? _warn;
     private long _serializerErrors;
@@ -90,6 +92,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         return Gate = new(CommandSerializer, Warn, waitingMax) { UpgradeReason = UpgradeReason };
     }
 
+    void IReleasedMachine.SeedRandom(ulong groupId) => _groupId = groupId;
+
     void IReleasedMachine.VerifyRelease() => VerifyRelease();
 
     void IReleasedMachine.WarnOfUncheckedFields(Action<string> warn) => WarnOfUncheckedFields(warn);
@@ -119,10 +123,21 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     {
     }
 
-    private protected void Raise(in VersionRise rise) => OnVersionRaised(rise.PreviousVersion, rise.Context);
+    private protected void Raise(in VersionRise rise)
+    {
+        (ulong index, ulong term, ulong stamp) = rise.Context;
+        OnVersionRaised(rise.PreviousVersion, rise.Context with { Random = ContextOf(index, term, stamp).Random });
+    }
 
-    private protected CommandContext ContextOf(ulong index, ulong term, ulong stamp) =>
-        new(index, term, stamp) { ApplicationVersion = Rules.Version };
+    /// <remarks>The constructor with parameters would allocate a generator.</remarks>
+    private protected CommandContext ContextOf(ulong index, ulong term, ulong stamp) => new()
+    {
+        Index = index,
+        Term = term,
+        Stamp = stamp,
+        ApplicationVersion = Rules.Version,
+        Random = _random.Start(_groupId, index, term, stamp),
+    };
 
     /// <param name="rejection">If the result is false, the reply, valid until the next command.</param>
     /// <exception cref="UnreadableCommandException">Other replicas may apply the command.</exception>

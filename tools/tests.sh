@@ -4,7 +4,7 @@
 
 # The projects that use no real clock, and so can run at the lowest priority. The longest come first.
 simulated_time=(CoreEngine.Simulation.Tests CoreEngine.Mutants.Tests CoreEngine.HotStuff.Tests CoreEngine.Protocol.Tests
-    CoreEngine.Tidy CoreEngine.Crypto.Tests CoreEngine.Model.Tests)
+    CoreEngine.Tidy CoreEngine.Analyzers.Tests CoreEngine.Crypto.Tests CoreEngine.Model.Tests)
 
 # The projects that also have tests with the trait Time=Virtual. Those run as a job of their own, named PROJECT.virtual,
 # at the lowest priority. The longest come first.

@@ -63,8 +63,16 @@ public class ConsumerTests(Feed feed)
     public async Task The_packages_remove_the_JIT_delay_unless_the_application_decides(
         string name, string settings, string expected, string? template = null)
     {
-        string program = $"Console.Write(AppContext.GetData(\"{JitDelay}\"));";
-        ChildResult run = await RunAsync(await BuildAsync(name, program, "CoreEngine.Simulation", settings, template));
+        // The same build shows that the analyzer loads through another package, and that its warning is no error.
+        string program = $$"""
+            Console.Write(AppContext.GetData("{{JitDelay}}"));
+            abstract class Ids() : CoreEngine.StateMachine<Guid, int, Guid>(default, null!)
+            {
+                protected override Guid Apply(int command, CoreEngine.CommandContext context) => Guid.NewGuid();
+            }
+            """;
+        ChildResult run = await RunAsync(
+            await BuildAsync(name, program, "CoreEngine.Simulation", settings, template, "warning CE1002"));
         Assert.Equal(expected, run.Output.Trim());
     }
 
@@ -166,7 +174,8 @@ public class ConsumerTests(Feed feed)
     }
 
     private async Task<string> BuildAsync(
-        string name, string program, string package = "CoreEngine", string settings = "", string? template = null)
+        string name, string program, string package = "CoreEngine", string settings = "", string? template = null,
+        string output = "")
     {
         await feed.PackAsync();
         string directory = feed.NewDirectory(name);
@@ -182,6 +191,7 @@ public class ConsumerTests(Feed feed)
 
         ChildResult built = await feed.DotnetAsync(directory, "build", "-c", "Release", "-o", "app", "--nologo");
         Assert.True(built.ExitCode == 0, $"{built}");
+        Assert.Contains(output, built.Output, StringComparison.Ordinal);
         return directory;
     }
 

@@ -15,6 +15,7 @@ internal static class LayerRules
     /// <summary>What each project refers to directly. The tool stands above all and may refer to any.</summary>
     private static readonly Dictionary<string, string[]> Layers = new(StringComparer.Ordinal)
     {
+        ["CoreEngine.Analyzers"] = [],
         ["CoreEngine.Model"] = [],
         ["CoreEngine.Protocol"] = ["CoreEngine.Model"],
         ["CoreEngine.IO"] = ["CoreEngine.Model"],
@@ -57,6 +58,7 @@ internal static class LayerRules
         }
 
         string[] actual = [.. XDocument.Parse(xml).Descendants("ProjectReference")
+            .Where(reference => reference.Attribute("OutputItemType")?.Value != "Analyzer")
             .Select(reference => reference.Attribute("Include")!.Value.Replace('\\', '/'))
             .Select(path => Path.GetFileNameWithoutExtension(path)!)];
         foreach (string extra in actual.Where(name => !MayReferTo(project, name, allowed)))

@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 
 namespace CoreEngine.Recipes.Storage;
@@ -33,6 +34,7 @@ internal sealed class LockTable
         .ThenBy(held => held.Range.Intersect(range).End));
 
     /// <summary>Finds another transaction's lock that prevents a write to a key.</summary>
+    [SuppressMessage("CoreEngine", "CE1008", Justification = "only a reply names the lock, and any blocker serves")]
     internal KeyLock? FindWriteBlocker(StoreKey key, LockOwner writer)
     {
         if (Intents.Find(key) is { } intent && intent.Owner != writer)

@@ -1,0 +1,83 @@
+using System.Collections.Generic;
+using System.Linq;
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.Operations;
+
+namespace CoreEngine.Analyzers;
+
+/// <summary>Finds what an operation changes, as <see cref="Origins"/>. An instance is for one thread.</summary>
+internal sealed class Changes(Project project)
+{
+    private const int CallDepthMax = 32;
+
+    private static readonly HashSet<string> Mutators =
+    [
+        "Add", "TryAdd", "AddRange", "AddFirst", "AddLast", "AddOrUpdate", "GetOrAdd", "Insert", "InsertRange",
+        "Remove", "TryRemove", "RemoveAt", "RemoveAll", "RemoveRange", "RemoveWhere", "RemoveFirst", "RemoveLast",
+        "Clear", "Enqueue", "Dequeue", "TryDequeue", "Push", "Pop", "TryPop", "Sort", "Reverse", "UnionWith",
+        "ExceptWith", "IntersectWith", "Append", "AppendLine",
+    ];
+
+    private readonly Origins _origins = new(project);
+    private readonly Dictionary<IOperation, ISymbol[]> _summaries = [];
+    private int _callDepth;
+
+    /// <summary>The fields, properties and items that an operation assigns, or the collection that it changes.
+    /// </summary>
+    internal static IEnumerable<IOperation> TargetsOf(IOperation operation) => (operation switch
+    {
+        IDeconstructionAssignmentOperation { Target: ITupleOperation tuple } => tuple.Elements.Where(IsStorage),
+
+        // A lazily filled cache has the same content whenever it is filled.
+        ICoalesceAssignmentOperation => [],
+        IAssignmentOperation { Target: var target } when IsStorage(target) => [target],
+        IIncrementOrDecrementOperation { Target: var target } when IsStorage(target) => [target],
+
+        // Without its result, an interlocked operation only keeps a statistic.
+        IInvocationOperation { TargetMethod: { ContainingType.Name: "Interlocked", Name: not "Read" } } =>
+            operation.Parent is IExpressionStatementOperation ? [] : [operation.Argument(0)],
+        IInvocationOperation call when IsMutator(call.TargetMethod) => [call.Receiver()],
+        _ => Enumerable.Empty<IOperation?>(),
+    }).OfType<IOperation>();
+
+    /// <summary>What an operation changes itself, or through the receiver and arguments that it passes.</summary>
+    internal IEnumerable<ISymbol> Own(IOperation operation) => TargetsOf(operation).Select(each => _origins.Of(each))
+        .Concat(InCallee(operation).Where(static origin => !Origins.IsShared(origin))
+            .Select(origin => _origins.AtCall(origin, operation)))
+        .OfType<ISymbol>();
+
+    /// <summary>Adds the state and static members that the called code changes.</summary>
+    internal IEnumerable<ISymbol> All(IOperation operation) =>
+        Own(operation).Concat(InCallee(operation).Where(Origins.IsShared));
+
+    private static bool IsStorage(IOperation target) => target switch
+    {
+        ILocalReferenceOperation reference => reference.Local.IsRef,
+        IParameterReferenceOperation { Parameter: var parameter } =>
+            parameter.RefKind is not RefKind.None || parameter.ContainingSymbol.Name is ".ctor",
+        _ => true,
+    };
+
+    private static bool IsMutator(IMethodSymbol method) => Mutators.Contains(method.Name)
+        && (method.IsIn("System.Collections") || method.IsIn("System.Text.StringBuilder"))
+        && !method.IsIn("System.Collections.Immutable");
+
+    private ISymbol[] InCallee(IOperation call)
+    {
+        if (call is not IInvocationOperation || _callDepth == CallDepthMax || project.CodeOf(call) is not { } code)
+        {
+            return [];
+        }
+
+        if (!_summaries.TryGetValue(code, out ISymbol[]? origins))
+        {
+            // A recursive call finds the empty entry.
+            _summaries[code] = [];
+            _callDepth++;
+            _summaries[code] = origins = [.. code.Descendants().SelectMany(All).Distinct<ISymbol>(Symbols.Comparer)];
+            _callDepth--;
+        }
+
+        return origins;
+    }
+}

@@ -1,0 +1,90 @@
+using System.Collections.Generic;
+using System.Linq;
+using Microsoft.CodeAnalysis;
+
+namespace CoreEngine.Analyzers;
+
+/// <summary>Says where a state machine keeps its state, which decides the rules that apply.</summary>
+internal enum MachineKind
+{
+    /// <summary>In its own fields, which it snapshots itself.</summary>
+    Raw,
+
+    /// <summary>In the State property.</summary>
+    Typed,
+
+    /// <summary>In the State property, whose assignment a rejection undoes.</summary>
+    Outbox,
+
+    /// <summary>In a database that the engine manages.</summary>
+    Sqlite,
+
+    /// <summary>In its own storage, so it may use I/O and tasks.</summary>
+    Persistent,
+
+    /// <summary>In a document. A custom object type has no state of its own.</summary>
+    DocumentType,
+}
+
+/// <summary>An application's state machine or custom document type.</summary>
+internal sealed class Machine(INamedTypeSymbol type, MachineKind kind, INamedTypeSymbol engineType)
+{
+    private static readonly Dictionary<string, MachineKind> Kinds = new()
+    {
+        ["CoreEngine.Recipes.Outbox.OutboxStateMachine"] = MachineKind.Outbox,
+        ["CoreEngine.StateMachine"] = MachineKind.Typed,
+        ["CoreEngine.SqliteStateMachine"] = MachineKind.Sqlite,
+        ["CoreEngine.PersistentStateMachine"] = MachineKind.Persistent,
+        ["CoreEngine.IPersistentStateMachine"] = MachineKind.Persistent,
+        ["CoreEngine.IStateMachine"] = MachineKind.Raw,
+        ["CoreEngine.Protocol.Crdt.Custom.IObjectType"] = MachineKind.DocumentType,
+    };
+
+    /// <summary>The members that must give the same result on every replica.</summary>
+    private static readonly HashSet<string> Deterministic =
+    [
+        "Apply", "ApplyAsync", "OnVersionRaised", "MayEmit", "KeyOf", "StateMigrations", "StateDigest", "StateHash",
+        "ApplicationHash", "TryExecute", "Read", "OrderOf",
+    ];
+
+    internal INamedTypeSymbol Type => type;
+
+    internal MachineKind Kind => kind;
+
+    /// <summary>The engine's base class or interface, with the application's type arguments.</summary>
+    internal INamedTypeSymbol EngineType => engineType;
+
+    /// <summary>The implementations of the members that the engine calls for a command.</summary>
+    internal IEnumerable<ISymbol> EntryPoints =>
+        from declaring in engineType.SelfAndBases().Concat(engineType.AllInterfaces)
+        from member in declaring.GetMembers()
+        where Deterministic.Contains(member.Name) && (member.IsAbstract || member.IsVirtual)
+        let own = type.Implementation(member)
+        where own is not null && !IsEngineType(own.ContainingType)
+        select own is IPropertySymbol property ? property.GetMethod : own;
+
+    internal static Machine? Of(INamedTypeSymbol? type)
+    {
+        if (type is not { TypeKind: TypeKind.Class or TypeKind.Struct } || IsEngineType(type))
+        {
+            return null;
+        }
+
+        // An interface comes before those that it extends.
+        INamedTypeSymbol? engineType = type.SelfAndBases().Concat(type.AllInterfaces).FirstOrDefault(IsEngineType);
+        return engineType is null ? null : new(type, Kinds[engineType.FullName()], engineType);
+    }
+
+    internal static bool IsStateProperty(ISymbol? symbol) =>
+        symbol is IPropertySymbol { Name: "State" } && IsEngineType(symbol.ContainingType);
+
+    /// <summary>Whether this is an instance member of a state machine, or a constructor parameter that it captured.
+    /// </summary>
+    internal static bool IsMember(ISymbol? symbol) =>
+        symbol is IFieldSymbol or IPropertySymbol or IParameterSymbol { ContainingSymbol.Name: ".ctor" }
+        && !symbol.IsStatic && Of(symbol.ContainingType) is not null;
+
+    private static bool IsEngineType(INamedTypeSymbol type) =>
+        (type.Name.EndsWith("StateMachine", System.StringComparison.Ordinal) || type.Name is "IObjectType")
+        && Kinds.ContainsKey(type.FullName());
+}

@@ -1,0 +1,78 @@
+using System;
+using System.Collections.Concurrent;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Linq;
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp.Syntax;
+using Microsoft.CodeAnalysis.Diagnostics;
+using Microsoft.CodeAnalysis.Operations;
+
+namespace CoreEngine.Analyzers;
+
+/// <summary>The source and settings of one compilation. It binds code on demand, and is thread-safe.</summary>
+internal sealed class Project(Compilation compilation, AnalyzerConfigOptionsProvider options)
+{
+    private readonly ConcurrentDictionary<SyntaxTree, SemanticModel> _models = new();
+    private readonly ConcurrentDictionary<ISymbol, IOperation?> _bodies = new(SymbolEqualityComparer.Default);
+    private readonly ConcurrentDictionary<ISymbol, CommandCode> _commands = new(SymbolEqualityComparer.Default);
+    private readonly Lazy<INamedTypeSymbol[]> _types = new(() => [.. TypesIn(compilation.Assembly.GlobalNamespace)]);
+
+    internal IEnumerable<INamedTypeSymbol> Types => _types.Value;
+
+    internal IEnumerable<SyntaxTree> Trees => compilation.SyntaxTrees;
+
+    internal bool IsAot => IsSet("PublishAot") || IsSet("IsAotCompatible");
+
+    internal bool HasInvariantCulture => IsSet("InvariantGlobalization");
+
+    /// <summary>An editor also has the source of other projects, but this compilation cannot bind it.</summary>
+    internal bool Declares(ISymbol? symbol) => compilation.Assembly.Is(symbol?.ContainingAssembly);
+
+    internal CommandCode CommandsOf(Machine machine) => _commands.GetOrAdd(machine.Type, _ => new(this, machine));
+
+    /// <summary>The body of a method or accessor, or the initializer of a field or property; null without source.
+    /// </summary>
+    internal IOperation? BodyOf(ISymbol? symbol) =>
+        Declares(symbol) ? _bodies.GetOrAdd(symbol!.OriginalDefinition, Bind) : null;
+
+    /// <summary>The code that computes the value of a call or a property.</summary>
+    internal IOperation? CodeOf(IOperation use) => use.Symbol() switch
+    {
+        IPropertySymbol property => BodyOf(property.GetMethod),
+        IMethodSymbol { MethodKind: not MethodKind.Constructor } method => BodyOf(method),
+        _ => null,
+    };
+
+    /// <summary>The arguments that a type's constructors pass to its base class.</summary>
+    internal IEnumerable<IOperation> BaseArguments(INamedTypeSymbol type) =>
+        from constructor in type.InstanceConstructors
+        let body = BodyOf(constructor) as IConstructorBodyOperation
+        from argument in body?.Initializer?.Descendants() ?? []
+        where argument is IArgumentOperation && type.BaseType.Is(argument.Parent.Symbol()?.ContainingType)
+        select argument;
+
+    private static IEnumerable<INamedTypeSymbol> TypesIn(INamespaceOrTypeSymbol scope) => scope.GetMembers()
+        .OfType<INamespaceOrTypeSymbol>().SelectMany(TypesIn).Concat(scope.GetTypeMembers());
+
+    private bool IsSet(string property) =>
+        options.GlobalOptions.TryGetValue($"build_property.{property}", out string? value)
+        && value.Equals("true", StringComparison.OrdinalIgnoreCase);
+
+    private IOperation? Bind(ISymbol symbol)
+    {
+        symbol = (symbol as IMethodSymbol)?.PartialImplementationPart ?? symbol;
+        SyntaxNode? declaration = symbol.DeclaringSyntaxReferences.FirstOrDefault()?.GetSyntax();
+        SyntaxNode? code = declaration switch
+        {
+            VariableDeclaratorSyntax field => field.Initializer,
+            PropertyDeclarationSyntax property => property.Initializer,
+            ParameterSyntax => null,
+            _ => declaration,
+        };
+        return code is null ? null : _models.GetOrAdd(code.SyntaxTree, ModelOf).GetOperation(code);
+    }
+
+    [SuppressMessage("MicrosoftCodeAnalysisCorrectness", "RS1030", Justification = "calls lead into other files")]
+    private SemanticModel ModelOf(SyntaxTree tree) => compilation.GetSemanticModel(tree);
+}

@@ -1,0 +1,78 @@
+using System.Collections.Immutable;
+using Microsoft.CodeAnalysis;
+
+namespace CoreEngine.Analyzers;
+
+/// <summary>The rules. Each has an entry in docs/reference/warnings.md, and is listed in CoreEngine.targets.</summary>
+internal static class Rules
+{
+    internal static readonly DiagnosticDescriptor Failure = Rule(
+        "CE1000", "The checks failed", "CoreEngine could not check '{0}': {1}. Report this as a bug in CoreEngine.");
+
+    internal static readonly DiagnosticDescriptor Clock = Rule(
+        "CE1001", "A command reads the clock",
+        "'{0}' in '{1}' depends on this machine's clock or time zone, so replicas and replays differ. Use "
+        + "context.Time, or put the time in the command.");
+
+    internal static readonly DiagnosticDescriptor Randomness = Rule(
+        "CE1002", "A command uses a random value",
+        "'{0}' in '{1}' gives another value on each replica and in each replay. Use context.NewGuid() or "
+        + "context.Random, or put the value in the command.");
+
+    internal static readonly DiagnosticDescriptor HashCode = Rule(
+        "CE1003", "A command uses a hash code",
+        "'{0}' in '{1}' gives another value in each process. Hash the value's bytes with a fixed algorithm, such as "
+        + "SHA256.");
+
+    internal static readonly DiagnosticDescriptor Concurrency = Rule(
+        "CE1004", "A command starts concurrent work",
+        "'{0}' in '{1}' makes the result depend on timing. Do the work on the calling thread, or in a leader service.");
+
+    internal static readonly DiagnosticDescriptor InputOutput = Rule(
+        "CE1005", "A command uses files, the network or the environment",
+        "'{0}' in '{1}' runs on every replica and again in each replay. Put its input in the command, and send its "
+        + "output through an outbox.");
+
+    internal static readonly DiagnosticDescriptor Culture = Rule(
+        "CE1006", "A command depends on the current culture",
+        "'{0}' in '{1}' depends on this machine's language setting. Use CultureInfo.InvariantCulture or an ordinal "
+        + "comparison.");
+
+    internal static readonly DiagnosticDescriptor OutsideState = Rule(
+        "CE1007", "A command changes data outside the state",
+        "'{1}' changes '{0}', which no snapshot stores, so a restart loses it. Move it into the replicated state.");
+
+    internal static readonly DiagnosticDescriptor HashOrder = Rule(
+        "CE1008", "A command depends on the order of a hash table",
+        "'{1}' depends on the order of '{0}', which differs between replicas and after a restart. Sort the items by "
+        + "a unique key first, or use a sorted collection.");
+
+    internal static readonly DiagnosticDescriptor LateRejection = Rule(
+        "CE1009", "A command is rejected after a change",
+        "'{1}' can reject the command after it has changed '{0}', and the change is not undone. Make every check "
+        + "before the first change.");
+
+    internal static readonly DiagnosticDescriptor QueryChanges = Rule(
+        "CE1010", "A query changes the state",
+        "The query changes '{0}' on this replica only. Propose a command instead.");
+
+    internal static readonly DiagnosticDescriptor QueryExposes = Rule(
+        "CE1011", "A query returns mutable state",
+        "The query returns '{0}', which later commands change while the caller reads it. Return a copy that shares "
+        + "no mutable object with the state.");
+
+    internal static readonly DiagnosticDescriptor JsonLoses = Rule(
+        "CE1012", "JSON loses a member", "JSON would lose '{0}': {1}");
+
+    internal static readonly DiagnosticDescriptor JsonChanges = Rule(
+        "CE1013", "JSON can change a value", "JSON can change '{0}': {1}");
+
+    internal static readonly ImmutableArray<DiagnosticDescriptor> All =
+    [
+        Failure, Clock, Randomness, HashCode, Concurrency, InputOutput, Culture, OutsideState, HashOrder, LateRejection,
+        QueryChanges, QueryExposes, JsonLoses, JsonChanges,
+    ];
+
+    private static DiagnosticDescriptor Rule(string id, string title, string message) =>
+        new(id, title, message, "CoreEngine", DiagnosticSeverity.Warning, isEnabledByDefault: true);
+}

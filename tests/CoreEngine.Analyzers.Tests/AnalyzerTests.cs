@@ -1,0 +1,112 @@
+// Goal: each mistake gives its warning on its line, and correct code gives none.
+// Method: each file under Cases is compiled with the analyzer. A line that must warn ends in "// ID text", where the
+// text is a part of the message, and "AOT" before the ID limits the warning to NativeAOT. Other lines must not warn.
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using System.IO;
+using System.Linq;
+using System.Text.RegularExpressions;
+using System.Threading.Tasks;
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp;
+using Microsoft.CodeAnalysis.Diagnostics;
+using Xunit;
+
+namespace CoreEngine.Analyzers.Tests;
+
+public class AnalyzerTests
+{
+    private static readonly CSharpCompilation Prelude = CSharpCompilation.Create(
+        "Cases",
+        [CSharpSyntaxTree.ParseText(Read("Prelude.txt"))],
+        ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator)
+            .Where(static path => Regex.IsMatch(Path.GetFileName(path), @"^(System|CoreEngine|Microsoft\.Extensions)"))
+            .Select(static path => MetadataReference.CreateFromFile(path)),
+        new(OutputKind.DynamicallyLinkedLibrary, nullableContextOptions: NullableContextOptions.Enable));
+
+    [Theory]
+    [InlineData("Inputs")]
+    [InlineData("Kinds")]
+    [InlineData("Changes")]
+    [InlineData("Order")]
+    [InlineData("Queries")]
+    [InlineData("Json")]
+    [InlineData("Json", "PublishAot")]
+    public async Task Only_the_marked_lines_warn(string name, string setting = "")
+    {
+        string source = Read($"{name}.txt");
+        ILookup<int, Diagnostic> found = (await AnalyzeAsync(source, setting))
+            .ToLookup(static each => each.Location.GetLineSpan().StartLinePosition.Line);
+        string[] lines = source.Split('\n');
+        IEnumerable<string> wrong =
+            from number in Enumerable.Range(0, lines.Length)
+            let mark = Regex.Match(lines[number], setting is "" ? @"// (CE\d+) ?(.*)" : @"// (?:AOT )?(CE\d+) ?(.*)")
+            let warnings = found[number].Select(each => $"{each.Id} {each.GetMessage(CultureInfo.InvariantCulture)}")
+            where warnings.Count() != (mark.Success ? 1 : 0)
+                || !warnings.All(text => Regex.IsMatch(text, $"^{mark.Groups[1]}.*{Regex.Escape($"{mark.Groups[2]}")}"))
+            select $"{number + 1}: {lines[number].Trim()}\n    gave [{string.Join(", ", warnings)}]";
+        Assert.NotEmpty(found);
+        Assert.True(!wrong.Any(), string.Join('\n', wrong));
+    }
+
+    [Fact]
+    public async Task Invariant_globalization_silences_only_the_culture_rule()
+    {
+        Diagnostic[] found = await AnalyzeAsync(Read("Inputs.txt"), "InvariantGlobalization");
+        Assert.Equal(["CE1001", "CE1002", "CE1003", "CE1004", "CE1005"], found.Select(it => it.Id).Distinct().Order());
+    }
+
+    /// <summary>An editor runs the analyzer on code that is being typed.</summary>
+    [Theory]
+    [InlineData("Changes")]
+    [InlineData("Order")]
+    [InlineData("Queries")]
+    [InlineData("Json")]
+    public async Task Code_that_does_not_compile_fails_no_check(string name)
+    {
+        var random = new Random(1);
+        string broken = Regex.Replace(Read($"{name}.txt"), @"\w+", word => random.Next(25) == 0 ? "" : word.Value);
+        Assert.DoesNotContain(await AnalyzeAsync(broken, "PublishAot", compiles: false), it => it.Id == "CE1000");
+    }
+
+    [Fact]
+    public void Every_rule_is_in_the_manual_and_is_kept_from_failing_a_build()
+    {
+        IEnumerable<string> ids = new StateMachineAnalyzer().SupportedDiagnostics.Select(static rule => rule.Id);
+        Assert.Equal(ids, Regex.Matches(Read("warnings.md"), @"(?<=\n## )CE\d+").Select(static id => id.Value).Order());
+        Assert.Equal(ids, Regex.Matches(Read("CoreEngine.targets"), @"CE\d+").Select(static id => id.Value));
+    }
+
+    private static async Task<Diagnostic[]> AnalyzeAsync(string source, string setting, bool compiles = true)
+    {
+        var all = await Prelude.AddSyntaxTrees(CSharpSyntaxTree.ParseText(source))
+            .WithAnalyzers([new StateMachineAnalyzer()], new AnalyzerOptions([], new Settings(setting)))
+            .GetAllDiagnosticsAsync();
+        string errors = string.Join('\n', all.Where(static each => each.Severity == DiagnosticSeverity.Error));
+        Assert.True(!compiles || errors.Length == 0, errors);
+        return [.. all.Where(static each => !each.Id.StartsWith("CS", StringComparison.Ordinal))];
+    }
+
+    private static string Read(string name)
+    {
+        using var reader = new StreamReader(typeof(AnalyzerTests).Assembly.GetManifestResourceStream(name)!);
+        return reader.ReadToEnd();
+    }
+
+    private sealed class Settings(string enabled) : AnalyzerConfigOptionsProvider
+    {
+        public override AnalyzerConfigOptions GlobalOptions { get; } = new Properties(enabled);
+
+        public override AnalyzerConfigOptions GetOptions(SyntaxTree tree) => GlobalOptions;
+
+        public override AnalyzerConfigOptions GetOptions(AdditionalText textFile) => GlobalOptions;
+    }
+
+    private sealed class Properties(string enabled) : AnalyzerConfigOptions
+    {
+        public override bool TryGetValue(string key, [NotNullWhen(true)] out string? value) =>
+            (value = key == $"build_property.{enabled}" ? "true" : null) is not null;
+    }
+}

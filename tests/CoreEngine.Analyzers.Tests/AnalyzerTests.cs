@@ -75,7 +75,8 @@ public class AnalyzerTests
     public void Every_rule_is_in_the_manual_and_is_kept_from_failing_a_build()
     {
         IEnumerable<string> ids = new StateMachineAnalyzer().SupportedDiagnostics.Select(static rule => rule.Id);
-        Assert.Equal(ids, Regex.Matches(Read("warnings.md"), @"(?<=\n## )CE\d+").Select(static id => id.Value).Order());
+        string manual = Read("docs/reference/warnings.md");
+        Assert.Equal(ids, Regex.Matches(manual, @"(?<=\n## )CE\d+").Select(static id => id.Value).Order());
         Assert.Equal(ids, Regex.Matches(Read("CoreEngine.targets"), @"CE\d+").Select(static id => id.Value));
     }
 

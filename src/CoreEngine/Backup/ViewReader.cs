@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 
@@ -18,10 +19,10 @@ internal sealed class ViewReader(Stream view) : IDisposable
     private readonly SemaphoreSlim _gate = new(1);
     private readonly CancellationTokenSource _disposed = new();
     private Task<Stream> _source = Task.FromResult(view);
-    private long _readAtMs = Ambient.TickCount;
+    private long _readAtMs = HeapBudget.NowMs;
 
     /// <summary>The backup has not asked for bytes for so long that its destination may hang.</summary>
-    internal bool IsStalled => Ambient.TickCount - Volatile.Read(ref _readAtMs) > StallMs;
+    internal bool IsStalled => HeapBudget.NowMs - Volatile.Read(ref _readAtMs) > StallMs;
 
     public void Dispose() => _disposed.Cancel();
 
@@ -43,7 +44,7 @@ internal sealed class ViewReader(Stream view) : IDisposable
         }
         finally
         {
-            Volatile.Write(ref _readAtMs, Ambient.TickCount);
+            Volatile.Write(ref _readAtMs, HeapBudget.NowMs);
             _ = _gate.Release();
         }
     }

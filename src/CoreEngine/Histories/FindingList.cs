@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 
@@ -54,7 +55,7 @@ internal sealed class FindingList(
         ReplicaHealth health = Assemble(standing.MayServe ? host.Standing.Current : standing, found);
         lock (_gate)
         {
-            _last = cancellationToken.IsCancellationRequested ? _last : (health, Ambient.TickCount);
+            _last = cancellationToken.IsCancellationRequested ? _last : (health, HeapBudget.NowMs);
         }
 
         return health;
@@ -65,7 +66,7 @@ internal sealed class FindingList(
     {
         lock (_gate)
         {
-            long? ageMs = Ambient.TickCount - _last?.AtMs;
+            long? ageMs = HeapBudget.NowMs - _last?.AtMs;
             if (ageMs is null or >= RefreshMs && _refresh is not { IsCompleted: false })
             {
                 _refresh = ProbeAsync(CancellationToken.None);

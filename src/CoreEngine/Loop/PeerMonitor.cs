@@ -101,13 +101,19 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         return true;
     }
 
+    /// <summary>Any thread: whether a replica is reachable, and since when, in monotonic nanoseconds.</summary>
+    internal (bool IsUp, long SinceNs) ReachOf(uint replica)
+    {
+        Contact contact = Find(replica) ?? _noContact;
+        return contact.IsReachable(shard.FreshNow()) ? (true, contact.UpNs) : (false, contact.ContactNs);
+    }
+
     /// <summary>Any thread.</summary>
     internal ReplicaStatus StatusOf(uint replica)
     {
-        (Contact contact, long now) = (Find(replica) ?? _noContact, shard.FreshNow());
-        bool isUp = contact.IsReachable(now);
-        long ageNs = now - (isUp ? contact.UpNs : contact.ContactNs);
-        return new(replica, isUp, Ambient.UtcNow.AddTicks(-ageNs / 100))
+        Contact contact = Find(replica) ?? _noContact;
+        (bool isUp, long sinceNs) = ReachOf(replica);
+        return new(replica, isUp, Ambient.UtcNow.AddTicks((sinceNs - shard.FreshNow()) / 100))
         {
             RoundTrip = isUp && shard.Paths.RoundTripNs(replica) is > 0 and var ns ? new TimeSpan(ns / 100) : null,
             DeliveryRate = isUp && shard.Paths.BytesPerSecond(replica) is > 0 and var rate ? rate : null,

@@ -2,7 +2,6 @@ using System;
 using System.Buffers.Binary;
 using System.IO;
 using CoreEngine.Context;
-using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Releases;

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -16,6 +17,7 @@ namespace CoreEngine.Hosting.Tests.Releases;
 /// <summary>Goal: a restart or a deployment does not silently change what was acknowledged. Method: restart hosts with
 /// another setting, enum or serializer. A close timeout of zero leaves the log to be replayed, as a crash does.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "xunit calls DisposeAsync")]
 public sealed partial class ReplayTests : IAsyncLifetime
 {
     private HostCluster _cluster = null!;

@@ -1,4 +1,3 @@
-using System;
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Protocol.Crdt;
@@ -39,8 +38,8 @@ internal sealed record Copies(VersionVector Own, PeerCopy[] Peers)
 /// <param name="Has">The events that it is known to have on disk.</param>
 internal sealed record PeerCopy(uint Replica, VersionVector Has)
 {
-    /// <summary>When it became reachable; null if it is not.</summary>
-    internal DateTimeOffset? ConnectedAt { get; init; }
+    /// <summary>When it became reachable, in monotonic nanoseconds; null if it is not.</summary>
+    internal long? ConnectedNs { get; init; }
 
     /// <summary>It is reachable, and has not left this document's requests unanswered.</summary>
     internal bool IsListening { get; init; }

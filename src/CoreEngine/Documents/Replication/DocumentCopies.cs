@@ -138,8 +138,8 @@ internal sealed class DocumentCopies(DocumentReplication document)
     private PeerCopy Compare(Comparison comparison, VersionVector own, SyncPeer peer)
     {
         Report report = ReportOf(peer.Id);
-        ReplicaStatus status = _loop.PeerMonitor?.StatusOf(peer.Id) ?? new(peer.Id, peer.IsUp, default);
-        bool isConnected = peer.IsUp && status.IsReachable;
+        (bool isReachable, long sinceNs) = _loop.PeerMonitor?.ReachOf(peer.Id) ?? (peer.IsUp, 0);
+        bool isConnected = peer.IsUp && isReachable;
         bool hasAnswered = report.Round >= comparison.Round;
         VersionVector has = peer.HasSentDigest ? new(peer.Known) : new();
         has.Join(hasAnswered ? report.Vector : has);
@@ -150,17 +150,19 @@ internal sealed class DocumentCopies(DocumentReplication document)
         has.Join(peer.HasSentDigest ? has : document.Machine.State.Stable);
         return new(peer.Id, has)
         {
-            ConnectedAt = isConnected ? status.Since : null,
+            ConnectedNs = isConnected ? sinceNs : null,
             IsListening = isConnected && !IsSilent(peer, report),
             HasAnswered = hasAnswered,
-            IsExpected = report.Round == 0 && !peer.HasSentDigest && (isConnected
-                ? _loop.Shard.Now - _openedNs < OpeningNs
-                : Ambient.UtcNow - status.Since < LoneStart.DefaultWait(_loop.Shard.Options)),
+            IsExpected = report.Round == 0 && MayBeStarting(peer, isConnected, sinceNs),
             IsRefused = peer.RefusedTimestamp != 0 || peer.HasSecondWriter,
             Lacked = hasAnswered || peer.HasSentDigest ? CountBeyond(wanted, document.Machine.State.Vector) : 0,
             Owed = CountBeyond(own, has),
         };
     }
+
+    private bool MayBeStarting(SyncPeer peer, bool isConnected, long sinceNs) => !peer.HasSentDigest && (isConnected
+        ? _loop.Shard.Now - _openedNs < OpeningNs
+        : _loop.Shard.Now - sinceNs < ShardContext.Nanoseconds(LoneStart.DefaultWait(_loop.Shard.Options)));
 
     /// <summary>The peer's first answer, without the events that it has lost or that nobody will accept.</summary>
     private VersionVector WantedFrom(Comparison comparison, uint peer, Report report)

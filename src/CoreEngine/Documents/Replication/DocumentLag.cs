@@ -1,8 +1,7 @@
-using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
-using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Documents;
 
@@ -12,12 +11,12 @@ internal sealed class DocumentLag(uint self)
 {
     /// <summary>A replica may lag for this long after a probe found it up to date, if nothing has interrupted it. That
     /// covers one probe at the ten seconds that orchestrators usually leave between two.</summary>
-    private static readonly TimeSpan Tolerance = TimeSpan.FromSeconds(15);
+    private const long ToleranceNs = 15_000_000_000;
 
     private readonly Lock _gate = new();
 
     /// <summary>By peer, when this replica last had all of its changes.</summary>
-    private readonly Dictionary<uint, DateTimeOffset> _currentAt = [];
+    private readonly Dictionary<uint, long> _currentNs = [];
 
     /// <summary>This replica has not caught up since it opened the document.</summary>
     internal bool IsStarting { get; private set; } = true;
@@ -33,13 +32,13 @@ internal sealed class DocumentLag(uint self)
     {
         lock (_gate)
         {
-            DateTimeOffset now = Ambient.UtcNow;
+            long nowNs = MonotonicClock.Now();
             foreach (PeerCopy peer in copies.Peers.Where(static it => it is { HasAnswered: true, Lacked: 0 }))
             {
-                _currentAt[peer.Replica] = now;
+                _currentNs[peer.Replica] = nowNs;
             }
 
-            PeerCopy[] late = [.. copies.Ahead.Where(it => !it.IsRefused && (isFull || !IsTolerated(it, now)))];
+            PeerCopy[] late = [.. copies.Ahead.Where(it => !it.IsRefused && (isFull || !IsTolerated(it, nowNs)))];
             bool isReady = !isWaiting && !late.Any(it => (IsStarting && !isFull) || HasMore(it));
             (WasReady, IsStarting) = (isReady, IsStarting && !isReady);
             return isReady;
@@ -49,7 +48,7 @@ internal sealed class DocumentLag(uint self)
     /// <summary>After a partition each side lacks the other's changes. The side with more stays ready.</summary>
     private bool HasMore(PeerCopy peer) => peer.Lacked > peer.Owed || (peer.Lacked == peer.Owed && peer.Replica < self);
 
-    private bool IsTolerated(PeerCopy peer, DateTimeOffset now) =>
-        WasReady == true && _currentAt.TryGetValue(peer.Replica, out DateTimeOffset at)
-        && at >= peer.ConnectedAt && now - at < Tolerance;
+    private bool IsTolerated(PeerCopy peer, long nowNs) =>
+        WasReady == true && _currentNs.TryGetValue(peer.Replica, out long currentNs)
+        && currentNs >= peer.ConnectedNs && nowNs - currentNs < ToleranceNs;
 }

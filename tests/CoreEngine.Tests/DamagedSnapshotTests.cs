@@ -79,6 +79,9 @@ public sealed class DamagedSnapshotTests
     private static async Task FillAsync(Cluster cluster, uint[] replicas)
     {
         await cluster.LeaderAsync();
+
+        // A quorum commits without the last replica, which refuses a snapshot until it has reached the leader.
+        await UntilAsync(() => replicas.All(replica => cluster.Runtime(replica).Frontiers.Applied > 0));
         var watch = Stopwatch.StartNew();
         while (replicas.Any(replica => cluster.Runtime(replica).Frontiers.Trimmed == 0
             || File.Exists(Path.Combine(cluster.Directory(replica), LogFormat.SegmentName(1)))))

@@ -175,7 +175,9 @@ internal static class GroupOpening
         {
             typed.SeedRandom(context.Options.Group);
             var skipped = new SkippedEntries(context, hasDirectory: context.EngineOptions.Memory is null);
-            stages = stages.Add(new GroupReleases(group, typed, skipped));
+            bool isOnDisk = context.EngineOptions is { Memory: null, Budget: not null };
+            var replay = new ReplayCheck(context, isEnabled: isOnDisk && group.Applier.Store is null);
+            stages = stages.Add(new GroupReleases(group, typed, skipped, replay));
         }
 
         return context.Options.Keys is null ? stages : stages.Add(new GroupCheckpoints(group));

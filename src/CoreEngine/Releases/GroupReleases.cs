@@ -33,7 +33,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
     /// <summary>A snapshot should cover this index soon, so that a replay need not pass it again; 0 if none.</summary>
     private ulong _snapshotAfter;
 
-    internal GroupReleases(GroupRuntime runtime, IReleasedMachine machine, SkippedEntries skipped)
+    internal GroupReleases(GroupRuntime runtime, IReleasedMachine machine, SkippedEntries skipped, ReplayCheck replay)
     {
         GroupContext group = runtime.Context;
         (_runtime, _group, _machine, _applier) = (runtime, group, machine, runtime.Applier);
@@ -44,7 +44,7 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         machine.WarnOfUncheckedFields(text => group.Report(LogEvent.FieldsUnchecked, text));
         _outbox = new ReleaseOutbox(group, runtime.Driver);
         _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose);
-        _comparison = new StateComparison(group, _outbox, isInMemory: _applier.Store is null);
+        _comparison = new StateComparison(group, _outbox, replay);
         var last = new StopSnapshot(group, runtime.Snapshots, machine);
         runtime.DelaysStop = _applier.Store is not null ? null : () => last.DelaysStop(
             _negotiation.IsAnnounced && _comparison.IsTrusted ? _ledger.Find(group.Shard.Replica) : null);

@@ -19,10 +19,10 @@ internal sealed class ReplayCheck
     private readonly (ulong Index, ulong Stamp, StateReport Report)? _recorded;
     private volatile string? _difference;
 
-    /// <param name="isInMemory">The state is rebuilt from a snapshot and the log at every start.</param>
-    internal ReplayCheck(GroupContext group, bool isInMemory)
+    /// <param name="isEnabled">There is a data directory, from which every start rebuilds the state.</param>
+    internal ReplayCheck(GroupContext group, bool isEnabled)
     {
-        _path = isInMemory ? PathOf(group.EngineOptions, group.Id) : null;
+        _path = isEnabled ? PathOf(group.EngineOptions, group.Id) : null;
         _recorded = File.Exists(_path) ? Parse(File.ReadAllBytes(_path)) : null;
     }
 
@@ -34,9 +34,9 @@ internal sealed class ReplayCheck
     /// <summary>The group has been deleted.</summary>
     internal static void Delete(EngineOptions options, uint group)
     {
-        if (PathOf(options, group) is { } path)
+        if (File.Exists(PathOf(options, group)))
         {
-            File.Delete(path);
+            File.Delete(PathOf(options, group));
         }
     }
 
@@ -65,9 +65,8 @@ internal sealed class ReplayCheck
         }
     }
 
-    /// <returns>Null unless an engine has opened a data directory.</returns>
-    private static string? PathOf(EngineOptions options, uint group) =>
-        options is { Memory: null, Budget: not null } ? Path.Combine(options.Directory, $"state-{group}.hash") : null;
+    private static string PathOf(EngineOptions options, uint group) =>
+        Path.Combine(options.Directory, $"state-{group}.hash");
 
     private static string Describe(ulong index) =>
         $"replaying the log gave another state at index {index} than this replica had before its restart, so "

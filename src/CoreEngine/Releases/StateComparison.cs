@@ -11,7 +11,7 @@ namespace CoreEngine.Releases;
 /// </summary>
 /// <remarks>The reports are log entries, and a diverged replica never applies the one that completes its verdict. So a
 /// restart arrives at the same verdict, and only another replica's snapshot leads past it.</remarks>
-internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, bool isInMemory)
+internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, ReplayCheck replay)
 {
     private const long SecondNs = 1_000_000_000;
 
@@ -28,7 +28,6 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     private const long QuietNs = 60 * SecondNs;
 
     private readonly ShardContext _shard = group.Shard;
-    private readonly ReplayCheck _replay = new(group, isInMemory);
     private StateProbe? _probe;
     private StateProbe? _uncaptured;
     private long _commands;
@@ -63,7 +62,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     internal bool IsDisputed { get; private set; }
 
     /// <summary>Nothing suggests that this replica's state is wrong.</summary>
-    internal bool IsTrusted => _replay.Difference is null && !group.Problems.ContainsKey(LogEvent.StateDiverged);
+    internal bool IsTrusted => replay.Difference is null && !group.Problems.ContainsKey(LogEvent.StateDiverged);
 
     private long PauseNs => long.Max(SecondNs, _stateBytes * NsPerByte);
 
@@ -74,7 +73,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     internal void Restored(ReleaseLedger ledger, ulong copiedAt, bool isResumed)
     {
         Cancel();
-        _replay.Forget();
+        replay.Forget();
         group.ClearProblem(LogEvent.ReplayDiffers);
         _stateBytes = _shard.Snapshots.Newest(group.Id)?.Manifest.MachineBytes ?? 0;
         _isResumed = isResumed && _stateBytes > SnapshotSchedule.SmallStateBytes;
@@ -120,10 +119,10 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
         // A faulty HotStuff member could ask at every entry.
         bool isTooSoon = !group.Options.Protocol.TrustsPeers && _shard.Now - _probedNs < PauseNs / 8;
         (_commands, _comparedNs) = (0, _shard.Now);
-        bool isWanted = (isCurrent && !isTooSoon) || _replay.Expects(index, stamp);
+        bool isWanted = (isCurrent && !isTooSoon) || replay.Expects(index, stamp);
         if (isWanted && group.Options.DigestEvery != 0 && !IsHashing)
         {
-            _uncaptured = _probe = new StateProbe(group, index, report => _replay.Observe(index, stamp, report));
+            _uncaptured = _probe = new StateProbe(group, index, report => replay.Observe(index, stamp, report));
             (_probedNs, _isUnchecked) = isCurrent ? (_shard.Now, false) : (_probedNs, _isUnchecked);
         }
     }
@@ -156,7 +155,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
         }
 
         // A lone replica compares only with its next replay.
-        if (_probe is null && (members.Length > 1 || _replay.IsEnabled) && group.Options.DigestEvery != 0
+        if (_probe is null && (members.Length > 1 || replay.IsEnabled) && group.Options.DigestEvery != 0
             && (IsAwaited(ledger, members, heldSince) || IsDue(ledger, members))
             && outbox.IsDue(ReleaseAction.Compare, ledger.ComparedAt))
         {
@@ -268,7 +267,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     private void RecordOutcome(StateProbe probe)
     {
         _stateBytes = probe.Error is null ? probe.Bytes : _stateBytes;
-        if (_replay.Difference is { } difference)
+        if (replay.Difference is { } difference)
         {
             group.SetProblem(LogEvent.ReplayDiffers, difference);
         }

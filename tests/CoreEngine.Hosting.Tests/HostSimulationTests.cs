@@ -68,10 +68,20 @@ public sealed class HostSimulationTests
     [Fact]
     public async Task A_timer_on_the_systems_clock_fails_the_seed_and_names_the_remedy()
     {
-        SimulationReport report = await (Tallies with { Test = static _ => Task.Delay(1) }).RunAsync();
+        SimulationReport report = await (Tallies with { Test = AwaitSystemTimerAsync }).RunAsync();
 
         Assert.Equal(1UL, report.FailedSeed);
         Assert.Contains("TimeProvider", report.Failure, StringComparison.Ordinal);
+
+        // A later step starts the timer. One that fired before the await would resume nothing on another thread.
+        static async Task AwaitSystemTimerAsync(SimulatedHosts hosts)
+        {
+            var fired = new TaskCompletionSource();
+            using var timer = new Timer(_ => fired.SetResult());
+            using ITimer start = hosts.Time.CreateTimer(
+                _ => timer.Change(0, Timeout.Infinite), null, TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan);
+            await fired.Task;
+        }
     }
 
     [Fact]

@@ -74,7 +74,8 @@ source "$root/tools/packages.sh"
 source "$root/tools/tests.sh"
 
 # What makes short runs of the compiler shorter: no profiling of its own code, fewer collections, a faster JIT.
-compiler_settings=(DOTNET_TieredPGO=0 DOTNET_GCgen0size=0x8000000 DOTNET_EnableWriteXorExecute=0)
+compiler_settings=(DOTNET_TieredPGO=0 DOTNET_GCgen0size=0x8000000 DOTNET_EnableWriteXorExecute=0
+    DOTNET_TC_CallCountingDelayMs=0 DOTNET_TC_CallCountThreshold=0x1000)
 
 report_built() {
     local project arrow

@@ -13,12 +13,24 @@ partly_virtual=(CoreEngine.Cli.Tests CoreEngine.Recipes.Tests CoreEngine.Hosting
 # The projects whose tests are all of category Slow. The default run does not build them.
 slow_projects=(CoreEngine.Mutants.Tests CoreEngine.Nemesis CoreEngine.Package.Tests CoreEngine.Tidy)
 
-# Gives the tests that start many replicas the tool that users get, which spends far less time in the JIT.
+# For the tests and the processes that they start. The JIT postpones all optimization while new methods keep being
+# called, which in a test run is always. So it counts calls at once, and optimizes only what is called often. It is
+# also faster if it need not remap its pages.
+test_settings=(DOTNET_TieredPGO=0 DOTNET_TC_CallCountingDelayMs=0 DOTNET_TC_CallCountThreshold=0x1000
+    DOTNET_EnableWriteXorExecute=0 DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0)
+
+# Simulations open thousands of replicas. Keeping freed memory saves the page faults, a third of their time.
+simulation_settings=(MALLOC_MMAP_MAX_=0 MALLOC_TRIM_THRESHOLD_=1073741824 MALLOC_TOP_PAD_=67108864
+    DOTNET_GCRetainVM=1 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=0x4000000)
+
+# Gives the tests that start many replicas the tool's assemblies, which spend far less time in the JIT.
 use_precompiled_tool() {
-    local tests
+    local tests image copy
     for tests in "$@"; do
-        cp --remove-destination "$root"/out/cli/{CoreEngine*,System.CommandLine}.dll \
-            "$root/tests/$tests/bin/$configuration/$framework"
+        for image in "$root"/out/cli/{CoreEngine*,System.CommandLine}.dll; do
+            copy=$root/tests/$tests/bin/$configuration/$framework/${image##*/}
+            [ ! -f "$copy" ] || cp --remove-destination "$image" "$copy"
+        done
     done
 }
 
@@ -82,10 +94,7 @@ run_project() {
     printf '%s\n' "== $job"
     [ "$name" != "${unbuilt:-}" ] || compile "tests/$name" || return 1
     set +e
-    # Gives the processes that tests start the settings that Directory.Build.props gives the tests.
-    # Most of their time goes to the JIT, which is faster if it need not remap its pages.
-    time (cd "$root" && env DOTNET_TieredPGO=0 DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0 \
-        DOTNET_EnableWriteXorExecute=0 dotnet test "$built/$name.dll" --nologo \
+    time (cd "$root" && env "${test_settings[@]}" dotnet test "$built/$name.dll" --nologo \
         --logger "trx;LogFileName=$job.trx" \
         --blame-hang-timeout "${hang_timeout:-12m}" --blame-hang-dump-type none \
         --results-directory "$root/out/test-results" "${arguments[@]}") 2>&1 \
@@ -152,7 +161,7 @@ run_tests() {
     for lane in 1 2; do
         (renice -n 19 -p "$BASHPID" >/dev/null 2>&1 || true
             # These get hardly any processor time until the other lane ends, which is no hang.
-            export VSTEST_CONNECTION_TIMEOUT=2400
+            export VSTEST_CONNECTION_TIMEOUT=2400 "${simulation_settings[@]}"
             hang_timeout=40m run_lane "$place" "$simulated" "$@") >"$place/lane-$lane" 2>&1 &
         lanes+=($!)
     done
@@ -241,7 +250,7 @@ test_command() {
     elif [ -z "$projects" ]; then
         want_test_tools
         build
-        use_precompiled_tool CoreEngine.Cli.Tests CoreEngine.Nemesis CoreEngine.ReleasedData.Tests
+        use_precompiled_tool CoreEngine.{Cli,Hosting,Recipes,ReleasedData,Yjs}.Tests CoreEngine.{Nemesis,Tests}
         run_all_tests "${arguments[@]}"
     else
         for project in $projects; do
@@ -259,6 +268,7 @@ test_operator() {
         shift
     fi
     [[ $# -le 2 && "$*" =~ ^[0-9\ ]*$ ]] || stop "usage: ./build.sh operator [--real] [MINUTES [SEED]]"
+    [ "$real" = 1 ] || test_settings+=("${simulation_settings[@]}")
     COREENGINE_OPERATOR_MINUTES=${1:-5} COREENGINE_OPERATOR_SEED=${2:-} COREENGINE_OPERATOR_REAL=$real \
         hang_timeout=$((${1:-5} + 12))m test_command --project Cli --filter SeededOperatorTests.FreshSeeds
 }

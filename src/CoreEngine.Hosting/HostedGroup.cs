@@ -4,6 +4,7 @@ using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
 using CoreEngine.IO;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 
 namespace CoreEngine.Hosting;
 
@@ -32,7 +33,7 @@ internal sealed class HostedGroup(Engine engine, Group group) : IAsyncDisposable
             Join = settings.Groups[name].Join || (settings.IsUnderTool && machine is IPersistentStateMachine),
             OpensDatabaseLazily = settings.IsUnderTool,
         };
-        return Ambient.Block(Task.Run(async () =>
+        HostedGroup opened = Ambient.Block(Task.Run(async () =>
         {
             var stored = await engine.ListGroupsAsync().ConfigureAwait(false);
             uint[] ids = [.. stored.Where(other => other.Name == name).Select(static other => other.Id)];
@@ -42,5 +43,7 @@ internal sealed class HostedGroup(Engine engine, Group group) : IAsyncDisposable
                     $"Group '{name}' is stored with ID {ids[0]}, so ID {options.Group} would start an empty group. "
                     + $"Set {prefix}Group to {ids[0]}{HostSettings.HintOfNewOptions(options)}.");
         }));
+        opened.Group.HostStopping = services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
+        return opened;
     }
 }

@@ -1,3 +1,4 @@
+using System;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -21,9 +22,11 @@ public static partial class HttpResultExtensions
 
     /// <summary>Returns 200 with the reply, 202 if the command was applied but its reply lost, 409 with the state
     /// machine's rejection, 410 if an earlier attempt's outcome is forgotten, 422 if the request itself is wrong, or
-    /// 503. An unknown outcome is 503 with an idempotency key, and 500 without.</summary>
+    /// 503. An unknown outcome is 503 with an idempotency key, and 500 without. A method that returns nothing gives
+    /// 204 in place of 200.</summary>
     public static IResult ToHttpResult<TReply>(this CommandResult<TReply> result) => result.Status switch
     {
+        CommandStatus.Applied when typeof(TReply) == typeof(ValueTuple) => TypedResults.NoContent(),
         CommandStatus.Applied => TypedResults.Ok(result.Reply),
 
         // The evicted reply may have been a rejection.

@@ -36,6 +36,7 @@ internal enum LogEvent
     LayoutRefused = 2011,
     VoterDemoted = 2012,
     FieldsUnchecked = 2013,
+    AlarmFailing = 2019,
     FaultToleranceLost = 2020,
     ClockSkewed = 2021,
     MemberNotVoting = 2022,

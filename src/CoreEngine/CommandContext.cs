@@ -29,6 +29,10 @@ public readonly record struct CommandContext(ulong Index, ulong Term, ulong Stam
         internal init;
     } = new CommandRandom().Start(group: 0, Index, Term, Stamp);
 
+    /// <summary>Makes a context for a unit test that calls a command's method directly.</summary>
+    /// <param name="time">The command's <see cref="Time"/>, which keeps whole milliseconds.</param>
+    public static CommandContext At(DateTimeOffset time) => new(1, 1, (ulong)time.ToUnixTimeMilliseconds() << 16);
+
     /// <summary>Returns another GUID at each call, the same on every replica and in every replay. Use it in place of
     /// <c>Guid.NewGuid</c>. It is predictable, so do not use it as a secret.</summary>
     /// <inheritdoc cref="Random" path="/exception"/>

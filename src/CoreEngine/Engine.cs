@@ -8,6 +8,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Backup;
 using CoreEngine.Documents;
+using CoreEngine.Generated;
 using CoreEngine.Histories;
 using CoreEngine.Model;
 using CoreEngine.Shards;
@@ -162,7 +163,7 @@ public sealed partial class Engine : IAsyncDisposable
         options = options with { SkipCommands = options.SkipCommands.ToArray() };
         OptionsCheck.Verify(machine, options, _host.Options);
         (machine as Typed.IReleasedMachine)?.VerifyRelease();
-        return _host.OpenGroupAsync(name, machine, options, cancellationToken);
+        return AlarmClock.StartWhenOpen(_host.OpenGroupAsync(name, machine, options, cancellationToken), machine);
     }
 
     /// <summary>Lists the groups in the data directory, open or not, in order of ID.</summary>

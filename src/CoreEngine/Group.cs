@@ -53,6 +53,9 @@ public sealed partial class Group
     /// <remarks>Replaced only when a faulted group is rebuilt.</remarks>
     internal GroupRuntime Runtime { get => _runtime; set => Volatile.Write(ref _runtime, value); }
 
+    /// <summary>Ends live queries. A web server waits for its open requests before the engine stops.</summary>
+    internal CancellationToken HostStopping { get; set; }
+
     internal Group(GroupRuntime runtime) => _runtime = runtime;
 
     /// <summary>The group's name.</summary>

@@ -1,4 +1,8 @@
 using System;
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using System.Text;
+using System.Text.Json.Serialization;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Guarantees;
@@ -69,4 +73,17 @@ public readonly record struct ReadResult
 /// <typeparam name="T">The type of the value.</typeparam>
 /// <param name="Point">The read point; when not granted, <paramref name="Value"/> is default.</param>
 /// <param name="Value">The query's result.</param>
-public readonly record struct QueryResult<T>(ReadResult Point, T? Value);
+public readonly record struct QueryResult<T>(ReadResult Point, T? Value)
+{
+    /// <summary>Whether the query ran. <see cref="Value"/> is then its result, which is null only if the query returned
+    /// null.</summary>
+    [JsonIgnore]
+    [MemberNotNullWhen(true, nameof(Value))]
+    public bool IsGranted => Point.IsGranted;
+
+    private bool PrintMembers(StringBuilder builder)
+    {
+        _ = builder.Append(CultureInfo.CurrentCulture, $"Point = {Point}, Value = {Value}");
+        return true;
+    }
+}

@@ -2,6 +2,7 @@ using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Generated;
 using CoreEngine.Model;
 using CoreEngine.Releases;
 using CoreEngine.Typed;
@@ -31,7 +32,7 @@ public static class TypedGroup
         this IGroup<TypedStateMachine<TCommand, TReply>> group,
         TCommand command,
         CancellationToken cancellationToken = default) =>
-        TypedSubmitter.Propose(group, command, default, cancellationToken);
+        Propose(group, command, default, cancellationToken);
 
     /// <summary>Proposes a command that takes effect at most once within the key's retention period. A retry with the
     /// same key and command returns the first reply or rejection.</summary>
@@ -43,7 +44,7 @@ public static class TypedGroup
         CancellationToken cancellationToken = default)
     {
         key.ThrowIfDefault();
-        return TypedSubmitter.Propose(group, command, new(key, null), cancellationToken);
+        return Propose(group, command, new(key, null), cancellationToken);
     }
 
     /// <summary>Proposes a command in a session, which retries it across leader changes and applies it once.</summary>
@@ -57,9 +58,7 @@ public static class TypedGroup
     {
         ArgumentNullException.ThrowIfNull(session);
         ArgumentNullException.ThrowIfNull(group);
-        return session.BelongsTo(group.Group)
-            ? TypedSubmitter.Propose(group, command, new(default, session), cancellationToken)
-            : throw new ArgumentException("The session was opened on another group or replica.", nameof(session));
+        return Propose(group, command, In(session, group.Group), cancellationToken);
     }
 
     /// <summary>Runs a read-only function on the state machine, between two batches.</summary>
@@ -77,13 +76,60 @@ public static class TypedGroup
     {
         ArgumentNullException.ThrowIfNull(group);
         ArgumentNullException.ThrowIfNull(query);
-
-        // The query may need a migration that a new group is about to run.
-        return level.Level == ReadLevel.Linearizable
-            && GroupReleases.Of(group.Group.Runtime) is { MayRaiseVersion: true }
-            ? QueryWhenOpenAsync(group.Group, query, level, cancellationToken)
-            : Query(group.Group, query, level, cancellationToken);
+        return QueryAfterMigration(group.Group, query, level, cancellationToken);
     }
+
+    internal static ValueTask<CommandResult<TResult>> Propose<TArguments, TResult>(
+        Group group,
+        ReplicatedMethod<TArguments, TResult> method,
+        TArguments arguments,
+        IdempotencyKey? key,
+        Session? session,
+        CancellationToken token)
+        where TArguments : struct
+    {
+        key?.ThrowIfDefault();
+        Deduplication by = session is null ? new(key ?? default, null) : In(session, group);
+        return ReplicatedModel.Of(group)?.ProposeAsync(group, method, arguments, by, token)
+            ?? throw new ArgumentException($"Group '{group.Name}' does not run a replicated class.", nameof(method));
+    }
+
+    internal static ValueTask<QueryResult<TResult>> Query<TArguments, TResult>(
+        Group group,
+        ReplicatedMethod<TArguments, TResult> method,
+        TArguments arguments,
+        Read level,
+        CancellationToken token)
+        where TArguments : struct
+    {
+        TArguments copy = method.IsQuery
+            ? method.Copy(arguments)
+            : throw new ArgumentException($"'{method.Name}' is a command, and not a query.", nameof(method));
+        return QueryAfterMigration(group, (IStateMachine machine) => method.Query(machine, copy), level, token);
+    }
+
+    private static ValueTask<CommandResult<TReply>> Propose<TCommand, TReply>(
+        IGroup<TypedStateMachine<TCommand, TReply>> group,
+        TCommand command,
+        in Deduplication by,
+        CancellationToken token)
+    {
+        ArgumentNullException.ThrowIfNull(group);
+        TypedStateMachine<TCommand, TReply> machine = group.Machine;
+        return TypedSubmitter.Propose(group.Group, machine.Gate, command, machine.ReplySerializer, by, token);
+    }
+
+    private static Deduplication In(Session session, Group group) => session.BelongsTo(group)
+        ? new(default, session)
+        : throw new ArgumentException("The session was opened on another group or replica.", nameof(session));
+
+    /// <summary>The query may need a migration that a new group is about to run.</summary>
+    private static ValueTask<QueryResult<TResult>> QueryAfterMigration<TMachine, TResult>(
+        Group group, Func<TMachine, TResult> query, Read level, CancellationToken cancellationToken)
+        where TMachine : IStateMachine =>
+        level.Level == ReadLevel.Linearizable && GroupReleases.Of(group.Runtime) is { MayRaiseVersion: true }
+            ? QueryWhenOpenAsync(group, query, level, cancellationToken)
+            : Query(group, query, level, cancellationToken);
 
     private static ValueTask<QueryResult<TResult>> Query<TMachine, TResult>(
         Group group, Func<TMachine, TResult> query, Read level, CancellationToken cancellationToken)

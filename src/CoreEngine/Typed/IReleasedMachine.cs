@@ -12,6 +12,9 @@ internal interface IReleasedMachine : ITypedMachine
     /// <summary>The version that this release declares.</summary>
     int Version { get; }
 
+    /// <summary>The model of a replicated class, or null for any other state machine.</summary>
+    object? Methods { get; }
+
     /// <summary>The command that was being applied when the state machine threw, if it was.</summary>
     CommandContext? Failed { get; }
 

@@ -12,13 +12,26 @@ namespace CoreEngine.Typed;
 /// <summary>A serializer that writes JSON, possibly inside another format.</summary>
 internal interface IJsonFormat<T> : ICommandFormat<T>
 {
-    /// <summary>The contract of the part that is JSON.</summary>
-    JsonTypeInfo Type { get; }
+    /// <summary>The contract of the part that is JSON. Null for a replicated class, whose types the build checks.
+    /// </summary>
+    JsonTypeInfo? Type { get; }
+
+    /// <param name="initial">The initial value of the part that is JSON.</param>
+    Lazy<IStateJson> ForState(object? initial) => new(new StateJson(Type!, initial));
 
     ISerializer<T> ForReplies(Func<ApplyRules> rules);
 
     /// <summary>Returns this format with other functions for the part that is JSON.</summary>
-    ISerializer<T> With(Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read);
+    ISerializer<T> With(Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read) =>
+        new FunctionFormat<T>((value, writer) => write(value, writer), bytes => (T)read(bytes)!);
+}
+
+internal sealed class FunctionFormat<T>(Action<T, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, T> read)
+    : ISerializer<T>
+{
+    public void Serialize(T value, IBufferWriter<byte> writer) => write(value, writer);
+
+    public T Deserialize(ReadOnlySpan<byte> bytes) => read(bytes);
 }
 
 /// <summary>The default serializer: source-generated System.Text.Json.</summary>
@@ -53,15 +66,4 @@ internal sealed class JsonFormat<T> : IJsonFormat<T>
 
     public ISerializer<T> ForReplies(Func<ApplyRules> rules) =>
         new WholeReplies<T>(JsonContract.For(_type, JsonUse.Reply), rules);
-
-    public ISerializer<T> With(Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read) =>
-        new Functions(write, read);
-
-    private sealed class Functions(Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read)
-        : ISerializer<T>
-    {
-        public void Serialize(T value, IBufferWriter<byte> writer) => write(value, writer);
-
-        public T Deserialize(ReadOnlySpan<byte> bytes) => (T)read(bytes)!;
-    }
 }

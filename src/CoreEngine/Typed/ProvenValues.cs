@@ -82,6 +82,11 @@ internal static class ProvenValues
     /// <summary>A group accepts a command or reply that omits some parts, but then signs nothing about them.</summary>
     private static void RequireAllWritten<T>(T claim, IJsonFormat<T> json, JsonUse use)
     {
+        if (json.Type is null)
+        {
+            return;
+        }
+
         var contract = JsonContract.For(json.Type, use);
         _ = Serialize(claim, json.With(Write, contract.Read<object?>));
 

@@ -4,6 +4,7 @@ using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using CoreEngine.Apply;
 using CoreEngine.Typed;
+using CoreEngine.Typed.Json;
 
 namespace CoreEngine;
 
@@ -34,7 +35,7 @@ public static class Serializers
     public static ISerializer<T> Whole<T>(ISerializer<T> serializer)
     {
         ArgumentNullException.ThrowIfNull(serializer);
-        return serializer is IJsonFormat<T> json ? WholeValues<T>.Of(json) : serializer;
+        return serializer is IJsonFormat<T> { Type: not null } json ? WholeValues<T>.Of(json) : serializer;
     }
 
     private sealed class Wrapped<TInner, TOuter>(
@@ -44,7 +45,9 @@ public static class Serializers
 
         public byte[] Shape => inner.Shape;
 
-        public JsonTypeInfo Type => inner.Type;
+        public JsonTypeInfo? Type => inner.Type;
+
+        public Lazy<IStateJson> ForState(object? initial) => inner.ForState(initial);
 
         public void Serialize(TOuter value, IBufferWriter<byte> writer) => _outer.Serialize(value, writer);
 

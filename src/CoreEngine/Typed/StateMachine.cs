@@ -19,6 +19,7 @@ namespace CoreEngine;
 [SuppressMessage("ApiDesign", "RS0022", Justification = "the base class has no protected members")]
 public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine<TCommand, TReply>, IStateMachine
 {
+    private readonly Func<TCommand, CommandContext, TReply> _apply;
     private readonly ISerializer<TState> _states;
     private readonly StateSnapshots<TState> _snapshots;
 
@@ -38,7 +39,7 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     {
         ArgumentNullException.ThrowIfNull(states);
         State = initial;
-        _states = states;
+        (_states, _apply) = (states, Apply);
         _snapshots = new(states, initial) { Warn = LogWarning };
     }
 
@@ -62,13 +63,7 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
 
     private protected override bool HasRestoredOwnLayout => _snapshots.HasReadOwnLayout;
 
-    void IStateMachine.Apply(in CommittedBatch batch, ref ReplyWriter replies)
-    {
-        foreach (CommittedEntry entry in batch)
-        {
-            replies.Reply(entry, ApplyOne(entry, replies.IsWanted));
-        }
-    }
+    void IStateMachine.Apply(in CommittedBatch batch, ref ReplyWriter replies) => ApplyAll(batch, ref replies, _apply);
 
     ISnapshot IStateMachine.Capture() => _snapshots.Capture(State, RejectionDigest, Rules, StateMigrations.Count);
 
@@ -81,12 +76,8 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     /// <param name="path">The JSON names that lead to the collection, such as <c>Shop.Orders</c>; empty if the state is
     /// the collection. A name that older snapshots lack must end with <c>?</c>.</param>
     /// <param name="migrate">Returns the new form of an item.</param>
-    protected static Func<JsonNode?, JsonNode?> MigrateEach(string path, Func<JsonNode?, JsonNode?> migrate)
-    {
-        ArgumentNullException.ThrowIfNull(path);
-        ArgumentNullException.ThrowIfNull(migrate);
-        return new ItemMigration(path.Split('.', StringSplitOptions.RemoveEmptyEntries), migrate).Apply;
-    }
+    protected static Func<JsonNode?, JsonNode?> MigrateEach(string path, Func<JsonNode?, JsonNode?> migrate) =>
+        ItemMigration.Of(path, migrate);
 
     /// <summary>Applies a committed command to <see cref="State"/>, deterministically, and returns its reply.</summary>
     /// <exception cref="CommandRejectedException">Fails this command only. Throw it before changing the state, which
@@ -99,24 +90,5 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
         NativeAotWarning.Log(_states, warn);
     }
 
-    private ReadOnlySpan<byte> ApplyOne(scoped in CommittedEntry entry, bool isReplyWanted)
-    {
-        ulong index = entry.Index;
-        CommandContext context = ContextOf(index, entry.Term, entry.Stamp);
-        if (!TryDecode(entry.Command, context, out TCommand command, out ReadOnlySpan<byte> undecodable))
-        {
-            return undecodable;
-        }
-
-        try
-        {
-            TReply reply = Apply(command, context);
-            Current = null;
-            return isReplyWanted ? Encode(reply, index) : default;
-        }
-        catch (CommandRejectedException rejection)
-        {
-            return Reject(index, rejection.Message);
-        }
-    }
+    private protected override void RecordInitialState() => _snapshots.Prepare();
 }

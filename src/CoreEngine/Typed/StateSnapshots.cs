@@ -31,7 +31,7 @@ internal sealed class StateSnapshots<TState>
 
     private readonly ISerializer<TState> _serializer;
     private readonly IJsonFormat<TState>? _format;
-    private readonly StateJson? _json;
+    private readonly Lazy<IStateJson>? _json;
 
     /// <summary>The initial value of the part that is JSON.</summary>
     private object? _initial;
@@ -43,7 +43,7 @@ internal sealed class StateSnapshots<TState>
         if (_format is not null)
         {
             _format.With((value, _) => _initial = value, _ => null).Serialize(initial, new ArrayBufferWriter<byte>());
-            _json = new(_format.Type, _initial);
+            _json = _format.ForState(_initial);
         }
     }
 
@@ -52,9 +52,14 @@ internal sealed class StateSnapshots<TState>
     /// <inheritdoc cref="IReleasedMachine.HasRestoredOwnLayout"/>
     internal bool HasReadOwnLayout { get; private set; }
 
+    private IStateJson? Json => _json?.Value;
+
+    /// <summary>A replicated class has its initial state only after its own constructor has run.</summary>
+    internal void Prepare() => _ = Json;
+
     /// <summary>An immutable state is serialized later, beside the commands that replace it.</summary>
     internal IComparableState Capture(TState state, ulong digest, ApplyRules rules = default, int migrations = 0) =>
-        Immutability.IsProven(state)
+        _format is not { Type: null } && Immutability.IsProven(state)
             ? new DeferredView(() => Serialize(state, digest, rules, migrations))
             : Serialize(state, digest, rules, migrations);
 
@@ -81,7 +86,7 @@ internal sealed class StateSnapshots<TState>
         await stream.ReadExactlyAsync(header[3] == '1' ? default : more.AsMemory(), cancellationToken)
             .ConfigureAwait(false);
         int done = BinaryPrimitives.ReadInt32LittleEndian(more);
-        if (done > migrations.Count || (done < migrations.Count && _json is null))
+        if (done > migrations.Count || (done < migrations.Count && Json is null))
         {
             throw new InvalidDataException(
                 $"The snapshot has had {done} state migrations, and this release has {migrations.Count}. "
@@ -92,15 +97,9 @@ internal sealed class StateSnapshots<TState>
 
         byte[] shape = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(more.AsSpan(4))).ConfigureAwait(false);
         byte[] state = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(4))).ConfigureAwait(false);
-        HasReadOwnLayout = done == migrations.Count && _json?.IsOwn(shape) == true;
+        HasReadOwnLayout = done == migrations.Count && Json?.IsOwn(shape) == true;
         Func<string> next = Split(await ReadLinksAsync(reader, stream, cancellationToken).ConfigureAwait(false));
-        object? Restore(ReadOnlySpan<byte> json)
-        {
-            string links = next();
-            object? value = _json!.Links.Restore(_json.Restore(json, shape, [.. migrations.Skip(done)]), links);
-            return done < migrations.Count ? _json.Links.RequireUnmoved(value, links) : value;
-        }
-
+        object? Restore(ReadOnlySpan<byte> json) => Json!.Restore(json, shape, [.. migrations.Skip(done)], next());
         ISerializer<TState> serializer = _format?.With((_, _) => { }, Restore) ?? _serializer;
         return (serializer.Deserialize(state), BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(8)));
     }
@@ -135,21 +134,25 @@ internal sealed class StateSnapshots<TState>
     private View Serialize(TState state, ulong digest, ApplyRules rules, int migrations)
     {
         // TSM1 cannot record migrations, so they would run again.
-        bool isOld = migrations == 0 && (!rules.IsStrict || _json is null);
+        bool isOld = migrations == 0 && (!rules.IsStrict || Json is null);
         var bytes = new StateBuffer((int)long.Min(_lastBytes * 9L / 8 + 256, Array.MaxLength));
         string? loss = null;
         List<string> links = [];
         void Write(object? value, IBufferWriter<byte> writer)
         {
-            JsonContract contract = _json!.Contract;
-            string? found = JsonOutput.WriteAndInspect(
-                writer, value, isOld ? contract.Original : contract.Writing, contract);
+            string? found = Json!.Write(value, writer, isOld, out string shared);
             loss ??= found;
-            links.Add(loss is null ? _json.Links.Find(value) : "");
+            links.Add(shared);
         }
 
         (_format?.With(Write, _ => null) ?? _serializer).Serialize(state, bytes);
         _lastBytes = bytes.Length;
+        if (loss is not null && _format is { Type: null })
+        {
+            // A comparison comes within minutes, but the first snapshot may take months.
+            Warn?.Invoke($"cannot take a snapshot of this state: {loss}");
+        }
+
         byte[] text = Encoding.UTF8.GetBytes(string.Join('\t', links).TrimEnd());
         if (isOld && rules.SignsSnapshots && text is not [])
         {
@@ -179,7 +182,7 @@ internal sealed class StateSnapshots<TState>
         public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
         {
             ReadOnlyMemory<byte> rest = loss is null ? ReadBack() : throw new InvalidDataException(loss);
-            byte[] shape = isOld ? [] : owner._json?.ShapeBytes ?? [];
+            byte[] shape = isOld ? [] : owner.Json?.ShapeBytes ?? [];
             byte[] header = [.. isOld ? "TSM1"u8 : "TSM2"u8, .. new byte[HeaderBytes + ExtensionBytes - 4], .. shape];
             BinaryPrimitives.WriteInt32LittleEndian(header.AsSpan(4), rest.Length);
             BinaryPrimitives.WriteUInt64LittleEndian(header.AsSpan(8), digest);
@@ -203,7 +206,7 @@ internal sealed class StateSnapshots<TState>
 
         public StateSummary Hash(CancellationToken cancellationToken)
         {
-            if (owner._json is not { } json)
+            if (owner.Json is not { } json)
             {
                 return new(JsonTree.Hash(state.Span), state.Length, migrations ^ HashOfBytes, IsConclusive: false);
             }
@@ -213,7 +216,7 @@ internal sealed class StateSnapshots<TState>
             ulong hash = 0;
             ISerializer<TState> hasher = owner._format!.With((_, _) => { }, bytes =>
             {
-                hash = unchecked(hash + tree.Hash(bytes, json.Contract.Shape));
+                hash = unchecked(hash + tree.Hash(bytes, json.Shape));
                 return owner._initial;
             });
             var outer = new ArrayBufferWriter<byte>();
@@ -221,7 +224,7 @@ internal sealed class StateSnapshots<TState>
             return new(
                 JsonTree.Mix(hash, JsonTree.Hash(outer.WrittenSpan)), state.Length,
                 migrations ^ (int)(json.Defaults >> 41 << 8),
-                tree.IsConclusive && loss is null && !json.Contract.KeepsReferences);
+                tree.IsConclusive && loss is null && !json.KeepsReferences);
         }
 
         /// <summary>The log is trimmed after a snapshot, so whatever cannot be read back would be lost for good.
@@ -232,17 +235,17 @@ internal sealed class StateSnapshots<TState>
             int capacity = JsonTree.CapacityFor(state.Span);
             ArrayBufferWriter<byte>? unsorted = null;
             ISerializer<TState> serializer = owner._format?.With(
-                (value, output) => owner._json!.WriteSorted(value, output, unsorted ??= new(capacity)),
-                json => owner._json!.ReadBack(json, next(), isOld)) ?? owner._serializer;
+                (value, output) => owner.Json!.WriteSorted(value, output, unsorted ??= new(capacity)),
+                json => owner.Json!.ReadBack(json, next(), isOld)) ?? owner._serializer;
             TState copy = serializer.Deserialize(state.Span);
-            if (owner._json is not null && (isOld || !needsEqualBytes))
+            if (owner.Json is not null && (isOld || !needsEqualBytes))
             {
                 return state;
             }
 
             var again = new ArrayBufferWriter<byte>(capacity);
             serializer.Serialize(copy, again);
-            return owner._json is not null || again.WrittenSpan.SequenceEqual(state.Span)
+            return owner.Json is not null || again.WrittenSpan.SequenceEqual(state.Span)
                 ? again.WrittenMemory
                 : throw new InvalidDataException(
                     $"{typeof(TState).Name} changes when it is serialized and read back. Make the serializer read all "

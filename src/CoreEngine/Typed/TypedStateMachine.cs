@@ -46,6 +46,10 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     bool IReleasedMachine.HasRestoredOwnLayout => HasRestoredOwnLayout;
 
+    object? IReleasedMachine.Methods => Methods;
+
+    internal object? Methods { get; set; }
+
     internal ISerializer<TCommand> CommandSerializer { get; }
 
     internal ISerializer<TReply> ReplySerializer { get; }
@@ -88,13 +92,18 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     CommandGate IReleasedMachine.Attach(Action<string> warn, Predicate<CommandContext> skips, int waitingMax)
     {
+        RecordInitialState();
         (_warn, _skips, Rules, Current) = (warn, skips, default, null);
         return Gate = new(CommandSerializer, Warn, waitingMax) { UpgradeReason = UpgradeReason };
     }
 
     void IReleasedMachine.SeedRandom(ulong groupId) => _groupId = groupId;
 
-    void IReleasedMachine.VerifyRelease() => VerifyRelease();
+    void IReleasedMachine.VerifyRelease()
+    {
+        RecordInitialState();
+        VerifyRelease();
+    }
 
     void IReleasedMachine.WarnOfUncheckedFields(Action<string> warn) => WarnOfUncheckedFields(warn);
 
@@ -117,6 +126,11 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
     {
         NativeAotWarning.Log(CommandSerializer, warn);
         NativeAotWarning.Log(_replies, warn);
+    }
+
+    /// <summary>Before the first command. Repeating the call changes nothing.</summary>
+    private protected virtual void RecordInitialState()
+    {
     }
 
     private protected virtual void VerifyRelease()
@@ -205,6 +219,38 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         Current = null;
         RejectionDigest = unchecked((RejectionDigest + index) * 0x9E3779B97F4A7C15);
         return ReplyCodec.WriteError(_reply, CommandStatus.Rejected, reason);
+    }
+
+    /// <summary>For a state machine that keeps its state in memory.</summary>
+    private protected void ApplyAll(
+        in CommittedBatch batch, ref ReplyWriter replies, Func<TCommand, CommandContext, TReply> apply)
+    {
+        foreach (CommittedEntry entry in batch)
+        {
+            replies.Reply(entry, ApplyOne(entry, replies.IsWanted, apply));
+        }
+    }
+
+    private ReadOnlySpan<byte> ApplyOne(
+        scoped in CommittedEntry entry, bool isReplyWanted, Func<TCommand, CommandContext, TReply> apply)
+    {
+        ulong index = entry.Index;
+        CommandContext context = ContextOf(index, entry.Term, entry.Stamp);
+        if (!TryDecode(entry.Command, context, out TCommand command, out ReadOnlySpan<byte> undecodable))
+        {
+            return undecodable;
+        }
+
+        try
+        {
+            TReply reply = apply(command, context);
+            Current = null;
+            return isReplyWanted ? Encode(reply, index) : default;
+        }
+        catch (CommandRejectedException rejection)
+        {
+            return Reject(index, rejection.Message);
+        }
     }
 
     /// <summary>Other replicas may not have this failure, so skipping the command would make them diverge.</summary>

@@ -18,19 +18,19 @@ internal static class TypedSubmitter
     private static ArrayBufferWriter<byte>? _buffer;
 
     internal static ValueTask<CommandResult<TReply>> Propose<TCommand, TReply>(
-        IGroup<TypedStateMachine<TCommand, TReply>> group,
+        Group group,
+        CommandGate<TCommand> gate,
         TCommand command,
+        ISerializer<TReply> replies,
         in Deduplication by,
         CancellationToken token)
     {
-        ArgumentNullException.ThrowIfNull(group);
         _ = command ?? throw new ArgumentNullException(nameof(command));
         token.ThrowIfCancellationRequested();
-        CommandGate<TCommand> gate = group.Machine.Gate;
-        var call = TypedProposal<TReply>.Rent(group.Machine.ReplySerializer, by.Key.RetentionSeconds != 0);
+        var call = TypedProposal<TReply>.Rent(replies, by.Key.RetentionSeconds != 0);
         return call.Wrap(gate.IsOpen
-            ? Submit(group.Group, gate, command, call, by, token)
-            : Defer(group.Group, gate, command, call, by, token));
+            ? Submit(group, gate, command, call, by, token)
+            : Defer(group, gate, command, call, by, token));
     }
 
     private static ValueTask<Receipt> Submit<TCommand, TReply>(
@@ -66,7 +66,7 @@ internal static class TypedSubmitter
         : by.Key.RetentionSeconds != 0 ? group.ProposeAsync(bytes, by.Key, reply, token)
         : group.ProposeAsync(bytes, Durability.QuorumDurable, reply, token);
 
-    /// <summary>Waits with a copy, because the caller may change its command once this returns.</summary>
+    /// <summary>Waits with the bytes, because the caller may change its command once this returns.</summary>
     private static ValueTask<Receipt> Defer<TCommand, TReply>(
         Group group,
         CommandGate<TCommand> gate,
@@ -86,7 +86,7 @@ internal static class TypedSubmitter
         }
 
         if (group.Runtime.Inbox.IsTooLarge(bytes.WrittenCount, out _)
-            || CommandGate<TCommand>.TryRead(gate.Reader, bytes.WrittenSpan, out TCommand copy) is not null)
+            || CommandGate<TCommand>.TryRead(gate.Reader, bytes.WrittenSpan, out _) is not null)
         {
             return Submit(group, bytes.WrittenSpan, call.Memory, by, token);
         }
@@ -96,6 +96,7 @@ internal static class TypedSubmitter
         {
             try
             {
+                TCommand copy = gate.Reader.Deserialize(bytes.WrittenSpan);
                 started.SetResult(refusal.Code == RefusalCode.None
                     ? Submit(group, gate, copy, call, by, CancellationToken.None).AsTask()
                     : group.Runtime.Inbox.Refused(refusal).AsTask());

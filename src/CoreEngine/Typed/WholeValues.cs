@@ -17,7 +17,7 @@ internal static class WholeValues<T>
 
     private static ISerializer<T> Create(IJsonFormat<T> format)
     {
-        var contract = JsonContract.For(format.Type, JsonUse.Value);
+        var contract = JsonContract.For(format.Type!, JsonUse.Value);
         if (contract.Root.Reachable().Keys.FirstOrDefault(static it => it.DropsUnknown) is { } lossy)
         {
             throw new ArgumentException(

@@ -17,6 +17,20 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer, Func<ShapeMember, 
     /// <summary>The baseline of a part that was added later.</summary>
     private static readonly Shape Added = new(Shape.Object);
 
+    /// <summary>Finds the readers whose shapes differ. The baseline is null if commands need no fitting.</summary>
+    internal static (Shape? Baseline, Reader[] Peers) FindOthers(Shape own, CommandReaders readers)
+    {
+        byte[] same = own.ToBytes(hasNumbering: false);
+        Shape? Other(byte[] bytes) =>
+            Shape.Parse(bytes) is { } shape && !shape.ToBytes(hasNumbering: false).SequenceEqual(same) ? shape : null;
+        Reader[] peers =
+        [
+            .. readers.Members.Select(member => (member.Replica, Shape: Other(member.Shape)!))
+                .Where(static peer => peer.Shape is not null),
+        ];
+        return (Other(readers.Baseline) ?? (peers is [] ? null : own), peers);
+    }
+
     internal void Write(JsonElement value, string name, Shape own, Shape baseline, Reader[] peers)
     {
         foreach (Reader peer in peers)

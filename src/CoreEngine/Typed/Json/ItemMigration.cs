@@ -10,6 +10,13 @@ namespace CoreEngine.Typed.Json;
 /// <param name="path">The members that lead to the collection.</param>
 internal sealed class ItemMigration(string[] path, Func<JsonNode?, JsonNode?> migrate)
 {
+    internal static Func<JsonNode?, JsonNode?> Of(string path, Func<JsonNode?, JsonNode?> migrate)
+    {
+        ArgumentNullException.ThrowIfNull(path);
+        ArgumentNullException.ThrowIfNull(migrate);
+        return new ItemMigration(path.Split('.', StringSplitOptions.RemoveEmptyEntries), migrate).Apply;
+    }
+
     /// <summary>Runs any migration on a state's text.</summary>
     internal static ReadOnlySpan<byte> Run(Func<JsonNode?, JsonNode?> migration, ReadOnlySpan<byte> json)
     {

@@ -35,7 +35,7 @@ internal sealed class Shape(string kind, Type? declared = null)
 
     internal Type? Type { get; } = declared is null ? null : Nullable.GetUnderlyingType(declared) ?? declared;
 
-    internal bool IsNullable { get; private set; } = declared is not null && JsonMember.DefaultOf(declared) is null;
+    internal bool IsNullable { get; init; } = declared is not null && JsonMember.DefaultOf(declared) is null;
 
     /// <summary>It keeps unknown members as extension data.</summary>
     internal bool IsOpen { get; set; }
@@ -52,7 +52,7 @@ internal sealed class Shape(string kind, Type? declared = null)
 
     /// <summary>For an enum that is written as numbers: NAME=NUMBER of each value, separated by commas. It is stored in
     /// place of the discriminator, which older releases ignore for an enum.</summary>
-    internal string Numbering { get; private set; } = "";
+    internal string Numbering { get; set; } = "";
 
     internal Shape Item { get => field ?? Any; set; }
 

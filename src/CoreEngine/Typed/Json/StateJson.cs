@@ -12,7 +12,7 @@ using System.Text.Json.Serialization.Metadata;
 namespace CoreEngine.Typed.Json;
 
 /// <summary>Checks and sorts the JSON of a state, and reads the JSON that another release wrote.</summary>
-internal sealed class StateJson
+internal sealed class StateJson : IStateJson
 {
     private readonly Dictionary<(Type, string), KeyComparer> _comparers = [];
     private readonly JsonElement _initial;
@@ -43,11 +43,13 @@ internal sealed class StateJson
 
     internal StateLinks Links { get; }
 
-    internal byte[] ShapeBytes { get; }
+    public Shape Shape => Contract.Shape;
 
-    /// <summary>A hash of the initial values that are not empty, or zero. The hash of a state depends on them.
-    /// </summary>
-    internal ulong Defaults { get; }
+    public byte[] ShapeBytes { get; }
+
+    public ulong Defaults { get; }
+
+    public bool KeepsReferences => Contract.KeepsReferences;
 
     internal static string SortedText(JsonElement value, Shape shape)
     {
@@ -56,16 +58,22 @@ internal sealed class StateJson
         return Encoding.UTF8.GetString(text.WrittenSpan);
     }
 
-    /// <param name="json">Holds the unsorted text meanwhile.</param>
-    internal void WriteSorted(object? state, IBufferWriter<byte> output, ArrayBufferWriter<byte> json)
+    public string? Write(object? state, IBufferWriter<byte> output, bool isOld, out string links)
+    {
+        string? loss =
+            JsonOutput.WriteAndInspect(output, state, isOld ? Contract.Original : Contract.Writing, Contract);
+        links = loss is null ? Links.Find(state) : "";
+        return loss;
+    }
+
+    public void WriteSorted(object? state, IBufferWriter<byte> output, ArrayBufferWriter<byte> json)
     {
         json.ResetWrittenCount();
         JsonOutput.Write(json, state, Contract.Reading);
         SortedJson.Write(output, json.WrittenSpan, Contract.Shape);
     }
 
-    /// <param name="isOld">It must also survive on a replica that runs 0.2.0.</param>
-    internal object? ReadBack(ReadOnlySpan<byte> json, string links, bool isOld)
+    public object? ReadBack(ReadOnlySpan<byte> json, string links, bool isOld)
     {
         object? copy = isOld ? JsonSerializer.Deserialize(json, Contract.Original) : Contract.Read<object?>(json);
         copy = Links.Restore(copy, links);
@@ -75,8 +83,18 @@ internal sealed class StateJson
     }
 
     /// <summary>Whether a stored shape is this release's, with or without the names of enums.</summary>
-    internal bool IsOwn(ReadOnlySpan<byte> shape) =>
+    public bool IsOwn(ReadOnlySpan<byte> shape) =>
         shape.SequenceEqual(ShapeBytes) || shape.SequenceEqual(Contract.Shape.ToBytes(hasNumbering: false));
+
+    public object? Restore(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations, string links)
+    {
+        object? value = Links.Restore(Restore(json, shape, migrations), links);
+        return migrations is [] ? value : Links.RequireUnmoved(value, links);
+    }
+
+    internal static InvalidDataException DoesNotFit(JsonException error) => new(
+        $"The snapshot does not fit this release's state at {error.Path}: {error.Message} "
+        + "Run the release that wrote it, or add a migration to StateMigrations.", error);
 
     /// <param name="shape">The writer's shape, which is empty for 0.2.0.</param>
     internal object? Restore(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations)
@@ -86,23 +104,15 @@ internal sealed class StateJson
             return Contract.Read<object?>(json);
         }
 
-        if (migrations is [] && EnumNumbers.FindChange(Contract.Shape, shape) is { } change)
-        {
-            throw new InvalidDataException(
-                $"The snapshot cannot be read, because {change}, or add a migration to StateMigrations.");
-        }
-
         JsonContract contract = shape is [] ? new(Contract.Original, JsonUse.OldState, _comparers) : Contract;
-        ReadOnlySpan<byte> adapted = Adapt(json, shape, contract.Shape, migrations);
+        ReadOnlySpan<byte> adapted = Adapt(json, shape, contract.Shape, _initial, migrations);
         try
         {
             return contract.Read<object?>(adapted);
         }
         catch (JsonException error)
         {
-            throw new InvalidDataException(
-                $"The snapshot does not fit this release's state at {error.Path}: {error.Message} "
-                + "Run the release that wrote it, or add a migration to StateMigrations.", error);
+            throw DoesNotFit(error);
         }
     }
 
@@ -137,15 +147,22 @@ internal sealed class StateJson
         return json;
     }
 
-    private ReadOnlySpan<byte> Adapt(
-        ReadOnlySpan<byte> json, byte[] shape, Shape own, Func<JsonNode?, JsonNode?>[] migrations)
+    /// <summary>Rewrites the JSON of another release for this one.</summary>
+    internal static ReadOnlySpan<byte> Adapt(
+        ReadOnlySpan<byte> json, byte[] shape, Shape own, JsonElement initial, Func<JsonNode?, JsonNode?>[] migrations)
     {
+        if (migrations is [] && EnumNumbers.FindChange(own, shape) is { } change)
+        {
+            throw new InvalidDataException(
+                $"The snapshot cannot be read, because {change}, or add a migration to StateMigrations.");
+        }
+
         json = Migrate(json, migrations);
         var adapted = new ArrayBufferWriter<byte>(JsonTree.CapacityFor(json));
         using (var writer = new Utf8JsonWriter(adapted))
         {
             var root = new JsonCursor(json);
-            new Adapter(writer, shape is []).Write(ref root, own, Shape.Parse(shape) ?? Shape.Any, _initial);
+            new Adapter(writer, shape is []).Write(ref root, own, Shape.Parse(shape) ?? Shape.Any, initial);
         }
 
         return adapted.WrittenSpan;
@@ -230,8 +247,8 @@ internal sealed class StateJson
         {
             foreach ((string name, JsonElement first) in missing)
             {
-                if (own.Members.GetValueOrDefault(name)?.Source is { IsComputed: false, IsRandom: false } member
-                    && !(isOld && member.IsOmittable))
+                if (own.Members.GetValueOrDefault(name) is { IsComputed: false } member
+                    && member.Source is not { IsRandom: true } && !(isOld && member.Source is { IsOmittable: true }))
                 {
                     writer.WritePropertyName(name);
                     first.WriteTo(writer);
@@ -249,8 +266,8 @@ internal sealed class StateJson
             {
                 throw new InvalidDataException(
                     $"The snapshot has data in ${string.Concat(_path.Reverse())}, and this release's state has no "
-                    + "such member. Keep the stored name with [JsonPropertyName], add a migration to StateMigrations, "
-                    + "or run the release that wrote it.");
+                    + "such member. Keep the stored name with [StoredAs] or [JsonPropertyName], add a migration to "
+                    + "StateMigrations, or run the release that wrote it.");
             }
         }
     }

@@ -18,16 +18,8 @@ internal sealed class StrictCommands<T> : ISerializer<T>
 
     internal StrictCommands(JsonContract contract, CommandReaders readers)
     {
-        byte[] own = contract.Shape.ToBytes(hasNumbering: false);
-        Shape? Other(byte[] bytes) =>
-            Shape.Parse(bytes) is { } shape && !shape.ToBytes(hasNumbering: false).SequenceEqual(own) ? shape : null;
         _contract = contract;
-        _peers =
-        [
-            .. readers.Members.Select(member => (member.Replica, Shape: Other(member.Shape)!))
-                .Where(static peer => peer.Shape is not null),
-        ];
-        _baseline = Other(readers.Baseline) ?? (_peers is [] ? null : contract.Shape);
+        (_baseline, _peers) = CommandFitter.FindOthers(contract.Shape, readers);
     }
 
     public void Serialize(T value, IBufferWriter<byte> writer)

@@ -1,0 +1,41 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.IO;
+using CoreEngine.Model;
+
+namespace CoreEngine.Generated;
+
+/// <summary>Wakes a group's alarms and live queries when it has applied more. Thread-safe.</summary>
+/// <remarks>They share one wait, because a group limits those.</remarks>
+internal sealed class AppliedSignal
+{
+    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _gate = new();
+    private (ulong Index, Task Passed)? _shared;
+
+    /// <summary>How long to leave the state machine to its commands after a query, which may scan the whole state.
+    /// </summary>
+    /// <param name="start">The timestamp from before the query.</param>
+    internal static TimeSpan PauseAfter(long start) =>
+        new(long.Clamp(4 * Ambient.Time.GetElapsedTime(start).Ticks, PauseMin.Ticks, PauseMax.Ticks));
+
+    /// <summary>Completes when the applied index is above this one, or the replica no longer serves.</summary>
+    internal Task WhenPast(Group group, ulong index)
+    {
+        lock (_gate)
+        {
+            if (_shared is not { Passed.IsCompleted: false } shared || shared.Index < index)
+            {
+                _shared = shared = (index, WaitAsync(group, index));
+            }
+
+            return shared.Index == index ? shared.Passed : Task.CompletedTask;
+        }
+    }
+
+    private static async Task WaitAsync(Group group, ulong index) =>
+        await group.WaitAsync(Frontier.Applied, index + 1).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+}

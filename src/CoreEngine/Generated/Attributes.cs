@@ -1,0 +1,53 @@
+using System;
+
+namespace CoreEngine;
+
+/// <summary>Makes a partial class a state machine. Every field is its state, and each method with
+/// <see cref="CommandAttribute"/> or <see cref="QueryAttribute"/> gets a typed call on <see cref="IGroup{TMachine}"/>.
+/// </summary>
+/// <remarks>On a partial type without such methods, it lets the replicated classes of other projects store that type.
+/// </remarks>
+[AttributeUsage(AttributeTargets.Class | AttributeTargets.Struct, Inherited = false)]
+public sealed class ReplicatedAttribute : Attribute
+{
+    /// <summary>Set it if the class takes over a group that used a JSON context. Enums then stay numbers, and commands
+    /// keep their computed properties. The default is false.</summary>
+    public bool KeepsJsonFormat { get; set; }
+}
+
+/// <summary>Marks a method that changes the state. It runs on every replica, in the order of the log.</summary>
+/// <remarks>It may take a <see cref="CommandContext"/>. To fail one call, it throws
+/// <see cref="CommandRejectedException"/> before any change. Any other exception stops the group.</remarks>
+[AttributeUsage(AttributeTargets.Method)]
+public sealed class CommandAttribute : Attribute;
+
+/// <summary>Marks a method that only reads the state. The caller gets a copy of its result.</summary>
+[AttributeUsage(AttributeTargets.Method)]
+public sealed class QueryAttribute : Attribute;
+
+/// <summary>Marks a command that the group runs by itself once a time in its state has passed.</summary>
+/// <param name="due">The name of a property or field of type <c>DateTimeOffset?</c>, which is null while nothing is
+/// due. The method must change the state so that this time moves on.</param>
+[AttributeUsage(AttributeTargets.Method)]
+public sealed class AlarmAttribute(string due) : Attribute
+{
+    /// <summary>The member that holds the next time.</summary>
+    public string Due => due;
+}
+
+/// <summary>Keeps a field, a property or a constructor parameter out of the state, such as a logger.</summary>
+[AttributeUsage(AttributeTargets.Field | AttributeTargets.Property | AttributeTargets.Parameter)]
+public sealed class NotStoredAttribute : Attribute;
+
+/// <summary>Keeps the stored name of a member, a parameter, an enum value or a subclass through a rename.</summary>
+/// <param name="name">The name in logs and snapshots. An empty one stores an only field or parameter without an object
+/// around it, or a command without a name, as some JSON contexts do.</param>
+[AttributeUsage(
+    AttributeTargets.Field | AttributeTargets.Property | AttributeTargets.Parameter | AttributeTargets.Method
+    | AttributeTargets.Class | AttributeTargets.Struct,
+    Inherited = false)]
+public sealed class StoredAsAttribute(string name) : Attribute
+{
+    /// <summary>The stored name.</summary>
+    public string Name => name;
+}

@@ -1,0 +1,109 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.Text.Json;
+using CoreEngine.Typed.Codecs;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Generated;
+
+/// <summary>A call of a replicated class's command, on its way through the engine.</summary>
+/// <remarks>Each thread reuses one for each method, so it is valid only until the method that receives it returns.
+/// </remarks>
+public abstract class Invocation
+{
+    private protected Invocation()
+    {
+    }
+
+    /// <summary>The method's stored name.</summary>
+    public abstract string Name { get; }
+
+    internal abstract void WriteCall(JsonSink sink);
+
+    internal abstract void Run(object machine, in CommandContext context);
+
+    internal abstract void WriteResult(IBufferWriter<byte> writer, bool sorts);
+}
+
+/// <summary>A command, whatever the types of its arguments and result.</summary>
+internal interface ICommand : ICase
+{
+    string Name { get; }
+
+    /// <summary>Begins after the discriminator, or on the first token if the command has no name.</summary>
+    Invocation Read(ref Utf8JsonReader reader);
+
+    Shape Describe(ShapeTable shapes);
+}
+
+/// <summary>All commands of a class, in the form of a base type with derived types.</summary>
+internal sealed class CommandsCodec(List<ICommand> commands) : Codec<Invocation>
+{
+    private ICommand? Unnamed => commands.Find(static it => it.Name is "");
+
+    internal override void Write(JsonSink sink, Invocation value) => value.WriteCall(sink);
+
+    internal override Invocation Read(ref Utf8JsonReader reader, JsonUse use)
+    {
+        ICommand? command = commands is not [{ Name: "" }] && Discriminator.TryRead(ref reader)
+            ? Discriminator.Find(commands, ref reader)
+            : Unnamed;
+        return command?.Read(ref reader) ?? throw new JsonException(
+            "The command has no $type. If a JSON context wrote it, add [StoredAs(\"\")] to its method.");
+    }
+
+    internal override Shape Describe(ShapeTable shapes, bool allowsNull)
+    {
+        Shape shape = Unnamed?.Describe(shapes) ?? new(Shape.Object, typeof(Invocation));
+        foreach (ICommand command in commands.FindAll(static it => it.Name is not ""))
+        {
+            (shape.Discriminator, shape.Cases[command.Name]) = (Discriminator.Name, command.Describe(shapes));
+        }
+
+        return shape;
+    }
+}
+
+/// <summary>The calls of one method.</summary>
+internal sealed class CallCodec<T>(string name, ObjectCodec<T> arguments) : Codec<T>
+{
+    internal override void Write(JsonSink sink, T value) => arguments.Write(sink, value, name);
+
+    internal override T Read(ref Utf8JsonReader reader, JsonUse use) => TryEnter(ref reader)
+        ? ReadArguments(ref reader)
+        : throw new JsonException($"The JSON is not a call of '{name}'.");
+
+    internal override T Copy(T value, int depth) => arguments.Copy(value, depth);
+
+    internal override Shape Describe(ShapeTable shapes, bool allowsNull) => arguments.Describe(shapes);
+
+    /// <inheritdoc cref="ICommand.Read"/>
+    internal T ReadArguments(ref Utf8JsonReader reader) =>
+        name is "" ? arguments.Read(ref reader, JsonUse.Command) : arguments.ReadFields(ref reader, JsonUse.Command);
+
+    internal bool Matches(ReadOnlySpan<byte> call)
+    {
+        var reader = new Utf8JsonReader(call);
+        return reader.Read() && TryEnter(ref reader);
+    }
+
+    private bool TryEnter(ref Utf8JsonReader reader) => arguments.Fields is [{ Name: "" }]
+        || (Discriminator.TryRead(ref reader)
+            ? name is not "" && reader.TokenType == JsonTokenType.String && reader.ValueTextEquals(name)
+            : name is "");
+}
+
+/// <summary>The result of a method that returns nothing. It ignores what another release has returned.</summary>
+internal sealed class VoidCodec : Codec<ValueTuple>
+{
+    internal override void Write(JsonSink sink, ValueTuple value) => sink.Writer.WriteNullValue();
+
+    internal override ValueTuple Read(ref Utf8JsonReader reader, JsonUse use)
+    {
+        reader.Skip();
+        return default;
+    }
+
+    internal override Shape Describe(ShapeTable shapes, bool allowsNull) => Shape.Any;
+}

@@ -1,0 +1,80 @@
+using System;
+using System.Collections.Generic;
+using System.Runtime.CompilerServices;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.IO;
+using CoreEngine.Model;
+
+namespace CoreEngine.Generated;
+
+/// <summary>Repeats a query when commands were applied. It runs only while its reader waits, so nothing queues up.
+/// </summary>
+internal static class LiveQuery
+{
+    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
+
+    internal static async IAsyncEnumerable<TResult> WatchAsync<TArguments, TResult>(
+        Group group,
+        ReplicatedMethod<TArguments, TResult> method,
+        TArguments arguments,
+        [EnumeratorCancellation] CancellationToken cancellationToken)
+        where TArguments : struct
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, group.HostStopping);
+        Read level = Read.Linearizable;
+        for (byte[] last = []; ;)
+        {
+            (ulong applied, long start) = (group.Frontiers.Applied, Ambient.Time.GetTimestamp());
+            if (await NextAsync(group, method, arguments, level, stop.Token).ConfigureAwait(false) is not { } result)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                yield break;
+            }
+
+            Task pause = last is [] ? Task.CompletedTask : Ambient.Delay(AppliedSignal.PauseAfter(start), stop.Token);
+            level = Read.AtLeast(result.Point.Token);
+            if (method.BytesOf(result.Value!) is var bytes && !bytes.SequenceEqual(last))
+            {
+                last = bytes;
+                yield return result.Value!;
+            }
+
+            await pause.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ReplicatedModel.Of(group)!.Applied.WhenPast(group, applied).WaitAsync(stop.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <returns>A granted result, or null if the wait was stopped or the group has closed.</returns>
+    private static async Task<QueryResult<TResult>?> NextAsync<TArguments, TResult>(
+        Group group, ReplicatedMethod<TArguments, TResult> method, TArguments arguments, Read level,
+        CancellationToken stop)
+        where TArguments : struct
+    {
+        try
+        {
+            while (true)
+            {
+                var result = await TypedGroup.Query(group, method, arguments, level, stop).ConfigureAwait(false);
+                Refusal refusal = result.Point.Refusal;
+                if (result.IsGranted || refusal.Code == RefusalCode.Closing)
+                {
+                    return result.IsGranted ? result : null;
+                }
+
+                if (!refusal.IsTransient || refusal.Code == RefusalCode.ReplicaPaused)
+                {
+                    throw new InvalidOperationException(
+                        $"The live query '{method.Name}' has ended. Start it on another replica. {refusal}");
+                }
+
+                await Ambient.Delay(RetryPause, stop).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+}

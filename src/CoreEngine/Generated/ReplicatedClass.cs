@@ -1,0 +1,69 @@
+using System;
+using System.Collections.Generic;
+using System.ComponentModel;
+using System.Diagnostics.CodeAnalysis;
+using System.IO.Pipelines;
+using System.Text.Json.Nodes;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Typed;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Generated;
+
+/// <summary>The base class that <see cref="ReplicatedAttribute"/> adds. Its virtual members are for later releases of
+/// an application.</summary>
+/// <remarks>It does not derive from <see cref="StateMachine{TState, TCommand, TReply}"/>, so that an application can
+/// use the names State and Apply.</remarks>
+[SuppressMessage("Design", "CA1033", Justification = "only the engine calls the span API")]
+[SuppressMessage("ApiDesign", "RS0022", Justification = "the base class's protected members are public API")]
+public abstract class ReplicatedClass : TypedStateMachine<Invocation, Invocation>, IStateMachine
+{
+    private readonly Func<Invocation, CommandContext, Invocation> _apply;
+    private readonly StateSnapshots<object> _snapshots;
+
+    /// <summary>Creates the state machine.</summary>
+    protected ReplicatedClass()
+        : this(new ReplicatedModel())
+    {
+    }
+
+    [SuppressMessage("Usage", "CA2214", Justification = "the generated override reads no field")]
+    private ReplicatedClass(ReplicatedModel model)
+        : base(model.Commands, model.Replies)
+    {
+        _apply = (command, context) => model.Apply(command, context);
+        _snapshots = new(model.States, this) { Warn = LogWarning };
+        model.Attach(this, static command => command);
+        DescribeMembers(model);
+    }
+
+    /// <inheritdoc cref="StateMachine{TState, TCommand, TReply}.InlineSafe"/>
+    public virtual bool InlineSafe => false;
+
+    ulong IStateMachine.StateDigest => RejectionDigest;
+
+    /// <inheritdoc cref="StateMachine{TState, TCommand, TReply}.StateMigrations"/>
+    protected virtual IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [];
+
+    private protected override bool HasRestoredOwnLayout => _snapshots.HasReadOwnLayout;
+
+    void IStateMachine.Apply(in CommittedBatch batch, ref ReplyWriter replies) => ApplyAll(batch, ref replies, _apply);
+
+    ISnapshot IStateMachine.Capture() => _snapshots.Capture(this, RejectionDigest, Rules, StateMigrations.Count);
+
+    async ValueTask IStateMachine.RestoreAsync(PipeReader reader, CancellationToken cancellationToken) =>
+        (_, RejectionDigest) =
+            await _snapshots.ReadAsync(reader, StateMigrations, cancellationToken).ConfigureAwait(false);
+
+    /// <inheritdoc cref="StateMachine{TState, TCommand, TReply}.MigrateEach"/>
+    protected static Func<JsonNode?, JsonNode?> MigrateEach(string path, Func<JsonNode?, JsonNode?> migrate) =>
+        ItemMigration.Of(path, migrate);
+
+    /// <summary>The source generator implements this for a partial class with <see cref="ReplicatedAttribute"/>.
+    /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    protected abstract void DescribeMembers(ReplicatedModel model);
+
+    private protected override void RecordInitialState() => _snapshots.Prepare();
+}

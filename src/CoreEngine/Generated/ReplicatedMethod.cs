@@ -1,0 +1,112 @@
+using System;
+using System.Buffers;
+using System.ComponentModel;
+using System.Text;
+using System.Text.Json;
+using CoreEngine.Typed;
+using CoreEngine.Typed.Codecs;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Generated;
+
+/// <summary>A command or query of a replicated class, as in <c>Theatre.Methods.Hold</c>. Use it to read a change feed,
+/// to verify a proof, or to send a call elsewhere. It needs no instance of the class, and is thread-safe.</summary>
+public sealed class ReplicatedMethod<TArguments, TResult> : ICommand
+    where TArguments : struct
+{
+    [ThreadStatic]
+    private static Reused? _reused;
+
+    private readonly byte[] _utf8Name;
+    private readonly CallCodec<TArguments> _calls;
+    private readonly Codec<TResult> _results;
+    private readonly CodecFormat<TResult> _replies;
+    private readonly Func<object, TArguments, CommandContext, TResult> _run;
+
+    /// <summary>For generated code. The serializers must come from <see cref="ReplicatedModel"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public ReplicatedMethod(
+        string name,
+        bool isQuery,
+        ISerializer<TArguments> arguments,
+        ISerializer<TResult> result,
+        Func<object, TArguments, CommandContext, TResult> run)
+    {
+        (Name, IsQuery, _run, _utf8Name) = (name, isQuery, run, Encoding.UTF8.GetBytes(name));
+        (_calls, _results) = (new(name, (ObjectCodec<TArguments>)arguments), (Codec<TResult>)result);
+        (Arguments, _replies) = (new CodecFormat<TArguments>(_calls, JsonUse.Command), new(_results, JsonUse.Reply));
+    }
+
+    /// <summary>The stored name, which <see cref="StoredAsAttribute"/> keeps through a rename.</summary>
+    public string Name { get; }
+
+    /// <summary>False for a command.</summary>
+    public bool IsQuery { get; }
+
+    /// <summary>Converts a call to the JSON that the log holds: the method's name and its arguments.</summary>
+    public ISerializer<TArguments> Arguments { get; }
+
+    /// <summary>Converts the method's result to JSON.</summary>
+    public ISerializer<TResult> Result => _replies;
+
+    byte[] ICase.Utf8Name => _utf8Name;
+
+    /// <summary>Reads a command from a change feed, if it is a call of this method.</summary>
+    /// <exception cref="JsonException">This release cannot read the call whole.</exception>
+    public bool TryRead(ReadOnlySpan<byte> command, out TArguments arguments)
+    {
+        bool matches = !command.IsEmpty && !command.SequenceEqual(CommandGate.Invalid) && _calls.Matches(command);
+        arguments = matches ? Arguments.Deserialize(command) : default;
+        return matches;
+    }
+
+    /// <summary>Gets the arguments of a command, if it is a call of this method.</summary>
+    public bool TryRead(Invocation command, out TArguments arguments)
+    {
+        arguments = (command as Reused)?.Arguments ?? default;
+        return command is Reused;
+    }
+
+    Invocation ICommand.Read(ref Utf8JsonReader reader) => Bind(_calls.ReadArguments(ref reader));
+
+    Shape ICommand.Describe(ShapeTable shapes) => _calls.Describe(shapes);
+
+    /// <returns>Valid until this thread binds or reads the next call of this method.</returns>
+    internal Invocation Bind(TArguments arguments)
+    {
+        Reused call = _reused?.Method == this ? _reused : _reused = new(this);
+        call.Arguments = arguments;
+        return call;
+    }
+
+    internal TArguments Copy(TArguments arguments) => _calls.Copy(arguments, 0);
+
+    /// <summary>On the state machine's thread. Later commands cannot change the copy that it returns.</summary>
+    internal TResult Query(object machine, TArguments arguments) => _results.Copy(_run(machine, arguments, default), 0);
+
+    internal byte[] BytesOf(TResult result)
+    {
+        var json = new ArrayBufferWriter<byte>();
+        _replies.WriteReply(result, json, sorts: false);
+        return json.WrittenSpan.ToArray();
+    }
+
+    private sealed class Reused(ReplicatedMethod<TArguments, TResult> method) : Invocation
+    {
+        private TResult _result = default!;
+
+        public override string Name => method.Name;
+
+        internal ReplicatedMethod<TArguments, TResult> Method => method;
+
+        internal TArguments Arguments { get; set; }
+
+        internal override void WriteCall(JsonSink sink) => method._calls.Write(sink, Arguments);
+
+        internal override void Run(object machine, in CommandContext context) =>
+            _result = method._run(machine, Arguments, context);
+
+        internal override void WriteResult(IBufferWriter<byte> writer, bool sorts) =>
+            method._replies.WriteReply(_result, writer, sorts);
+    }
+}

@@ -1,0 +1,84 @@
+using System;
+using System.Collections.Generic;
+using System.Numerics;
+using System.Text.Json.Serialization;
+using CoreEngine.Typed.Codecs;
+
+namespace CoreEngine.Generated;
+
+// Generated code composes its serializers from these. Each takes only serializers that another one has returned.
+public sealed partial class ReplicatedModel
+{
+    /// <summary>The result of a method that returns nothing.</summary>
+    public static ISerializer<ValueTuple> Void { get; } = new VoidCodec();
+
+    /// <summary>A type that System.Text.Json has built in.</summary>
+    public static ISerializer<T> Scalar<T>(JsonConverter<T> converter) => new ScalarCodec<T>(converter);
+
+    /// <summary>A floating-point number, which may be NaN or infinite.</summary>
+    public static ISerializer<T> Float<T>(JsonConverter<T> converter)
+        where T : IFloatingPointIeee754<T> => new FloatCodec<T>(new ScalarCodec<T>(converter));
+
+    /// <summary>An enum with its stored names.</summary>
+    public static ISerializer<T> Choice<T>(
+        (string, T)[] values, Func<T, long> toNumber, Func<long, T> fromNumber, bool isFlags, bool isNumeric)
+        where T : struct, Enum => new EnumCodec<T>(values, toNumber, fromNumber, isFlags, isNumeric);
+
+    /// <summary>A nullable value type.</summary>
+    public static ISerializer<T?> Optional<T>(ISerializer<T> inner)
+        where T : struct => new NullableCodec<T>((Codec<T>)inner);
+
+    /// <summary>A reference type that is not declared nullable.</summary>
+    public static ISerializer<T> NotNull<T>(ISerializer<T> inner)
+        where T : class => new NotNullCodec<T>((Codec<T>)inner);
+
+    /// <summary>The item of a dictionary whose keys can be names in a JSON object.</summary>
+    public static ISerializer<KeyValuePair<TKey, TValue>> Entry<TKey, TValue>(
+        ISerializer<TKey> key, ISerializer<TValue> value) =>
+        new EntryCodec<TKey, TValue>((KeyCodec<TKey>)key, (Codec<TValue>)value);
+
+    /// <summary>An array, a list, a set or a dictionary.</summary>
+    public static ISerializer<T> Collection<T, TItem>(
+        ISerializer<TItem> item,
+        Func<T, IEnumerable<TItem>?> items,
+        Func<List<TItem>, T> create,
+        Func<T, bool> isRestorable,
+        bool isOrdered,
+        bool isMutable) =>
+        new CollectionCodec<T, TItem>((Codec<TItem>)item, items, create, isRestorable, isOrdered, isMutable);
+
+    /// <summary>Whether two collections order or match their keys alike.</summary>
+    public static bool IsSameComparer(object? actual, object? expected)
+    {
+        return Equals(Normalize(actual), Normalize(expected));
+
+        static object? Normalize(object? it) => it == EqualityComparer<string>.Default ? StringComparer.Ordinal : it;
+    }
+
+    /// <summary>A type whose fields and subclasses are added next.</summary>
+    public static ISerializer<T> Object<T>(Func<T>? create, bool hasIdentity) =>
+        new ObjectCodec<T>(create, hasIdentity);
+
+    /// <summary>Adds a field to a result of <see cref="Object"/>.</summary>
+    public static void AddField<TOwner, T>(
+        ISerializer<TOwner> owner,
+        string name,
+        string label,
+        ISerializer<T> value,
+        Func<TOwner, T> get,
+        Func<TOwner, T, TOwner> set,
+        Func<T>? initial) =>
+        ((ObjectCodec<TOwner>)owner).Fields.Add(
+            new FieldCodec<TOwner, T>(name, label, (Codec<T>)value, get, set, initial));
+
+    /// <summary>Adds a property that is written in commands, and skipped when it is read.</summary>
+    public static void AddComputed<TOwner, T>(
+        ISerializer<TOwner> owner, string name, ISerializer<T> value, Func<TOwner, T> get) =>
+        ((ObjectCodec<TOwner>)owner).Computed.Add(
+            new FieldCodec<TOwner, T>(name, name, (Codec<T>)value, get, static (it, _) => it, null));
+
+    /// <summary>Adds a subclass to a result of <see cref="Object"/>.</summary>
+    public static void AddCase<TBase, T>(ISerializer<TBase> owner, string name, ISerializer<T> derived)
+        where T : TBase =>
+        ((ObjectCodec<TBase>)owner).Cases.Add(new CaseCodec<TBase, T>(name, (ObjectCodec<T>)derived));
+}

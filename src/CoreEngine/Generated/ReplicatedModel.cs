@@ -1,0 +1,141 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.ComponentModel;
+using System.Text.Json.Serialization.Metadata;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Apply;
+using CoreEngine.Typed;
+using CoreEngine.Typed.Codecs;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Generated;
+
+/// <summary>Connects one instance of a replicated class to the engine. Only generated code and the base classes use
+/// it.</summary>
+/// <remarks>A base class needs its serializers before it can ask the derived class. So it starts with those of an empty
+/// model, which its constructor then lets the generated code fill.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public sealed partial class ReplicatedModel
+{
+    private readonly List<ICommand> _commands = [];
+    private Lazy<IStateJson>? _state;
+    private Target? _target;
+
+    /// <summary>Creates an empty model.</summary>
+    public ReplicatedModel()
+    {
+        Commands = new CodecFormat<Invocation>(new CommandsCodec(_commands), JsonUse.Command);
+        States = new StateFormat(this);
+    }
+
+    /// <summary>The serializer of the fields, for a typed state machine's constructor.</summary>
+    public ISerializer<object> States { get; }
+
+    /// <summary>The serializer of the commands, for a typed state machine's constructor.</summary>
+    public ISerializer<Invocation> Commands { get; }
+
+    /// <summary>The serializer of the replies, for a typed state machine's constructor.</summary>
+    public ISerializer<Invocation> Replies { get; } = new ReplyFormat();
+
+    internal List<Alarm> Alarms { get; } = [];
+
+    internal AppliedSignal Applied { get; } = new();
+
+    /// <summary>Joins the model to its state machine.</summary>
+    /// <param name="wrap">Makes the base class's command.</param>
+    public void Attach<TCommand>(TypedStateMachine<TCommand, Invocation> machine, Func<Invocation, TCommand> wrap)
+    {
+        _target = new Target<TCommand>(machine, wrap);
+        machine.Methods = this;
+    }
+
+    /// <summary>Declares the fields as the state.</summary>
+    public void AddState<TMachine>(TMachine machine, ISerializer<TMachine> fields)
+        where TMachine : class => _state = new(() => new FieldState<TMachine>(machine, (ObjectCodec<TMachine>)fields));
+
+    /// <summary>Declares a command.</summary>
+    public void AddCommand<TArguments, TResult>(ReplicatedMethod<TArguments, TResult> method)
+        where TArguments : struct => _commands.Add(method);
+
+    /// <summary>Declares a command that is proposed when a time has passed.</summary>
+    public void AddAlarm<TArguments>(ReplicatedMethod<TArguments, ValueTuple> method, Func<DateTimeOffset?> due)
+        where TArguments : struct
+    {
+        AddCommand(method);
+        Alarms.Add(new(method.Name, due, (group, token) => ProposeAsync(group, method, default, default, token)));
+    }
+
+    /// <summary>Runs a command, and returns it with its result.</summary>
+    public Invocation Apply(Invocation command, in CommandContext context)
+    {
+        command.Run(_target!.Machine, context);
+        return command;
+    }
+
+    /// <returns>Null unless the group runs a replicated class.</returns>
+    internal static ReplicatedModel? Of(Group group) => Of(group.Runtime.Machine);
+
+    internal static ReplicatedModel? Of(IStateMachine machine) =>
+        (machine as IReleasedMachine)?.Methods as ReplicatedModel;
+
+    internal ValueTask<CommandResult<TResult>> ProposeAsync<TArguments, TResult>(
+        Group group,
+        ReplicatedMethod<TArguments, TResult> method,
+        TArguments arguments,
+        in Deduplication by,
+        CancellationToken token)
+        where TArguments : struct => _commands.Contains(method)
+        ? _target!.ProposeAsync(group, method.Bind(arguments), method.Result, by, token)
+        : throw new ArgumentException($"'{method.Name}' is not a command of group '{group.Name}'.", nameof(method));
+
+    private abstract class Target(object machine)
+    {
+        internal object Machine => machine;
+
+        internal abstract ValueTask<CommandResult<T>> ProposeAsync<T>(
+            Group group, Invocation command, ISerializer<T> replies, in Deduplication by, CancellationToken token);
+    }
+
+    private sealed class Target<TCommand>(
+        TypedStateMachine<TCommand, Invocation> machine, Func<Invocation, TCommand> wrap) : Target(machine)
+    {
+        internal override ValueTask<CommandResult<T>> ProposeAsync<T>(
+            Group group, Invocation command, ISerializer<T> replies, in Deduplication by, CancellationToken token) =>
+            TypedSubmitter.Propose(group, machine.Gate, wrap(command), replies, by, token);
+    }
+
+    /// <summary>The engine uses only one variant of these, which the derived class supplies.</summary>
+    private abstract class VariantFormat<T> : IJsonFormat<T>
+    {
+        public JsonTypeInfo? Type => null;
+
+        public byte[] Shape => [];
+
+        public void Serialize(T value, IBufferWriter<byte> writer) => throw Misuse();
+
+        public T Deserialize(ReadOnlySpan<byte> bytes) => throw Misuse();
+
+        public ISerializer<T> Strict(CommandReaders readers) => throw Misuse();
+
+        public virtual ISerializer<T> ForReplies(Func<ApplyRules> rules) => throw Misuse();
+
+        public virtual Lazy<IStateJson> ForState(object? initial) => throw Misuse();
+
+        private static NotSupportedException Misuse() =>
+            new("This serializer is only for the constructor of a typed state machine.");
+    }
+
+    /// <summary>A caller reads the reply with its own method's serializer.</summary>
+    private sealed class ReplyFormat : VariantFormat<Invocation>
+    {
+        public override ISerializer<Invocation> ForReplies(Func<ApplyRules> rules) => new FunctionFormat<Invocation>(
+            (call, writer) => call.WriteResult(writer, rules().SortsReplies), Deserialize);
+    }
+
+    private sealed class StateFormat(ReplicatedModel model) : VariantFormat<object>
+    {
+        public override Lazy<IStateJson> ForState(object? initial) => new(() => model._state!.Value);
+    }
+}

@@ -1,0 +1,84 @@
+using System;
+using System.Buffers;
+using System.Text.Json;
+using CoreEngine.Model;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Typed.Codecs;
+
+/// <summary>Writes, reads, copies and describes one type of a replicated class, without reflection. Thread-safe.
+/// </summary>
+/// <remarks>The source generator composes these. So the rules of the format are here, and not in its templates.
+/// </remarks>
+internal abstract class Codec<T> : ISerializer<T>
+{
+    public void Serialize(T value, IBufferWriter<byte> writer)
+    {
+        if (JsonSink.Write(writer, this, value, JsonUse.Value) is { } loss)
+        {
+            throw new ArgumentException(loss, nameof(value));
+        }
+    }
+
+    public T Deserialize(ReadOnlySpan<byte> bytes) => Read(bytes, JsonUse.Value);
+
+    /// <exception cref="JsonException">The bytes are not one whole value of this type.</exception>
+    internal T Read(ReadOnlySpan<byte> bytes, JsonUse use)
+    {
+        if (use == JsonUse.Command && bytes.Length > Limits.EntryBytesMax)
+        {
+            throw new JsonException($"The call has {bytes.Length} bytes, and the limit is {Limits.EntryBytesMax}.");
+        }
+
+        var reader = new Utf8JsonReader(bytes, new JsonReaderOptions { MaxDepth = JsonSink.DepthMaxOf(use) });
+        try
+        {
+            _ = reader.Read();
+            T value = Read(ref reader, use);
+            return reader.Read() ? throw new JsonException("The value is followed by more JSON.") : value;
+        }
+        catch (Exception error) when (IsMalformed(error))
+        {
+            // The reader and the collections have their own types of exception.
+            throw new JsonException(error.Message, error);
+        }
+    }
+
+    internal abstract void Write(JsonSink sink, T value);
+
+    /// <summary>Begins on the value's first token, and ends on its last.</summary>
+    internal abstract T Read(ref Utf8JsonReader reader, JsonUse use);
+
+    /// <summary>Returns a value that shares nothing mutable with this one.</summary>
+    /// <exception cref="InvalidOperationException">The value could not be written either.</exception>
+    internal virtual T Copy(T value, int depth) => value;
+
+    internal Shape Describe(ShapeTable shapes) => Describe(shapes, allowsNull: !typeof(T).IsValueType);
+
+    internal abstract Shape Describe(ShapeTable shapes, bool allowsNull);
+
+    internal static bool IsMalformed(Exception error) =>
+        error is InvalidOperationException or FormatException or ArgumentException or OverflowException;
+
+    private protected static void Expect(in Utf8JsonReader reader, JsonTokenType expected)
+    {
+        if (reader.TokenType != expected)
+        {
+            throw new JsonException($"The JSON has {reader.TokenType} where {expected} is expected.");
+        }
+    }
+
+    private protected static int Deeper(int depth) => depth < JsonSink.DepthMaxOf(JsonUse.Reply)
+        ? depth + 1
+        : throw new InvalidOperationException($"{typeof(T).Name} {JsonSink.TooDeep}");
+}
+
+/// <summary>A type whose values can be the names in a JSON object.</summary>
+internal abstract class KeyCodec<T> : Codec<T>
+{
+    internal abstract void WriteKey(JsonSink sink, T key);
+
+    internal abstract T ReadKey(ref Utf8JsonReader reader);
+
+    internal virtual Shape DescribeKey(ShapeTable shapes) => Describe(shapes);
+}

@@ -1,0 +1,75 @@
+using System;
+using System.Text;
+using System.Text.Json;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Typed.Codecs;
+
+/// <summary>A field of an object, or a parameter of a method. Setters return the owner, for structs.</summary>
+/// <param name="name">The stored name. If it is empty, this only field's value stands for its owner.</param>
+internal abstract class FieldCodec<TOwner>(string name)
+{
+    internal string Name => name;
+
+    internal byte[] Utf8Name { get; } = Encoding.UTF8.GetBytes(name);
+
+    internal JsonEncodedText EncodedName { get; } = JsonEncodedText.Encode(name);
+
+    internal abstract void Write(JsonSink sink, TOwner owner);
+
+    internal abstract TOwner Read(ref Utf8JsonReader reader, JsonUse use, TOwner owner);
+
+    /// <summary>Sets the value that the field has if the JSON lacks it.</summary>
+    internal abstract TOwner Initialize(TOwner owner);
+
+    internal abstract TOwner Copy(TOwner source, TOwner target, int depth);
+
+    internal abstract void Move(TOwner source, TOwner target);
+
+    internal abstract ShapeMember Describe(ShapeTable shapes);
+}
+
+/// <param name="label">The name in the source, for messages.</param>
+/// <param name="initial">Null if the JSON must have the field.</param>
+internal sealed class FieldCodec<TOwner, T>(
+    string name, string label, Codec<T> codec, Func<TOwner, T> get, Func<TOwner, T, TOwner> set, Func<T>? initial)
+    : FieldCodec<TOwner>(name)
+{
+    internal override void Write(JsonSink sink, TOwner owner)
+    {
+        string outer = sink.Member;
+        sink.Member = label;
+        codec.Write(sink, get(owner));
+        sink.Member = outer;
+    }
+
+    internal override TOwner Read(ref Utf8JsonReader reader, JsonUse use, TOwner owner)
+    {
+        try
+        {
+            return set(owner, codec.Read(ref reader, use));
+        }
+        catch (Exception error) when (error is JsonException { Path: null } || Codec<T>.IsMalformed(error))
+        {
+            // Only the innermost field names itself.
+            throw new JsonException($"{label} cannot be read: {error.Message}", label, null, null, error);
+        }
+    }
+
+    internal override TOwner Initialize(TOwner owner) => initial is not null
+        ? set(owner, initial())
+        : throw new JsonException(
+            $"{label} is missing. Give it a constant default value, or make it nullable.", label, null, null);
+
+    internal override TOwner Copy(TOwner source, TOwner target, int depth) =>
+        set(target, codec.Copy(get(source), depth));
+
+    internal override void Move(TOwner source, TOwner target) => set(target, get(source));
+
+    internal override ShapeMember Describe(ShapeTable shapes)
+    {
+        Shape shape = codec.Describe(shapes);
+        string? text = shapes.Render(codec, shape, initial);
+        return new(shape, IsComputed: false, IsRequired: text is null) { Initial = text };
+    }
+}

@@ -1,0 +1,108 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Typed.Codecs;
+
+/// <summary>The state of a replicated class, which is its own fields.</summary>
+internal sealed class FieldState<TMachine> : IStateJson
+    where TMachine : class
+{
+    private readonly TMachine _machine;
+    private readonly ObjectCodec<TMachine> _codec;
+    private readonly JsonElement _initial;
+    private readonly Shape _stored;
+
+    /// <summary>Call it before the first command, because it records the initial values.</summary>
+    /// <exception cref="ArgumentException">The initial state cannot be stored.</exception>
+    internal FieldState(TMachine machine, ObjectCodec<TMachine> codec)
+    {
+        (_machine, _codec) = (machine, codec);
+        var json = new ArrayBufferWriter<byte>();
+        if (JsonSink.Write(json, codec, machine, JsonUse.State) is { } loss)
+        {
+            throw new ArgumentException(loss, nameof(machine));
+        }
+
+        _initial = JsonElement.Parse(json.WrittenSpan, JsonTree.Deep);
+        _stored = codec.Describe(new(JsonUse.State));
+        foreach (string name in codec.Fields.Select(static it => it.Name).Where(static it => it is not ""))
+        {
+            ShapeMember member = _stored.Members[name];
+            member.Initial = StateJson.SortedText(_initial.GetProperty(name), member.Shape);
+        }
+
+        ShapeBytes = _stored.ToBytes();
+        Defaults = MembersOf(_stored).Where(static it => ChangesHash(it.Value)).Select(static it => it.Key).Distinct()
+            .Aggregate(JsonTree.Hash("fields"), static (hash, name) => unchecked(hash + JsonTree.Hash(name)));
+
+        // The hash skips no initial value, so that it notices an initializer or a setting that has changed.
+        Shape = codec.Describe(new(JsonUse.State));
+        MembersOf(Shape).ToList().ForEach(static it => it.Value.Initial = null);
+    }
+
+    public Shape Shape { get; }
+
+    public byte[] ShapeBytes { get; }
+
+    public ulong Defaults { get; }
+
+    public bool KeepsReferences => false;
+
+    public bool IsOwn(ReadOnlySpan<byte> shape) => shape.SequenceEqual(ShapeBytes);
+
+    public string? Write(object? state, IBufferWriter<byte> output, bool isOld, out string links)
+    {
+        links = "";
+        return JsonSink.Write(output, _codec, _machine, JsonUse.State);
+    }
+
+    public object? ReadBack(ReadOnlySpan<byte> json, string links, bool isOld) => _codec.Read(json, JsonUse.State);
+
+    public void WriteSorted(object? state, IBufferWriter<byte> output, ArrayBufferWriter<byte> json)
+    {
+        json.ResetWrittenCount();
+        _ = JsonSink.Write(json, _codec, (TMachine)state!, JsonUse.State);
+        SortedJson.Write(output, json.WrittenSpan, Shape);
+    }
+
+    /// <summary>Changes the state machine only once the whole snapshot has been read.</summary>
+    public object? Restore(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations, string links)
+    {
+        if (links is not "")
+        {
+            throw new InvalidDataException(
+                "The snapshot has shared arrays or JSON nodes, which a replicated class cannot restore. Run the "
+                + "release that wrote it, and let it store copies.");
+        }
+
+        if (migrations is not [] || !IsOwn(shape))
+        {
+            json = StateJson.Adapt(json, shape, _stored, _initial, migrations);
+        }
+
+        try
+        {
+            TMachine restored = _codec.Read(json, JsonUse.State) ?? throw new JsonException("The state is null.");
+            _codec.Fields.ForEach(field => field.Move(restored, _machine));
+            return _machine;
+        }
+        catch (JsonException error)
+        {
+            throw StateJson.DoesNotFit(error);
+        }
+    }
+
+    private static IEnumerable<KeyValuePair<string, ShapeMember>> MembersOf(Shape root) =>
+        root.Reachable().Keys.SelectMany(static it => it.Members);
+
+    /// <summary>Whether a release that adds this member, or gives it this kind, hashes an equal state differently.
+    /// </summary>
+    private static bool ChangesHash(ShapeMember member) =>
+        !JsonTree.IsEmpty(member.Initial) || member.Shape.Kind == Shape.Set || member.Shape.Item.Kind == Shape.Set;
+}

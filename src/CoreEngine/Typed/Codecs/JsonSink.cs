@@ -1,0 +1,93 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Typed.Codecs;
+
+/// <summary>Receives the JSON of one value, and records the first part that it cannot carry.</summary>
+/// <remarks>The JSON stays well formed after such a loss, because a state is hashed all the same.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "the writer holds only managed memory")]
+internal sealed class JsonSink
+{
+    internal const string TooDeep = "is nested too deeply, or has a cycle. Refer to other objects by their keys.";
+
+    /// <summary>Keeps an idle writer from holding on to a large buffer. Nothing is written to it.</summary>
+    private static readonly ArrayBufferWriter<byte> Idle = new();
+
+    [ThreadStatic]
+    private static JsonSink? _unused;
+
+    private HashSet<object>? _seen;
+    private string? _loss;
+
+    internal Utf8JsonWriter Writer { get; } = new(Idle, new JsonWriterOptions { SkipValidation = true });
+
+    internal JsonUse Use { get; private set; }
+
+    internal bool HasLoss => _loss is not null;
+
+    /// <summary>The member that is being written, for messages.</summary>
+    internal string Member { get; set; } = "";
+
+    /// <summary>A state may nest more deeply than a command, because it stores the commands' arguments.</summary>
+    internal static int DepthMaxOf(JsonUse use) => use == JsonUse.State ? 256 : 64;
+
+    /// <returns>What the JSON lacks, with the remedy, or null.</returns>
+    internal static string? Write<T>(IBufferWriter<byte> output, Codec<T> codec, T value, JsonUse use)
+    {
+        JsonSink sink = _unused ?? new();
+        _unused = null;
+        (sink.Use, sink.Member, sink._loss) = (use, "The value", null);
+        sink.Writer.Reset(output);
+        codec.Write(sink, value);
+        sink.Writer.Flush();
+        sink.Writer.Reset(Idle);
+        sink._seen = null;
+        _unused = sink;
+        return sink._loss;
+    }
+
+    internal void Lose(string cause) => _loss ??= $"{Member} {cause}";
+
+    /// <summary>Call it before an object or a collection. If it returns false, it has written null instead.</summary>
+    /// <param name="identity">The value, if later commands could tell it from a copy.</param>
+    internal bool TryEnter(object? identity)
+    {
+        if (Writer.CurrentDepth >= DepthMaxOf(Use))
+        {
+            Lose(TooDeep);
+        }
+
+        if (Use == JsonUse.State && identity is not null
+            && !(_seen ??= new(ReferenceEqualityComparer.Instance)).Add(identity))
+        {
+            Lose("holds an object that the state also has elsewhere, and a snapshot would restore two copies. Keep it "
+                + "in one place and refer to it by its key, or use immutable records and collections.");
+        }
+
+        if (_loss is not null)
+        {
+            Writer.WriteNullValue();
+        }
+
+        return _loss is null;
+    }
+
+    /// <summary>The writer would replace half of a surrogate pair.</summary>
+    internal void CheckText(ReadOnlySpan<char> text)
+    {
+        while (Use != JsonUse.Reply && text.IndexOfAnyInRange('\uD800', '\uDFFF') is >= 0 and var at)
+        {
+            if (at + 1 == text.Length || !char.IsSurrogatePair(text[at], text[at + 1]))
+            {
+                Lose("has half of a surrogate pair. Cut text only between characters.");
+                return;
+            }
+
+            text = text[(at + 2)..];
+        }
+    }
+}

@@ -1,0 +1,212 @@
+using System;
+using System.Collections.Generic;
+using System.Text.Json;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Typed.Codecs;
+
+/// <summary>A class, a record, a struct, or the arguments of a method. It is read without running a constructor or a
+/// setter, so a copy has exactly the same fields.</summary>
+/// <remarks>Fields and subclasses are added before the first use, so that a type can contain itself.</remarks>
+/// <param name="create">Returns an instance with default fields. Null for an abstract type.</param>
+/// <param name="hasIdentity">Code can tell an instance from its copy.</param>
+internal sealed class ObjectCodec<T>(Func<T>? create, bool hasIdentity) : Codec<T>
+{
+    private const string UnknownSubclass =
+        "holds a subclass that the build has not seen. Declare it in the project of its base type.";
+
+    internal List<FieldCodec<T>> Fields { get; } = [];
+
+    /// <summary>Properties that commands have as a JSON context writes them, so that a retry has the same bytes.
+    /// </summary>
+    internal List<FieldCodec<T>> Computed { get; } = [];
+
+    internal List<CaseCodec<T>> Cases { get; } = [];
+
+    private FieldCodec<T>? Unwrapped => Fields is [{ Name: "" } only] ? only : null;
+
+    internal override void Write(JsonSink sink, T value)
+    {
+        if (typeof(T).IsValueType || value?.GetType() == typeof(T))
+        {
+            Write(sink, value, tag: "");
+        }
+        else if (value is not null && CaseOf(value) is { } derived)
+        {
+            derived.Write(sink, value);
+        }
+        else
+        {
+            sink.Writer.WriteNullValue();
+            if (value is not null)
+            {
+                sink.Lose(UnknownSubclass);
+            }
+        }
+    }
+
+    /// <param name="tag">The discriminator, or empty for none.</param>
+    internal void Write(JsonSink sink, T value, string tag)
+    {
+        if (Unwrapped is { } only)
+        {
+            only.Write(sink, value);
+            return;
+        }
+
+        if (!sink.TryEnter(hasIdentity ? value : null))
+        {
+            return;
+        }
+
+        sink.Writer.WriteStartObject();
+        if (tag is not "")
+        {
+            sink.Writer.WriteString(Discriminator.Utf8Name, tag);
+        }
+
+        WriteFields(sink, value, Fields);
+        if (sink is { Use: JsonUse.Command, HasLoss: false })
+        {
+            WriteFields(sink, value, Computed);
+        }
+
+        sink.Writer.WriteEndObject();
+    }
+
+    internal override T Read(ref Utf8JsonReader reader, JsonUse use)
+    {
+        if (Unwrapped is { } only)
+        {
+            return only.Read(ref reader, use, create!());
+        }
+
+        if (reader.TokenType == JsonTokenType.Null && !typeof(T).IsValueType)
+        {
+            return default!;
+        }
+
+        Expect(reader, JsonTokenType.StartObject);
+        return Cases.Count > 0 && Discriminator.TryRead(ref reader)
+            ? Discriminator.Find(Cases, ref reader).ReadFields(ref reader, use)
+            : ReadFields(ref reader, use);
+    }
+
+    /// <summary>Begins on the token before the first field.</summary>
+    internal T ReadFields(ref Utf8JsonReader reader, JsonUse use)
+    {
+        T value = (create ?? throw new JsonException($"{typeof(T).Name} needs {Discriminator.Name} first."))();
+        UInt128 seen = 0;
+        for (int next = 0; reader.Read() && reader.TokenType != JsonTokenType.EndObject;)
+        {
+            int index = IndexOf(ref reader, next);
+            if (index < 0)
+            {
+                SkipUnknown(ref reader, use);
+                continue;
+            }
+
+            if ((seen & (UInt128.One << index)) != 0)
+            {
+                throw new JsonException($"The member '{Fields[index].Name}' occurs twice.");
+            }
+
+            _ = reader.Read();
+            value = Fields[index].Read(ref reader, use, value);
+            (seen, next) = (seen | (UInt128.One << index), index + 1);
+        }
+
+        for (int index = 0; index < Fields.Count; index++)
+        {
+            value = (seen & (UInt128.One << index)) == 0 ? Fields[index].Initialize(value) : value;
+        }
+
+        return value;
+    }
+
+    internal override T Copy(T value, int depth)
+    {
+        if (value is null)
+        {
+            return value;
+        }
+
+        if (!typeof(T).IsValueType && value.GetType() != typeof(T))
+        {
+            return (CaseOf(value) ?? throw new InvalidOperationException($"{typeof(T).Name} {UnknownSubclass}"))
+                .Copy(value, depth);
+        }
+
+        T copy = create!();
+        foreach (FieldCodec<T> field in Fields)
+        {
+            copy = field.Copy(value, copy, Deeper(depth));
+        }
+
+        return copy;
+    }
+
+    internal override Shape Describe(ShapeTable shapes, bool allowsNull) =>
+        Unwrapped?.Describe(shapes).Shape ?? shapes.Get(this, Shape.Object, allowsNull, shape =>
+        {
+            shape.Discriminator = Cases is [] ? "" : Discriminator.Name;
+            Fields.ForEach(field => shape.Members[field.Name] = field.Describe(shapes));
+            Cases.ForEach(derived => shape.Cases[derived.Name] = derived.Describe(shapes));
+            foreach (FieldCodec<T> property in shapes.Use == JsonUse.Command ? Computed : [])
+            {
+                shape.Members[property.Name] = new(Shape.Any, IsComputed: true, IsRequired: false);
+            }
+        });
+
+    private static void WriteFields(JsonSink sink, T value, List<FieldCodec<T>> fields)
+    {
+        foreach (FieldCodec<T> field in fields)
+        {
+            sink.Writer.WritePropertyName(field.EncodedName);
+            field.Write(sink, value);
+        }
+    }
+
+    private CaseCodec<T>? CaseOf(T value)
+    {
+        foreach (CaseCodec<T> derived in Cases)
+        {
+            if (derived.Matches(value))
+            {
+                return derived;
+            }
+        }
+
+        return null;
+    }
+
+    /// <param name="expected">Where the search begins, because fields usually come in order.</param>
+    private int IndexOf(ref Utf8JsonReader reader, int expected)
+    {
+        for (int tried = 0; tried < Fields.Count; tried++)
+        {
+            int index = (expected + tried) % Fields.Count;
+            if (reader.ValueTextEquals(Fields[index].Utf8Name))
+            {
+                return index;
+            }
+        }
+
+        return -1;
+    }
+
+    private bool IsComputed(string name) => Computed.Exists(it => it.Name == name);
+
+    /// <summary>A cached reply may come from a later release.</summary>
+    private void SkipUnknown(ref Utf8JsonReader reader, JsonUse use)
+    {
+        string name = reader.GetString()!;
+        if (name == Discriminator.Name || (use != JsonUse.Reply && !IsComputed(name)))
+        {
+            throw new JsonException(
+                $"{typeof(T).Name} has no member {JsonText.Quote(name)}. If it was renamed, add [StoredAs].");
+        }
+
+        reader.Skip();
+    }
+}

@@ -1,0 +1,43 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.Text;
+using System.Text.Json;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Typed.Codecs;
+
+/// <summary>The shapes of one description, which ends the recursion of types that contain themselves.</summary>
+internal sealed class ShapeTable(JsonUse use)
+{
+    private readonly Dictionary<(object, bool), Shape> _shapes = [];
+
+    internal JsonUse Use => use;
+
+    /// <param name="describe">Adds the parts to a new shape.</param>
+    internal Shape Get<T>(Codec<T> codec, string kind, bool allowsNull, Action<Shape> describe)
+    {
+        if (!_shapes.TryGetValue((codec, allowsNull), out Shape? shape))
+        {
+            _shapes[(codec, allowsNull)] = shape = new(kind, typeof(T)) { IsNullable = allowsNull };
+            describe(shape);
+        }
+
+        return shape;
+    }
+
+    /// <summary>The JSON of an initial value, as <see cref="ShapeMember.Initial"/> holds it. Null if it has none.
+    /// </summary>
+    internal string? Render<T>(Codec<T> codec, Shape shape, Func<T>? initial) => JsonContract.Attempt(() =>
+    {
+        var json = new ArrayBufferWriter<byte>();
+        if (initial is null || JsonSink.Write(json, codec, initial(), use) is not null)
+        {
+            return null;
+        }
+
+        return use == JsonUse.State
+            ? StateJson.SortedText(JsonElement.Parse(json.WrittenSpan), shape)
+            : Encoding.UTF8.GetString(json.WrittenSpan);
+    });
+}

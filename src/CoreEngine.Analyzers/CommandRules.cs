@@ -49,7 +49,7 @@ internal static class CommandRules
         bool isOutside = origin.IsStatic
             ? code.Project.Declares(origin) && origin.Attribute("ThreadStatic") is null
             : code.Machine.Kind is not (MachineKind.Raw or MachineKind.Persistent) && Machine.IsMember(origin);
-        return isOutside && !IsScratch(origin, code);
+        return isOutside && !Machine.IsStateProperty(origin) && !IsScratch(origin, code);
     }
 
     /// <summary>Whether a command always resets a member before it uses it, so that nothing in it needs to last.

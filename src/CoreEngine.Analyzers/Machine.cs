@@ -10,7 +10,7 @@ internal enum MachineKind
     /// <summary>In its own fields, which it snapshots itself.</summary>
     Raw,
 
-    /// <summary>In the State property.</summary>
+    /// <summary>In the State property, or in the fields of a replicated class.</summary>
     Typed,
 
     /// <summary>In the State property, whose assignment a rejection undoes.</summary>
@@ -31,6 +31,9 @@ internal sealed class Machine(INamedTypeSymbol type, MachineKind kind, INamedTyp
 {
     private static readonly Dictionary<string, MachineKind> Kinds = new()
     {
+        ["CoreEngine.Generated.ReplicatedClass"] = MachineKind.Typed,
+        ["CoreEngine.Recipes.Outbox.ReplicatedOutbox"] = MachineKind.Typed,
+        ["CoreEngine.ReplicatedDatabase"] = MachineKind.Sqlite,
         ["CoreEngine.Recipes.Outbox.OutboxStateMachine"] = MachineKind.Outbox,
         ["CoreEngine.StateMachine"] = MachineKind.Typed,
         ["CoreEngine.SqliteStateMachine"] = MachineKind.Sqlite,
@@ -54,8 +57,26 @@ internal sealed class Machine(INamedTypeSymbol type, MachineKind kind, INamedTyp
     /// <summary>The engine's base class or interface, with the application's type arguments.</summary>
     internal INamedTypeSymbol EngineType => engineType;
 
-    /// <summary>The implementations of the members that the engine calls for a command.</summary>
-    internal IEnumerable<ISymbol> EntryPoints =>
+    /// <summary>The source generator completes it. No release has such a class, so its findings are errors.</summary>
+    internal bool IsGenerated => engineType.Name.StartsWith("Replicated", System.StringComparison.Ordinal);
+
+    /// <summary>What the engine calls for a command, and the members whose initializers make the first state.</summary>
+    internal IEnumerable<ISymbol> EntryPoints => Overrides.Concat(DueTimes)
+        .Concat(Members.Where(static it => it.IsMarked("Command") || it.IsMarked("Alarm") || IsStoredMember(it)));
+
+    /// <summary>The methods of a replicated class that run on one replica only.</summary>
+    internal IEnumerable<ISymbol> Queries => Members.Where(static it => it.IsMarked("Query")).Concat(DueTimes);
+
+    private IEnumerable<ISymbol> Members => type.SelfAndBases().TakeWhile(it => IsGenerated && !IsEngineType(it))
+        .SelectMany(static it => it.GetMembers());
+
+    private IEnumerable<ISymbol> DueTimes =>
+        from alarm in Members.Where(static it => it.IsMarked("Alarm"))
+        from due in Members.OfType<IPropertySymbol>()
+        where due.Name.Equals(alarm.Attribute("Alarm")!.ConstructorArguments.FirstOrDefault().Value)
+        select due.GetMethod;
+
+    private IEnumerable<ISymbol> Overrides =>
         from declaring in engineType.SelfAndBases().Concat(engineType.AllInterfaces)
         from member in declaring.GetMembers()
         where Deterministic.Contains(member.Name) && (member.IsAbstract || member.IsVirtual)
@@ -75,8 +96,9 @@ internal sealed class Machine(INamedTypeSymbol type, MachineKind kind, INamedTyp
         return engineType is null ? null : new(type, Kinds[engineType.FullName()], engineType);
     }
 
+    /// <summary>Whether this is the State property, or a member of a replicated class that takes its place.</summary>
     internal static bool IsStateProperty(ISymbol? symbol) =>
-        symbol is IPropertySymbol { Name: "State" } && IsEngineType(symbol.ContainingType);
+        (symbol is IPropertySymbol { Name: "State" } && IsEngineType(symbol.ContainingType)) || IsStoredMember(symbol);
 
     /// <summary>Whether this is an instance member of a state machine, or a constructor parameter that it captured.
     /// </summary>
@@ -84,7 +106,20 @@ internal sealed class Machine(INamedTypeSymbol type, MachineKind kind, INamedTyp
         symbol is IFieldSymbol or IPropertySymbol or IParameterSymbol { ContainingSymbol.Name: ".ctor" }
         && !symbol.IsStatic && Of(symbol.ContainingType) is not null;
 
+    private static bool IsStoredMember(ISymbol? symbol)
+    {
+        if (!IsMember(symbol) || Of(symbol!.ContainingType) is not { IsGenerated: true, Kind: MachineKind.Typed })
+        {
+            return false;
+        }
+
+        ISymbol? backing = symbol.ContainingType.GetMembers($"<{symbol.Name}>k__BackingField").FirstOrDefault();
+        return !symbol.IsMarked("NotStored") && !backing.IsMarked("NotStored")
+            && (symbol is not IPropertySymbol { SetMethod: null } || backing is not null);
+    }
+
     private static bool IsEngineType(INamedTypeSymbol type) =>
-        (type.Name.EndsWith("StateMachine", System.StringComparison.Ordinal) || type.Name is "IObjectType")
+        (type.Name.EndsWith("StateMachine", System.StringComparison.Ordinal) || type.Name is "IObjectType"
+            || type.Name.StartsWith("Replicated", System.StringComparison.Ordinal))
         && Kinds.ContainsKey(type.FullName());
 }

@@ -11,7 +11,7 @@ using Microsoft.CodeAnalysis.Operations;
 namespace CoreEngine.Analyzers;
 
 /// <summary>The source and settings of one compilation. It binds code on demand, and is thread-safe.</summary>
-internal sealed class Project(Compilation compilation, AnalyzerConfigOptionsProvider options)
+internal sealed class Project(Compilation compilation, AnalyzerConfigOptionsProvider? options)
 {
     private readonly ConcurrentDictionary<SyntaxTree, SemanticModel> _models = new();
     private readonly ConcurrentDictionary<ISymbol, IOperation?> _bodies = new(SymbolEqualityComparer.Default);
@@ -56,7 +56,7 @@ internal sealed class Project(Compilation compilation, AnalyzerConfigOptionsProv
         .OfType<INamespaceOrTypeSymbol>().SelectMany(TypesIn).Concat(scope.GetTypeMembers());
 
     private bool IsSet(string property) =>
-        options.GlobalOptions.TryGetValue($"build_property.{property}", out string? value)
+        options is not null && options.GlobalOptions.TryGetValue($"build_property.{property}", out string? value)
         && value.Equals("true", StringComparison.OrdinalIgnoreCase);
 
     private IOperation? Bind(ISymbol symbol)

@@ -40,6 +40,20 @@ internal sealed class QueryRules
             : [];
     }
 
+    /// <summary>The caller of a replicated class's query gets a copy, so only changes are mistakes.</summary>
+    internal static IEnumerable<Finding> Check(Project project, Machine machine)
+    {
+        (Changes changes, Origins origins) = (new(project), new(project));
+        return
+            from step in machine.Queries.SelectMany(query => project.BodyOf(query).DescendantsAndSelf())
+            let filled = (step as ICoalesceAssignmentOperation)?.Target as IMemberReferenceOperation
+            let changed = changes.All(step)
+                .Append(filled?.Member.IsMarked("NotStored") == false ? origins.Of(filled) : null)
+                .FirstOrDefault(Machine.IsStateProperty)
+            where changed is not null
+            select new Finding(Rules.QueryChanges, step.Syntax.GetLocation(), changed.Label());
+    }
+
     /// <summary>Other collections of the same type may never change.</summary>
     private static bool IsCollectionMember(IOperation? value) => value?.Type.ItemType() is not null
         && value.Symbol() is IFieldSymbol or IPropertySymbol { IsIndexer: false };

@@ -41,7 +41,9 @@ public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
             if (Machine.Of(context.Symbol as INamedTypeSymbol) is { } machine)
             {
                 Report(context.ReportDiagnostic, machine.Type.Name, machine.Type.Locations[0], () =>
-                    CommandRules.Check(project.CommandsOf(machine)).Concat(JsonTypes.Check(project, machine)));
+                    CommandRules.Check(project.CommandsOf(machine)).Concat(JsonTypes.Check(project, machine))
+                        .Concat(QueryRules.Check(project, machine)),
+                    machine.IsGenerated ? DiagnosticSeverity.Error : DiagnosticSeverity.Warning);
             }
         }
 
@@ -50,6 +52,17 @@ public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
             ExpressionSyntax callee = ((InvocationExpressionSyntax)context.Node).Expression;
             string? name = ((callee as MemberAccessExpressionSyntax)?.Name ?? callee as SimpleNameSyntax)?
                 .Identifier.Text;
+            if (callee is MemberAccessExpressionSyntax { Expression: MemberAccessExpressionSyntax owner }
+                && owner.Name.Identifier.Text is "Machine"
+                && context.SemanticModel.GetSymbolInfo(callee, context.CancellationToken).Symbol is { } method
+                && method.IsMarked("Command"))
+            {
+                // A command that is called on IGroup.Machine bypasses the log.
+                context.ReportDiagnostic(
+                    new Finding(Rules.QueryChanges, callee.GetLocation(), method.ContainingType.Name)
+                    .ToDiagnostic(DiagnosticSeverity.Error));
+            }
+
             if (name is "QueryAsync" or "Json"
                 && context.SemanticModel.GetOperation(context.Node, context.CancellationToken)
                     is IInvocationOperation call
@@ -61,13 +74,18 @@ public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
             }
         }
 
-        private void Report(Action<Diagnostic> report, string name, Location at, Func<IEnumerable<Finding>> check)
+        private void Report(
+            Action<Diagnostic> report,
+            string name,
+            Location at,
+            Func<IEnumerable<Finding>> check,
+            DiagnosticSeverity severity = DiagnosticSeverity.Warning)
         {
             try
             {
                 foreach (Finding finding in check().Where(finding => _reported.TryAdd(finding.Key, true)))
                 {
-                    report(finding.ToDiagnostic(DiagnosticSeverity.Warning));
+                    report(finding.ToDiagnostic(severity));
                 }
             }
             catch (Exception error) when (error is not OperationCanceledException)

@@ -78,6 +78,10 @@ internal static class Symbols
     internal static IEnumerable<AttributeData> Attributes(this ISymbol? symbol, string name) =>
         (symbol?.GetAttributes() ?? []).Where(each => each.AttributeClass?.Name == $"{name}Attribute");
 
+    /// <summary>Whether it has one of the engine's attributes. Other libraries use the same names.</summary>
+    internal static bool IsMarked(this ISymbol? symbol, string name) =>
+        symbol.Attributes(name).Any(static each => each.AttributeClass!.ContainingSymbol.FullName() is "CoreEngine");
+
     internal static TypedConstant Argument(this AttributeData? attribute, string name) =>
         (attribute?.NamedArguments ?? []).FirstOrDefault(each => each.Key == name).Value;
 

@@ -1,18 +1,21 @@
-// Goal: each mistake gives its warning on its line, and correct code gives none.
-// Method: each file under Cases is compiled with the analyzer. A line that must warn ends in "// ID text", where the
-// text is a part of the message, and "AOT" before the ID limits the warning to NativeAOT. Other lines must not warn.
 using System;
 using System.Collections.Generic;
+using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
+using CoreEngine.Analyzers.Generation;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.CodeAnalysis.Diagnostics;
 using Xunit;
+
+// Goal: each mistake gives its warning on its line, and correct code gives none.
+// Method: each file under Cases is compiled with the analyzer. A line that must warn ends in "// ID text", where the
+// text is a part of the message, and "AOT" before the ID limits the warning to NativeAOT. Other lines must not warn.
 
 namespace CoreEngine.Analyzers.Tests;
 
@@ -34,6 +37,8 @@ public class AnalyzerTests
     [InlineData("Queries")]
     [InlineData("Json")]
     [InlineData("Json", "PublishAot")]
+    [InlineData("Replicated")]
+    [InlineData("Unstorable")]
     public async Task Only_the_marked_lines_warn(string name, string setting = "")
     {
         string source = Read($"{name}.txt");
@@ -64,6 +69,8 @@ public class AnalyzerTests
     [InlineData("Order")]
     [InlineData("Queries")]
     [InlineData("Json")]
+    [InlineData("Replicated")]
+    [InlineData("Unstorable")]
     public async Task Code_that_does_not_compile_fails_no_check(string name)
     {
         var random = new Random(1);
@@ -76,18 +83,65 @@ public class AnalyzerTests
     {
         IEnumerable<string> ids = new StateMachineAnalyzer().SupportedDiagnostics.Select(static rule => rule.Id);
         string manual = Read("docs/reference/warnings.md");
-        Assert.Equal(ids, Regex.Matches(manual, @"(?<=\n## )CE\d+").Select(static id => id.Value).Order());
+        Assert.Equal(
+            [.. ids, "CE1020", "CE1021"],
+            Regex.Matches(manual, @"(?<=\n## )CE\d+").Select(static id => id.Value).Order());
         Assert.Equal(ids, Regex.Matches(Read("CoreEngine.targets"), @"CE\d+").Select(static id => id.Value));
+    }
+
+    [Fact]
+    public async Task Every_finding_in_a_replicated_class_is_an_error() => Assert.Equal(
+        [DiagnosticSeverity.Error],
+        (await AnalyzeAsync(Read("Replicated.txt"), "")).Select(it => it.Severity).Distinct());
+
+    [Theory]
+    [InlineData("[Replicated]")]
+    [InlineData("", "CE1020")]
+    public void A_type_from_another_project_needs_the_attribute_there(string attribute, params string[] errors)
+    {
+        SyntaxTree money = CSharpSyntaxTree.ParseText($"{attribute} public partial record Money(long Cents);");
+        using var image = new MemoryStream();
+        Assert.True(Generate(Prelude.WithAssemblyName("Other").AddSyntaxTrees(money), out _).Emit(image).Success);
+
+        Compilation till = Generate(
+            Prelude.AddReferences(MetadataReference.CreateFromImage(image.ToArray())).AddSyntaxTrees(
+                CSharpSyntaxTree.ParseText(
+                    "[Replicated] partial class Till { [Command] public void Pay(Money m) { } }")),
+            out var refused);
+        Assert.Equal(errors, refused.Select(static it => it.Id));
+        Assert.DoesNotContain(till.GetDiagnostics(), static it => it.Severity == DiagnosticSeverity.Error);
+    }
+
+    [Fact]
+    public void An_edit_inside_a_method_keeps_the_generated_file()
+    {
+        GeneratorDriver driver = CSharpGeneratorDriver.Create(new ReplicatedGenerator());
+        object After(string body) => (driver = driver.RunGenerators(Prelude.AddSyntaxTrees(
+            CSharpSyntaxTree.ParseText($"[Replicated] partial class A {{ [Command] public {body}; }}"))))
+            .GetRunResult().Results[0].GeneratedSources[0].SourceText;
+
+        Assert.Same(After("int B() => 1"), After("int B() => 2"));
+        Assert.NotSame(After("int B() => 2"), After("long B() => 2"));
     }
 
     private static async Task<Diagnostic[]> AnalyzeAsync(string source, string setting, bool compiles = true)
     {
-        var all = await Prelude.AddSyntaxTrees(CSharpSyntaxTree.ParseText(source))
+        Compilation compilation = Generate(Prelude.AddSyntaxTrees(CSharpSyntaxTree.ParseText(source)), out var refused);
+        var all = await compilation
             .WithAnalyzers([new StateMachineAnalyzer()], new AnalyzerOptions([], new Settings(setting)))
             .GetAllDiagnosticsAsync();
-        string errors = string.Join('\n', all.Where(static each => each.Severity == DiagnosticSeverity.Error));
-        Assert.True(!compiles || errors.Length == 0, errors);
-        return [.. all.Where(static each => !each.Id.StartsWith("CS", StringComparison.Ordinal))];
+        string errors =
+            string.Join('\n', all.Where(static it => it is { Severity: DiagnosticSeverity.Error, Id: [_, 'S', ..] }));
+        Assert.True(!compiles || refused.Length > 0 || errors.Length == 0, errors);
+        return [.. refused, .. all.Where(static each => !each.Id.StartsWith("CS", StringComparison.Ordinal))];
+    }
+
+    private static Compilation Generate(Compilation source, out ImmutableArray<Diagnostic> refused)
+    {
+        GeneratorDriver driver = CSharpGeneratorDriver.Create(new ReplicatedGenerator())
+            .RunGeneratorsAndUpdateCompilation(source, out Compilation whole, out refused);
+        Assert.Null(driver.GetRunResult().Results[0].Exception);
+        return whole;
     }
 
     private static string Read(string name)

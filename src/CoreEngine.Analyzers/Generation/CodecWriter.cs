@@ -1,0 +1,140 @@
+using System.Collections.Generic;
+using System.Linq;
+using Microsoft.CodeAnalysis;
+
+namespace CoreEngine.Analyzers.Generation;
+
+/// <summary>Writes the nested class that holds a serializer for each type that a replicated class uses.</summary>
+internal sealed class CodecWriter
+{
+    internal const string ClassName = "GeneratedSerializers";
+
+    /// <summary>The member through which other projects store a type.</summary>
+    internal const string Exported = "GeneratedSerializer";
+
+    /// <summary>Ends the search in a generic type that contains ever larger instances of itself.</summary>
+    private const int NameLengthMax = 2000;
+
+    private readonly Unit _unit;
+    private readonly Dictionary<string, string> _names = [];
+
+    /// <summary>Each serializer follows those that it needs. Objects get their fields only afterwards.</summary>
+    private readonly List<string> _members = [];
+    private readonly List<string> _statements = [];
+
+    internal CodecWriter(Unit unit)
+    {
+        (_unit, Initializers) = (unit, new(unit));
+        Objects = new(unit, this);
+    }
+
+    internal Initializers Initializers { get; }
+
+    internal ObjectWriter Objects { get; }
+
+    public override string ToString() => Code.Block(
+        $"private static class {ClassName}", [.. _members, Code.Block($"static {ClassName}()", _statements)]);
+
+    /// <summary>Returns an expression for a type's serializer.</summary>
+    /// <param name="member">The field, parameter or method that has this type, or a collection of it.</param>
+    internal string Of(ITypeSymbol type, ISymbol member)
+    {
+        if (!type.IsReferenceType)
+        {
+            return OfAny(type, member);
+        }
+
+        ITypeSymbol plain = type.WithNullableAnnotation(NullableAnnotation.NotAnnotated);
+        string codec = OfAny(plain, member);
+        return type.NullableAnnotation == NullableAnnotation.NotAnnotated && codec is not "null"
+            ? Declare(Code.Of(plain), $"{Code.Model}.NotNull({codec})", out _)
+            : codec;
+    }
+
+    /// <summary>The same without a check for null.</summary>
+    internal string OfAny(ITypeSymbol type, ISymbol member)
+    {
+        if (FindObstacle(type) is { } obstacle)
+        {
+            return _unit.CannotStore(member, obstacle);
+        }
+
+        string? creation = Scalars.CodecOf(type) ?? type switch
+        {
+            INamedTypeSymbol { TypeKind: TypeKind.Enum } choice => OfEnum(choice),
+            _ when type.WithoutNullable() is { } inner && !inner.Is(type) =>
+                $"{Code.Model}.Optional<{Code.Of(inner)}>({Of(inner, member)})",
+            _ when CollectionKind.Of(type) is { } kind => OfCollection(type, kind, member),
+            _ when !_unit.Project.Declares(type) && type.GetMembers(Exported).Any() => $"{Code.Of(type)}.{Exported}",
+            _ => null,
+        };
+        return creation is null ? Objects.Of(type, member) : Declare(Code.Of(type), creation, out _);
+    }
+
+    internal string Declare(string type, string creation, out bool isNew)
+    {
+        isNew = !_names.TryGetValue(type + creation, out string? name);
+        if (isNew)
+        {
+            _names[type + creation] = name = $"S{_names.Count}";
+            _members.Add($"internal static readonly global::CoreEngine.ISerializer<{type}> {name} = {creation};");
+        }
+
+        return $"{ClassName}.{name}";
+    }
+
+    /// <param name="write">Makes the declaration from a new name, which is returned.</param>
+    internal string AddMember(System.Func<string, string> write)
+    {
+        string name = $"A{_members.Count}";
+        _members.Add(write(name));
+        return name;
+    }
+
+    internal void AddStatement(string statement) => _statements.Add(statement);
+
+    private string? FindObstacle(ITypeSymbol type) => type switch
+    {
+        { TypeKind: TypeKind.Error } => $"the type '{type}' is unknown, or comes from another source generator.",
+        _ when !_unit.CanUse(type) => $"'{_unit.Type.Name}' cannot use the type '{type}'. Make it internal.",
+        _ when Code.Of(type).Length > NameLengthMax => $"'{type.Name}' contains ever larger instances of itself.",
+        _ => null,
+    };
+
+    private string OfEnum(INamedTypeSymbol type)
+    {
+        (string Name, ISymbol Symbol)[] values =
+        [
+            .. type.GetMembers().OfType<IFieldSymbol>().Where(static it => it.IsConst)
+                .Select(static it => (Code.GivenName(it) ?? it.Name, (ISymbol)it)),
+        ];
+        _unit.RequireDistinct(values);
+        string name = Code.Of(type);
+        bool isNumeric = _unit.KeepsJsonFormat && type.Attribute("JsonConverter") is null;
+        return $"{Code.Model}.Choice<{name}>("
+            + $"[{Code.List(values.Select(it => $"({Code.Of(it.Name)}, {name}.@{it.Symbol.Name})"))}], "
+            + $"static it => unchecked((long)it), static it => unchecked(({name})it), "
+            + $"isFlags: {Code.Of(type.Attribute("Flags") is not null)}, isNumeric: {Code.Of(isNumeric)})";
+    }
+
+    private string OfCollection(ITypeSymbol type, CollectionKind kind, ISymbol member)
+    {
+        ITypeSymbol item = CollectionKind.ItemOf(type);
+        string items;
+        if (CollectionKind.IsArray(type))
+        {
+            items = Of(item, member);
+        }
+        else
+        {
+            var parts = ((INamedTypeSymbol)type).TypeArguments;
+            items = $"{Code.Model}.Entry<{Code.List(parts.Select(Code.Of))}>("
+                + $"{OfAny(parts[0], member)}, {Of(parts[1], member)})";
+        }
+
+        string? comparer =
+            kind.HasComparer ? Initializers.ComparerOf(type, member, CollectionKind.IsSorted(type)) : null;
+        return
+            $"{Code.Model}.Collection<{Code.Of(type)}, {Code.Of(item)}>({items}, {kind.ArgumentsFor(type, comparer)})";
+    }
+}

@@ -1,0 +1,116 @@
+using System.Collections.Generic;
+using System.Linq;
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.Operations;
+
+namespace CoreEngine.Analyzers.Generation;
+
+/// <summary>Finds what no JSON holds: a field's value if it is missing, and a collection's comparer.</summary>
+/// <remarks>Reading runs no constructor, which could throw, read the clock or change a value a second time.</remarks>
+internal sealed class Initializers(Unit unit)
+{
+    private readonly Dictionary<ISymbol, IOperation[]> _operations = new(Symbols.Comparer);
+
+    /// <returns>Null if the type has no default, so that the JSON must have a value.</returns>
+    internal static string? DefaultOf(ITypeSymbol type) =>
+        (type.IsReferenceType ? type.NullableAnnotation == NullableAnnotation.NotAnnotated : HasReferences(type, 0))
+            ? null
+            : "default";
+
+    /// <summary>The field's initializer, or else the first value that a constructor assigns.</summary>
+    internal IOperation? SourceOf(StoredField field) =>
+        (unit.Project.BodyOf(field.Declared) as ISymbolInitializerOperation)?.Value
+        ?? AssignedTo(field.Declared).FirstOrDefault(static it => it.Root() is IConstructorBodyOperation);
+
+    /// <returns>An expression that is equal in every process, or null if the source has none.</returns>
+    internal string? InitialOf(StoredField field, string codec)
+    {
+        ITypeSymbol type = field.Field.Type;
+        IOperation? source = SourceOf(field).WithoutConversions();
+        if ((field.Parameter ?? (source as IParameterReferenceOperation)?.Parameter) is { } parameter)
+        {
+            return parameter.HasExplicitDefaultValue
+                ? Code.Constant(parameter.ExplicitDefaultValue, type)
+                : DefaultOf(type);
+        }
+
+        return source switch
+        {
+            null or IDefaultValueOperation or { ConstantValue: { HasValue: true, Value: null } } => DefaultOf(type),
+            { ConstantValue.HasValue: true } => Code.Constant(source.ConstantValue.Value, type),
+            IFieldReferenceOperation { Field: { IsStatic: true, IsReadOnly: true } known }
+                when known.IsIn("System") => $"{Code.Of(known.ContainingType)}.{known.Name}",
+            _ when IsEmpty(source) => $"{codec}.Deserialize(\"{(CollectionKind.IsArray(type) ? "[]" : "{}")}\"u8)",
+            _ => null,
+        };
+    }
+
+    /// <summary>The comparer with which the source creates this collection, or null for the default.</summary>
+    /// <param name="member">Holds the collection, or one that contains it.</param>
+    internal string? ComparerOf(ITypeSymbol type, ISymbol member, bool isSorted)
+    {
+        IOperation?[] own = [unit.Project.BodyOf(member is IMethodSymbol ? null : member), .. AssignedTo(member)];
+        IOperation[] creations = [.. own.SelectMany(static it => it.DescendantsAndSelf()).Where(Creates)];
+        if (creations.Length > 0)
+        {
+            IOperation? comparer = creations.Select(ComparerIn).FirstOrDefault(static it => it is not null);
+            return comparer is null ? null : Render(comparer) ?? unit.CannotStore(
+                member,
+                "its comparer cannot be created again. Keep it in a static field that the replicated class can use.");
+        }
+
+        // It is created elsewhere, as the values of a dictionary are. A caller's hash table has the default comparer.
+        string?[] used =
+        [
+            .. OperationsIn(member.ContainingType).Concat(OperationsIn(unit.Type)).Where(Creates)
+                .Where(it => isSorted || (member is not IParameterSymbol && it.Root() is IMethodBodyOperation))
+                .Select(it => Render(ComparerIn(it))).Distinct(),
+        ];
+        return used.Length == 1 ? used[0] : null;
+
+        bool Creates(IOperation step) =>
+            (Symbols.Comparer.Equals(step.Type, type)
+                || step.Type?.AllInterfaces.Contains(type, Symbols.Comparer) == true)
+            && (step is IObjectCreationOperation or ICollectionExpressionOperation || ComparerIn(step) is not null);
+    }
+
+    /// <summary>Whether a struct's default value has a null that its declaration rules out.</summary>
+    private static bool HasReferences(ITypeSymbol type, int depth) => type.Name is "ImmutableArray"
+        || (type.Name is not "Nullable" && depth < 4 && type.GetMembers().OfType<IFieldSymbol>().Any(it =>
+            !it.IsStatic && (it.Type.IsReferenceType
+                ? it.NullableAnnotation == NullableAnnotation.NotAnnotated
+                : it.Type.SpecialType == SpecialType.None && HasReferences(it.Type, depth + 1))));
+
+    private static bool IsEmpty(IOperation value) => value switch
+    {
+        ICollectionExpressionOperation items => items.Elements.IsEmpty,
+        IObjectCreationOperation { Initializer: null } creation when creation.Type.ItemType() is not null =>
+            creation.Arguments.All(static it => it.Parameter?.Type.ItemType() is null),
+        IObjectCreationOperation { Initializer: null, Constructor.IsImplicitlyDeclared: true } =>
+            Symbols.Comparer.Equals(value.Type, value.Parent?.Type ?? value.Type),
+        _ => value.Symbol().FullName() is "System.Array.Empty",
+    };
+
+    private static IOperation? ComparerIn(IOperation creation) => creation.ChildOperations.OfType<IArgumentOperation>()
+        .Where(static it => it is { ArgumentKind: ArgumentKind.Explicit, Parameter.Type.Name: "IComparer" }
+            or { ArgumentKind: ArgumentKind.Explicit, Parameter.Type.Name: "IEqualityComparer" })
+        .Select(static it => it.Value.WithoutConversions()).FirstOrDefault();
+
+    private string? Render(IOperation? comparer) => comparer switch
+    {
+        IMemberReferenceOperation { Member: { IsStatic: true } member } when unit.CanUse(member) =>
+            $"{Code.Of(member.ContainingType)}.@{member.Name}",
+        _ => null,
+    };
+
+    private IEnumerable<IOperation> AssignedTo(ISymbol member) => OperationsIn(member.ContainingType)
+        .OfType<IAssignmentOperation>().Where(it => member.Is(it.Target.Symbol())).Select(static it => it.Value);
+
+    private IOperation[] OperationsIn(INamedTypeSymbol? type) => type is null ? []
+        : _operations.TryGetValue(type, out IOperation[]? known) ? known
+        : _operations[type] =
+        [
+            .. type.GetMembers().Where(static it => it is not ITypeSymbol).Select(unit.Project.BodyOf)
+                .SelectMany(static body => body.DescendantsAndSelf()),
+        ];
+}

@@ -1,0 +1,125 @@
+using System.Collections.Generic;
+using System.Linq;
+using Microsoft.CodeAnalysis;
+
+namespace CoreEngine.Analyzers.Generation;
+
+/// <summary>A command, query or alarm, and its entry in the nested class Methods.</summary>
+internal sealed class MethodModel(IMethodSymbol method)
+{
+    private static readonly string[] Kinds = ["Command", "Query", "Alarm"];
+
+    internal IMethodSymbol Symbol => method;
+
+    internal bool IsQuery => method.IsMarked("Query");
+
+    internal bool IsAlarm => method.IsMarked("Alarm");
+
+    internal string? Due => method.Attribute("Alarm")?.ConstructorArguments.FirstOrDefault().Value as string;
+
+    internal string StoredName => Code.GivenName(method) ?? method.Name;
+
+    /// <summary>The parameters that a caller passes.</summary>
+    internal IParameterSymbol[] Parameters { get; } = [.. method.Parameters.Where(static it => !IsContext(it))];
+
+    internal string Access => method.DeclaredAccessibility == Accessibility.Public ? "public" : "internal";
+
+    internal string Result => method.ReturnsVoid ? "global::System.ValueTuple" : Code.Of(method.ReturnType);
+
+    internal static IEnumerable<MethodModel> In(INamedTypeSymbol type) =>
+        from level in type.SelfAndBases().Where(it => it.ContainingAssembly.Is(type.ContainingAssembly))
+        from method in level.GetMembers().OfType<IMethodSymbol>()
+        where Kinds.Any(method.IsMarked)
+        select new MethodModel(method);
+
+    /// <summary>Reports the first rule that the method breaks.</summary>
+    internal bool Check(Unit unit, MethodModel[] all)
+    {
+        unit.RequireDistinct(Parameters.Select(static it => (StoredNameOf(it), (ISymbol)it)));
+        bool isUnwrapped = Parameters.Any(static it => StoredNameOf(it) is "");
+        (bool Holds, string Rule)[] rules =
+        [
+            (Kinds.Count(method.IsMarked) == 1, "can have only one of [Command], [Query] and [Alarm]."),
+            (method is { IsStatic: false, Arity: 0, MethodKind: MethodKind.Ordinary },
+                "must be an instance method without type parameters."),
+            (!method.IsAsync && !method.ReturnType.IsIn("System.Threading.Tasks"),
+                "must not be asynchronous. Return the value itself; the generated call is asynchronous."),
+            (all.First(it => it.Symbol.Name == method.Name) == this, "is an overload. Give it a name of its own."),
+            (Parameters.All(static it => it.RefKind is RefKind.None or RefKind.In),
+                "must have no ref or out parameter. Return a record instead."),
+            (!Parameters.Any(static it => it.Type.Name is "CancellationToken" || it.IsMarked("NotStored")),
+                "can take only stored arguments and a CommandContext. The generated call has a cancellation token."),
+            (Parameters.Length <= ObjectWriter.FieldsMax, "has too many parameters. Group some in a record."),
+            (!isUnwrapped || (Parameters.Length, StoredName, all.Count(static it => !it.IsQuery)) is (1, "", 1),
+                "has a parameter without a stored name. It must then have no other, be the only command, and have "
+                + "[StoredAs(\"\")] itself."),
+            .. IsAlarm ? RulesOfAlarm(unit) : RulesOfCall(),
+        ];
+        return rules.All(it => unit.Require(it.Holds, method, it.Rule));
+    }
+
+    internal IEnumerable<string> Write(Unit unit, CodecWriter codecs)
+    {
+        string arguments = $"{Code.Of(unit.Type)}.Methods.{method.Name}Arguments";
+        string codec = codecs.Objects.DeclareStruct(arguments, out _);
+        foreach (IParameterSymbol parameter in Parameters)
+        {
+            string name = Code.Capitalized(parameter.Name);
+            string? initial = parameter.HasExplicitDefaultValue
+                ? Code.Constant(parameter.ExplicitDefaultValue, parameter.Type)
+                : parameter.NullableAnnotation == NullableAnnotation.Annotated ? "default" : null;
+            codecs.Objects.AddField(
+                (arguments, codec), (StoredNameOf(parameter), parameter),
+                (parameter.Type, codecs.Of(parameter.Type, parameter)), $"it.{name}", $"it with {{ {name} = value }}",
+                initial);
+        }
+
+        string result = method.ReturnsVoid ? $"{Code.Model}.Void" : codecs.Of(method.ReturnType, method);
+        return
+        [
+            $"/// <summary>The arguments of <c>{method.Name}</c>.</summary>",
+            $"{Access} readonly record struct {method.Name}Arguments("
+                + $"{Code.List(Parameters.Select(static it => $"{Code.Of(it.Type)} {Code.Capitalized(it.Name)}"))});",
+            $"/// <summary>The stored name and the serializers of <c>{method.Name}</c>.</summary>",
+            $"{Access} static global::CoreEngine.Generated.ReplicatedMethod<{arguments}, {Result}> @{method.Name} "
+                + $"{{ get; }} = new({Code.Of(StoredName)}, isQuery: {Code.Of(IsQuery)}, {codec}, {result}, "
+                + $"static (machine, it, context) => {Body($"(({Code.Of(unit.Type)})machine)")});",
+        ];
+    }
+
+    private static bool IsContext(IParameterSymbol parameter) =>
+        parameter.Type.FullName() is "CoreEngine.CommandContext";
+
+    private static string StoredNameOf(IParameterSymbol parameter) =>
+        Code.GivenName(parameter) ?? Code.Capitalized(parameter.Name);
+
+    private (bool, string)[] RulesOfCall() =>
+    [
+        (method.DeclaredAccessibility is Accessibility.Public or Accessibility.Internal, "must be public or internal."),
+        (!IsQuery || !method.ReturnsVoid, "is a query, and must return a value."),
+        (!IsQuery || Parameters.Length == method.Parameters.Length,
+            "is a query, which has no CommandContext. Pass the time as an argument."),
+    ];
+
+    private (bool, string)[] RulesOfAlarm(Unit unit)
+    {
+        ISymbol? due = unit.Type.SelfAndBases().SelectMany(it => it.GetMembers(Due ?? "")).FirstOrDefault();
+        ITypeSymbol? type = (due as IPropertySymbol)?.Type ?? (due as IFieldSymbol)?.Type;
+        return
+        [
+            (method.ReturnsVoid && Parameters.Length == 0,
+                "is an alarm, which takes only a CommandContext and is void."),
+            (due is { IsStatic: false } && type.WithoutNullable().FullName() is "System.DateTimeOffset",
+                "must name an instance property or field of type DateTimeOffset? in [Alarm]."),
+        ];
+    }
+
+    private string Body(string machine)
+    {
+        IEnumerable<string> values =
+            method.Parameters.Select(static it => IsContext(it) ? "context" : $"it.{Code.Capitalized(it.Name)}");
+        string call = $"{machine}.@{method.Name}({Code.List(values)})";
+        string guard = IsAlarm ? $"if ({machine}.@{Due} <= context.Time) " : "";
+        return method.ReturnsVoid ? $"{{ {guard}{call}; return default; }}" : call;
+    }
+}

@@ -1,0 +1,222 @@
+using System.Collections.Generic;
+using System.Linq;
+using Microsoft.CodeAnalysis;
+
+namespace CoreEngine.Analyzers.Generation;
+
+/// <summary>Writes the serializers of classes, records, structs and tuples, from their fields.</summary>
+internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
+{
+    /// <summary>The reader marks each field in one 128-bit word.</summary>
+    internal const int FieldsMax = 128;
+
+    private const string IfNoState = "If it is no state, mark it with [NotStored].";
+
+    private static readonly SymbolDisplayFormat Declaration = Code.Format
+        .WithGenericsOptions(
+            SymbolDisplayGenericsOptions.IncludeTypeParameters | SymbolDisplayGenericsOptions.IncludeTypeConstraints);
+
+    internal string Of(ITypeSymbol type, ISymbol member)
+    {
+        if (type is INamedTypeSymbol pair
+            && (pair.IsTupleType || pair.FullName() is "System.Collections.Generic.KeyValuePair"))
+        {
+            return OfTuple(pair, member);
+        }
+
+        return FindObstacle(type) is { } obstacle
+            ? unit.CannotStore(member, obstacle)
+            : OfFields((INamedTypeSymbol)type, member, isMachine: false);
+    }
+
+    /// <param name="isMachine">Its constructor runs, so its fields need no initial values from the source.</param>
+    internal string OfFields(INamedTypeSymbol type, ISymbol member, bool isMachine)
+    {
+        string name = Code.Of(type);
+        StoredField[] all = [.. StoredField.Of(type, unit.Project)];
+        StoredField[] fields = [.. all.Where(static it => it.IsStored)];
+        string codec = codecs.Declare(name, Creation(type, fields), out bool isNew);
+        if (!isNew)
+        {
+            return codec;
+        }
+
+        Check(type, all, isMachine);
+        foreach (StoredField field in fields)
+        {
+            string value = codecs.Of(field.Field.Type, field.Declared);
+            string access = $"{Accessor(field.Field)}({(type.IsValueType ? "ref " : "")}it)";
+            string? initial = isMachine || value is "null" ? null : codecs.Initializers.InitialOf(field, value);
+            AddField((name, codec), (field.Name, field.Declared), (field.Field.Type, value), access, null, initial);
+        }
+
+        if (unit.KeepsJsonFormat && !isMachine)
+        {
+            AddComputed(type, codec, fields);
+        }
+
+        AddCases(type, codec, member);
+        return codec;
+    }
+
+    internal string DeclareStruct(string type, out bool isNew) =>
+        codecs.Declare(type, $"{Code.Model}.Object<{type}>(static () => default, hasIdentity: false)", out isNew);
+
+    /// <param name="access">An expression of <c>it</c>, the owner.</param>
+    /// <param name="changed">An owner with the new <c>value</c>, or null to assign to the access.</param>
+    internal void AddField(
+        (string Type, string Codec) owner,
+        (string Name, ISymbol Symbol) field,
+        (ITypeSymbol Type, string Codec) value,
+        string access,
+        string? changed,
+        string? initial) => codecs.AddStatement(
+            $"{Code.Model}.AddField<{owner.Type}, {Code.Of(value.Type)}>({owner.Codec}, {Code.Of(field.Name)}, "
+            + $"{Code.Of(Code.LabelOf(field.Symbol))}, {value.Codec}, static it => {access}, "
+            + $"static (it, value) => {changed ?? $"{{ {access} = value; return it; }}"}, "
+            + $"{(initial is null ? "null" : $"static () => {initial}")});");
+
+    private static bool Inherits(ITypeSymbol type, ITypeSymbol parent) =>
+        type.SelfAndBases().Skip(1).Concat(type.AllInterfaces).Contains(parent, Symbols.Comparer);
+
+    private static string CaseName(INamedTypeSymbol derived, INamedTypeSymbol parent) => Code.GivenName(derived)
+        ?? (from attribute in parent.Attributes("JsonDerivedType")
+            where attribute.ConstructorArguments.Length == 2
+            where derived.Is(attribute.ConstructorArguments[0].Value as ISymbol)
+            select attribute.ConstructorArguments[1].Value as string).FirstOrDefault()
+        ?? derived.Name;
+
+    private string? FindObstacle(ITypeSymbol type)
+    {
+        if (type is not INamedTypeSymbol { TypeKind: not TypeKind.Delegate, IsRefLikeType: false } named
+            || type.IsIn("System") || type.IsIn("Microsoft") || type.Attribute("InlineArray") is not null)
+        {
+            return $"'{type}' is not a supported type. Use a record, a list, a set or a dictionary. {IfNoState}";
+        }
+
+        if (!unit.Project.Declares(type))
+        {
+            return $"the compiler hides the fields of '{type}', which is in another project. Make it partial there, "
+                + $"and mark it with [Replicated]. {IfNoState}";
+        }
+
+        if (named.SelfAndBases().FirstOrDefault(it => it.SpecialType == 0 && !unit.Project.Declares(it)) is { } hidden)
+        {
+            return $"'{type}' derives from '{hidden}', whose fields the compiler hides. Hold that in a field instead.";
+        }
+
+        return named.ContainingType is { IsGenericType: true } ? $"'{type}' is nested in a generic type. Move it out."
+            : MethodModel.In(named).Any() ? $"'{type}' is a state machine. Pass it to the methods that need it."
+            : null;
+    }
+
+    private string Creation(INamedTypeSymbol type, StoredField[] fields)
+    {
+        string name = Code.Of(type);
+        string create = type.IsAbstract ? "null"
+            : type.IsValueType ? "static () => default"
+            : $"static () => ({name}){Code.CompilerServices}.RuntimeHelpers.GetUninitializedObject(typeof({name}))";
+        ISymbol[] members = [.. type.SelfAndBases().Where(unit.Project.Declares).SelectMany(it => it.GetMembers())];
+        bool isValue = fields.All(static it => it.Field.IsReadOnly)
+            && members.Any(static it => it is { Name: "Equals", IsOverride: true });
+        return $"{Code.Model}.Object<{name}>({create}, hasIdentity: {Code.Of(type.IsReferenceType && !isValue)})";
+    }
+
+    private void AddComputed(INamedTypeSymbol type, string codec, StoredField[] fields)
+    {
+        HashSet<string> names = [.. fields.Select(static it => it.Name)];
+        foreach (IPropertySymbol property in
+            type.SelfAndBases().SelectMany(it => it.GetMembers()).OfType<IPropertySymbol>())
+        {
+            string name = Code.GivenName(property) ?? property.Name;
+            if (property is { IsReadOnly: true, IsStatic: false, IsIndexer: false }
+                && property.DeclaredAccessibility == Accessibility.Public
+                && property.Attribute("JsonIgnore") is null && !property.IsMarked("NotStored") && names.Add(name))
+            {
+                codecs.AddStatement(
+                    $"{Code.Model}.AddComputed<{Code.Of(type)}, {Code.Of(property.Type)}>({codec}, {Code.Of(name)}, "
+                    + $"{codecs.Of(property.Type, property)}, static it => it.@{property.Name});");
+            }
+        }
+    }
+
+    private void Check(INamedTypeSymbol type, StoredField[] all, bool isMachine)
+    {
+        StoredField[] stored = [.. all.Where(static it => it.IsStored)];
+        unit.RequireDistinct(stored.Select(static it => (it.Name, it.Declared)));
+        _ = unit.Require(stored.Length <= FieldsMax, type, $"has over {FieldsMax} fields. Group some in a record.");
+        foreach (StoredField field in all)
+        {
+            _ = unit.Require(
+                field.Name is not "" || (isMachine && stored.Length == 1),
+                field.Declared,
+                "can have an empty stored name only as the one field of a replicated class.");
+            _ = unit.Require(
+                isMachine || field.IsStored || (field.Parameter is null && codecs.Initializers.SourceOf(field) is null),
+                field.Declared,
+                "is not stored, and no constructor runs when its object is read. Fill it on first use instead.");
+        }
+    }
+
+    /// <summary>The runtime finds a generic type's field only through a class with the same type parameters.</summary>
+    private string Accessor(IFieldSymbol field)
+    {
+        INamedTypeSymbol owner = field.ContainingType.OriginalDefinition;
+        string declared = owner.ToDisplayString(Declaration);
+        string name = codecs.AddMember(name => Code.Block(
+            $"private static class {name}{(owner.Arity == 0 ? "" : declared.Substring(declared.IndexOf('<')))}",
+            [
+                $"[{Code.CompilerServices}.UnsafeAccessor({Code.CompilerServices}.UnsafeAccessorKind.Field, "
+                    + $"Name = {Code.Of(field.Name)})]",
+                $"internal static extern ref {Code.Of(field.OriginalDefinition.Type)} Of("
+                    + $"{(owner.IsValueType ? "ref " : "")}{Code.Of(owner)} it);",
+            ]));
+        return owner.Arity == 0
+            ? $"{name}.Of"
+            : $"{name}<{Code.List(field.ContainingType.TypeArguments.Select(Code.Of))}>.Of";
+    }
+
+    private void AddCases(INamedTypeSymbol type, string codec, ISymbol member)
+    {
+        List<(string, ISymbol)> cases = [];
+        foreach (INamedTypeSymbol declared in type.IsSealed ? [] : unit.Project.Types.Where(it => !it.IsAbstract))
+        {
+            INamedTypeSymbol derived = declared.Arity > 0 && declared.Arity == type.Arity
+                ? declared.Construct(type.TypeArguments, type.TypeArgumentNullableAnnotations)
+                : declared;
+            if (Inherits(derived, type))
+            {
+                string name = CaseName(derived, type);
+                cases.Add((name, derived));
+                _ = unit.Require(name is not "", derived, "needs a stored name.");
+                codecs.AddStatement(derived.Arity > 0 && derived.Arity != type.Arity
+                    ? $"// {unit.CannotStore(member, $"the subclass '{derived}' has type parameters of its own.")}"
+                    : $"{Code.Model}.AddCase<{Code.Of(type)}, {Code.Of(derived)}>("
+                        + $"{codec}, {Code.Of(name)}, {codecs.OfAny(derived, member)});");
+            }
+        }
+
+        unit.RequireDistinct(cases);
+        if (type.IsAbstract && cases.Count == 0)
+        {
+            _ = unit.CannotStore(member, $"this project has no class that implements '{type}'. {IfNoState}");
+        }
+    }
+
+    /// <summary>A tuple's element names are not a part of its type, so it stores Item1, Item2 and so on.</summary>
+    private string OfTuple(INamedTypeSymbol type, ISymbol member)
+    {
+        ITypeSymbol[] parts = [.. type.IsTupleType ? type.TupleElements.Select(it => it.Type) : type.TypeArguments];
+        string[] values = [.. parts.Select(part => codecs.Of(part, member))];
+        string codec = DeclareStruct(Code.Of(type), out bool isNew);
+        for (int at = 0; isNew && at < parts.Length; at++)
+        {
+            (string name, string? changed) = type.IsTupleType ? ($"Item{at + 1}", null)
+                : at == 0 ? ("Key", "new(value, it.Value)")
+                : ("Value", "new(it.Key, value)");
+            AddField((Code.Of(type), codec), (name, member), (parts[at], values[at]), $"it.{name}", changed, null);
+        }
+
+        return codec;
+    }
+}

@@ -1,0 +1,62 @@
+using System.Collections.Generic;
+using System.Linq;
+using Microsoft.CodeAnalysis;
+
+namespace CoreEngine.Analyzers.Generation;
+
+/// <summary>One type that is being completed, and the errors found in it.</summary>
+internal sealed class Unit(INamedTypeSymbol type, Compilation compilation)
+{
+    private static readonly DiagnosticDescriptor NotStorable =
+        Error("CE1020", "A type cannot be stored whole", "'{0}' cannot be stored, because {1}");
+
+    private static readonly DiagnosticDescriptor Malformed =
+        Error("CE1021", "A replicated class is declared wrongly", "'{0}' {1}");
+
+    internal INamedTypeSymbol Type => type;
+
+    internal Project Project { get; } = new(compilation, options: null);
+
+    internal List<Diagnostic> Errors { get; } = [];
+
+    internal bool KeepsJsonFormat { get; } = type.Attribute("Replicated").Argument("KeepsJsonFormat").Value is true;
+
+    internal bool CanUse(ISymbol symbol) =>
+        compilation.IsSymbolAccessibleWithin(symbol, type) && symbol is not INamedTypeSymbol { IsFileLocal: true };
+
+    /// <returns>An expression that stands in for the missing code, so that no other error follows.</returns>
+    internal string CannotStore(ISymbol member, string reason)
+    {
+        Report(NotStorable, member, reason);
+        return "null";
+    }
+
+    internal bool Require(bool holds, ISymbol symbol, string rule)
+    {
+        if (!holds)
+        {
+            Report(Malformed, symbol, rule);
+        }
+
+        return holds;
+    }
+
+    internal void RequireDistinct(IEnumerable<(string Name, ISymbol Symbol)> stored)
+    {
+        HashSet<string> seen = ["$type"];
+        foreach ((string name, ISymbol symbol) in stored)
+        {
+            _ = Require(seen.Add(name), symbol, $"would be stored as '{name}', which is taken. Add [StoredAs].");
+        }
+    }
+
+    private static DiagnosticDescriptor Error(string id, string title, string message) => new(
+        id, title, message, "CoreEngine", DiagnosticSeverity.Error, isEnabledByDefault: true,
+        customTags: WellKnownDiagnosticTags.NotConfigurable);
+
+    private void Report(DiagnosticDescriptor rule, ISymbol symbol, string text) => Errors.Add(Diagnostic.Create(
+        rule,
+        symbol.Locations.Concat(type.Locations).First(it => it.IsInSource && Project.Trees.Contains(it.SourceTree)),
+        Code.LabelOf(symbol),
+        text));
+}

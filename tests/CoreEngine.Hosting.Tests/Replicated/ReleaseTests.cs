@@ -1,0 +1,284 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Replicated;
+
+/// <summary>Goal: a replicated class takes over from a JSON context, and changes from release to release.</summary>
+public sealed partial class ReleaseTests
+{
+    internal enum Size
+    {
+        Small,
+        Large,
+    }
+
+    internal enum Resized
+    {
+        Tiny,
+        [StoredAs("Large")]
+        Big = 5,
+        Small,
+    }
+
+    /// <param name="closeTimeout">With zero, a stop takes no snapshot, so each class replays the other's log.</param>
+    [SimulatedTheory]
+    [InlineData("0")]
+    [InlineData("5s")]
+    public async Task A_json_group_moves_to_a_class_under_load_and_back(string closeTimeout)
+    {
+        (bool isClass, bool isDone, int down, long sent) = (false, false, 0, 0);
+        await using var cluster =
+            new HostCluster(3, it => _ = isClass ? it.AddGroup<Shop>("shop") : it.AddGroup<JsonShop>("shop"));
+        (cluster.Settings["CloseTimeout"], cluster.Settings["Groups:shop:DigestEvery"]) = (closeTimeout, "20");
+        await cluster.StartAllAsync();
+        Task load = LoadAsync();
+        foreach (int step in Enumerable.Range(0, 6))
+        {
+            (isClass, down) = (step < 3, (step % 3) + 1);
+            await cluster.StopAsync(down);
+            await cluster.StartAllAsync();
+            down = 0;
+            Assert.True(step != 1 || (await cluster[1].GetRequiredService<Group>().SnapshotAsync()).IsTaken);
+            await Ambient.Delay(2000);
+        }
+
+        isDone = true;
+        await load;
+        await cluster.StartAllAsync();
+        Assert.InRange(sent, 100, long.MaxValue);
+        foreach (int replica in Enumerable.Range(1, 3))
+        {
+            var (_, lines) = await cluster.Group<JsonShop>(replica).QueryAsync(static it => it.State.Lines.ToArray());
+            Assert.Equal(Enumerable.Range(1, (int)sent).Select(static it => LineOf(it)), lines);
+        }
+
+        // Each write is repeated at another replica, so both classes must make the same bytes and read the reply.
+        async Task LoadAsync()
+        {
+            while (!isDone)
+            {
+                var key = new IdempotencyKey(1, (ulong)++sent, TimeSpan.FromHours(1));
+                for (long at = sent, done = 0; done < 2; at++, await Ambient.Delay(10))
+                {
+                    var result = (at % 3) + 1 == down ? default : await BuyAsync(cluster[(int)(at % 3) + 1], key);
+                    Assert.True(
+                        result.Error is null
+                            ? result.Reply == sent
+                            : result.Status == CommandStatus.Unknown
+                                || result.Receipt.Refusal.Code == RefusalCode.Closing,
+                        $"{result}");
+                    done += result.Error is null ? 1 : 0;
+                }
+            }
+        }
+
+        ValueTask<CommandResult<long>> BuyAsync(IServiceProvider host, IdempotencyKey key) =>
+            host.GetService<IGroup<Shop>>()?.BuyAsync(LineOf(sent), null, key)
+            ?? host.GetRequiredService<IGroup<JsonShop>>().ProposeAsync(new Buy(LineOf(sent), null), key);
+
+        static Line LineOf(long number) => new($"é<{number}", (Size)(number % 2), number / 4m);
+    }
+
+    [SimulatedFact]
+    public async Task A_class_takes_over_a_state_and_a_command_that_are_single_values()
+    {
+        bool isClass = false;
+        await using var cluster =
+            new HostCluster(1, it => _ = isClass ? it.AddGroup<Visits>("v") : it.AddGroup<JsonVisits>("v"));
+        await cluster.StartAllAsync();
+        _ = await cluster.Group<JsonVisits>().ProposeAsync(1L);
+        _ = await cluster.Group<JsonVisits>().Group.SnapshotAsync();
+        _ = await cluster.Group<JsonVisits>().ProposeAsync(2L);
+        await cluster.StopAsync(1);
+        isClass = true;
+        await cluster.StartAllAsync();
+
+        Assert.Equal(7, (await cluster.Group<Visits>().AddAsync(4)).Reply);
+    }
+
+    [SimulatedFact]
+    public async Task A_release_renames_and_adds_and_holds_back_only_what_a_member_cannot_read()
+    {
+        bool isSecond = false;
+        await using var cluster =
+            new HostCluster(3, it => _ = isSecond ? it.AddGroup<Second>("box") : it.AddGroup<First>("box"));
+        var key = IdempotencyKey.Of("a", TimeSpan.FromHours(1));
+        await cluster.StartAllAsync();
+        _ = await cluster.Group<First>().PutAsync(Size.Small, key);
+        _ = await cluster.Group<First>().Group.SnapshotAsync();
+        _ = await cluster.Group<First>().PutAsync(Size.Large);
+        isSecond = true;
+        await RestartAsync(cluster, 1);
+
+        IGroup<Second> box = cluster.Group<Second>();
+        Assert.Equal(1, (await box.StoreAsync(Resized.Small, idempotencyKey: key)).Reply);
+        Assert.Equal(3, (await box.StoreAsync(Resized.Big)).Reply);
+        Assert.All(
+            [await box.StoreAsync(Resized.Tiny), await box.StoreAsync(Resized.Big, 2), await box.GrowAsync()],
+            static it => Assert.Equal(RefusalCode.NotDeployed, it.Receipt.Refusal.Code));
+
+        await RestartAsync(cluster, 2);
+        await RestartAsync(cluster, 3);
+        await UntilAsync(async () => (await box.GrowAsync()).Error is null);
+        Assert.Equal("101: Small 1 new 0, Big 1 new 0, Big 1 new 0", (await box.ShowAsync()).Value);
+        Assert.Equal((await box.ShowAsync()).Value, (await cluster.Group<Second>(3).ShowAsync()).Value);
+    }
+
+    [Fact]
+    public async Task A_field_that_is_gone_refuses_the_snapshot_unless_a_migration_moves_it()
+    {
+        var first = new First();
+        ((Typed.IReleasedMachine)first).VerifyRelease();
+        _ = first.Put(Size.Large);
+        var migrated = new Counted(new(Migrates: true));
+        await RoundTripTests.RestoreAsync(first, migrated);
+
+        Assert.Equal(2, migrated.Add());
+        var error = await Assert.ThrowsAsync<InvalidDataException>(
+            () => RoundTripTests.RestoreAsync(first, new Counted(new())));
+        Assert.Matches(@"\$\.Items.*StoredAs", error.Message);
+    }
+
+    [SimulatedFact]
+    public async Task A_replica_whose_private_field_differs_is_stopped()
+    {
+        int started = 0;
+        await using var cluster = new HostCluster(
+            3, it => it.AddGroup<Counted>("count").Services.AddSingleton(new Setting(Start: ++started == 3 ? 5 : 4)));
+        cluster.Settings["Groups:count:DigestEvery"] = "5";
+        await Task.WhenAll(cluster.StartAsync(1), cluster.StartAsync(2), cluster.StartAsync(3));
+
+        await UntilAsync(async () => (await cluster.Group<Counted>().AddAsync()).Error is null
+            && cluster.Group<Counted>(3).Group.Fault is not null);
+        Assert.Equal(HealthStatus.Unhealthy, (await cluster.CheckAsync(3, "ready")).Status);
+    }
+
+    private static async Task RestartAsync(HostCluster cluster, int replica)
+    {
+        await cluster.StopAsync(replica);
+        await cluster.StartAllAsync();
+    }
+
+    internal sealed record Line(string Item, Size Size, decimal Price)
+    {
+        public decimal Gross => Price * 2;
+    }
+
+    internal sealed record Basket(List<Line> Lines);
+
+    [JsonDerivedType(typeof(Buy), "buy")]
+    internal abstract record Change;
+
+    internal sealed record Buy(Line Line, string? Note) : Change;
+
+    internal sealed class JsonShop() : StateMachine<Basket, Change, long>(new([]), ShopJson.Default)
+    {
+        protected override long Apply(Change command, CommandContext context)
+        {
+            State.Lines.Add(((Buy)command).Line);
+            return State.Lines.Count;
+        }
+    }
+
+    internal sealed class JsonVisits() : StateMachine<long, long, long>(0, ShopJson.Default)
+    {
+        protected override long Apply(long command, CommandContext context) => State += command;
+    }
+
+    [JsonSerializable(typeof(Basket))]
+    [JsonSerializable(typeof(Change))]
+    [JsonSerializable(typeof(long))]
+    internal sealed partial class ShopJson : JsonSerializerContext;
+
+    [Replicated(KeepsJsonFormat = true)]
+    internal sealed partial class Shop
+    {
+        private readonly List<Line> _lines = [];
+
+        [Command, StoredAs("buy")]
+        public long Buy(Line line, string? note)
+        {
+            _lines.Add(line);
+            return _lines.Count;
+        }
+    }
+
+    [Replicated(KeepsJsonFormat = true)]
+    internal sealed partial class Visits
+    {
+        [StoredAs("")]
+        private long _count;
+
+        [Command, StoredAs("")]
+        public long Add([StoredAs("")] long amount) => _count += amount;
+    }
+
+    [Replicated]
+    internal sealed partial class First
+    {
+        private readonly List<Item> _items = [];
+
+        [Command]
+        public int Put(Size size)
+        {
+            _items.Add(new(size));
+            return _items.Count;
+        }
+
+        private sealed record Item(Size Size);
+    }
+
+    [Replicated]
+    internal sealed partial class Second
+    {
+        [StoredAs("Items")]
+        private readonly List<Parcel> _parcels = [];
+        private int _capacity = 100;
+
+        [Command, StoredAs("Put")]
+        public int Store([StoredAs("Size")] Resized kind, int count = 1)
+        {
+            _parcels.Add(new(kind, count));
+            return _parcels.Count;
+        }
+
+        [Command]
+        public int Grow() => ++_capacity;
+
+        [Query]
+        public string Show() => $"{_capacity}: "
+            + string.Join(", ", _parcels.Select(it => $"{it.Kind} {it.Count} {it.Label} {it.Tags.Count}"));
+
+        private sealed record Parcel([StoredAs("Size")] Resized Kind, int Count = 1)
+        {
+            public string Label { get; init; } = "new";
+
+            public Dictionary<string, int> Tags { get; } = [];
+        }
+    }
+
+    internal sealed record Setting(bool Migrates = false, int Start = 0);
+
+    [Replicated]
+    internal sealed partial class Counted(Setting setting)
+    {
+        [NotStored]
+        private readonly bool _migrates = setting.Migrates;
+        private int _count = setting.Start;
+
+        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
+            _migrates ? [static old => new JsonObject { ["Count"] = old!["Items"]!.AsArray().Count }] : [];
+
+        [Command]
+        public int Add() => ++_count;
+    }
+}

@@ -21,6 +21,10 @@ internal sealed class DocumentBacklog(DocumentReplication document)
     private const int FrameOverheadBytes = 128;
 
     private readonly Queue<(FrameHeader Header, byte[] Body, int Length)> _frames = new();
+
+    /// <summary>Requests for version vectors, and replies. They need no log, so they pass frames that wait for it.
+    /// </summary>
+    private readonly Queue<(FrameHeader Header, byte[] Body)> _vectors = new();
     private readonly Queue<(Action Request, Action Lost)> _requests = new();
 
     /// <summary>For each changed link: whether it was down at any time, and whether it is up now.</summary>
@@ -31,11 +35,13 @@ internal sealed class DocumentBacklog(DocumentReplication document)
     /// </summary>
     private readonly Queue<Func<bool>> _effects = new();
     private int _frameBytes;
+    private int _vectorBytes;
 
     /// <summary>A frame is being handled by a query, which owns the replication state until it ends.</summary>
     internal bool IsOffloaded { get; private set; }
 
-    internal bool IsEmpty => !IsOffloaded && _frames.Count + _requests.Count + _links.Count + _effects.Count == 0;
+    internal bool IsEmpty =>
+        !IsOffloaded && _frames.Count + _vectors.Count + _requests.Count + _links.Count + _effects.Count == 0;
 
     internal bool HasSpaceForRequest => _requests.Count < RequestsMax;
 
@@ -54,7 +60,13 @@ internal sealed class DocumentBacklog(DocumentReplication document)
 
     internal void Add(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (_frameBytes < FrameBytesMax)
+        bool isVector = header.DocumentMessage >= DocumentWaits.FirstMessage;
+        if (isVector && _vectorBytes < FrameBytesMax)
+        {
+            _vectors.Enqueue((header, body.ToArray()));
+            _vectorBytes += body.Length + FrameOverheadBytes;
+        }
+        else if (!isVector && _frameBytes < FrameBytesMax)
         {
             byte[] copy = ArrayPool<byte>.Shared.Rent(body.Length);
             body.CopyTo(copy);
@@ -109,6 +121,12 @@ internal sealed class DocumentBacklog(DocumentReplication document)
         }
 
         _links.Clear();
+        while (_vectors.TryDequeue(out (FrameHeader Header, byte[] Body) vector))
+        {
+            _vectorBytes -= vector.Body.Length + FrameOverheadBytes;
+            document.Deliver(vector.Header, vector.Body);
+        }
+
         while (_requests.TryDequeue(out (Action Request, Action Lost) next))
         {
             next.Request();
@@ -135,6 +153,7 @@ internal sealed class DocumentBacklog(DocumentReplication document)
     internal void Abandon()
     {
         _frames.Clear();
+        _vectors.Clear();
         _links.Clear();
         while (_requests.TryDequeue(out (Action Request, Action Lost) next))
         {

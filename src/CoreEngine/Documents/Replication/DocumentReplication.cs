@@ -214,6 +214,11 @@ internal sealed class DocumentReplication : ISyncPort
     private bool TryDrainBacklog()
     {
         bool isDrained = !_machine.IsOnWorker && _backlog?.TryDrain() != false;
+        if (!isDrained && !IsBusy)
+        {
+            _waits.Poll(_loop.Shard.Now);
+        }
+
         DeadlineNs = isDrained ? DeadlineNs : IsBusy ? long.MaxValue : _loop.Shard.Now + BacklogRetryNs;
         return isDrained;
     }

@@ -161,7 +161,10 @@ internal sealed class Site : IAsyncDisposable
 
     internal async Task<bool> AdminAsync(int id, params string[] words)
     {
-        (bool isDone, string reply) = await Deployment.AdminAsync(id, words);
+        Task<(bool, string)> command = Deployment.AdminAsync(id, words);
+        _ = await Record.ExceptionAsync(() => command.Within(4 * Timeout));
+        Require(command.IsCompleted, $"admin {string.Join(' ', words)} at {id} does not end");
+        (bool isDone, string reply) = await command;
         Say($"admin {string.Join(' ', words)} at {id}: {reply}");
         await (isDone ? Task.CompletedTask : Troubles?.FollowAsync(reply) ?? Task.CompletedTask);
         return isDone;

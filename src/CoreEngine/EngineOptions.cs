@@ -174,6 +174,9 @@ public sealed record EngineOptions
     /// <summary>Set when the engine opens. Null in the simulator.</summary>
     internal Context.HeapBudget? Budget { get; init; }
 
+    /// <summary>False for a replica in memory, and for the simulator's shards, which run without an engine.</summary>
+    internal bool HasDirectory => Memory is null && Budget is not null;
+
     /// <summary>The disk I/O backend. The default is <see cref="DiskRing.Auto"/>.</summary>
     public DiskRing DiskRing { get; init; }
 

@@ -197,7 +197,7 @@ internal sealed class DocumentOpening(
     {
         EngineLoop loop = Shard.Loop;
         EngineOptions engine = host.Options;
-        ValueFiles? files = engine is { Memory: null, Budget: { } budget } ? new(engine, budget, Identity) : null;
+        ValueFiles? files = engine.HasDirectory ? new(engine, engine.Budget!, Identity) : null;
         var machine = new DocumentMachine(options.EventBytes, options.Types, partition is not null, files?.Placement)
         {
             Files = files,

@@ -175,8 +175,8 @@ internal static class GroupOpening
         {
             typed.SeedRandom(context.Options.Group);
             var skipped = new SkippedEntries(context, hasDirectory: context.EngineOptions.Memory is null);
-            bool isOnDisk = context.EngineOptions is { Memory: null, Budget: not null };
-            var replay = new ReplayCheck(context, isEnabled: isOnDisk && group.Applier.Store is null);
+            var replay = new ReplayCheck(
+                context, isEnabled: context.EngineOptions.HasDirectory && group.Applier.Store is null);
             stages = stages.Add(new GroupReleases(group, typed, skipped, replay));
         }
 

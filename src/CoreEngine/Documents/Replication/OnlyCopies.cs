@@ -18,21 +18,19 @@ internal sealed class OnlyCopies
     internal OnlyCopies(EngineOptions options)
     {
         _options = options;
-        foreach (string path in HasDirectory ? Directory.GetFiles(options.Directory, $"{Prefix}*.txt") : [])
+        foreach (string path in options.HasDirectory ? Directory.GetFiles(options.Directory, $"{Prefix}*.txt") : [])
         {
             _ = uint.TryParse(Path.GetFileNameWithoutExtension(path)[Prefix.Length..], out uint id)
                 && _ids.TryAdd(id, true);
         }
     }
 
-    private bool HasDirectory => _options is { Memory: null, Budget: not null };
-
     internal bool Contains(uint id) => _ids.ContainsKey(id);
 
     /// <summary>Blocks if that changes anything.</summary>
     internal void Set(uint id, bool isOnlyCopy)
     {
-        if (!(isOnlyCopy ? _ids.TryAdd(id, true) : _ids.TryRemove(id, out _)) || !HasDirectory)
+        if (!(isOnlyCopy ? _ids.TryAdd(id, true) : _ids.TryRemove(id, out _)) || !_options.HasDirectory)
         {
             return;
         }

@@ -26,18 +26,42 @@ internal static class DurableFile
         steps.Publish(file, temporary);
     }
 
-    /// <summary>Deletes a file if it exists. It may return after a power loss.</summary>
-    internal static void Delete(string directory, string name)
+    /// <summary>Creates a file whose existence is the fact. It stays empty if the disk has no block for the text.
+    /// </summary>
+    /// <exception cref="IOException">Not even an empty file can be created.</exception>
+    internal static void Mark(string directory, string name, string explanation)
+    {
+        try
+        {
+            Write(directory, name, explanation);
+        }
+        catch (IOException)
+        {
+            // This starts again with a new file, and throws if a lack of space was not the cause.
+            Write(directory, name, "");
+        }
+    }
+
+    /// <summary>Deletes a file if it exists, and fsyncs its directory.</summary>
+    /// <param name="mayReturn">Saves the fsync, for a file that does no harm if a power loss brings it back.</param>
+    /// <exception cref="IOException">A step failed.</exception>
+    internal static void Delete(string directory, string name, bool mayReturn = false)
     {
         if (Ambient.IsSimulated)
         {
             using var steps = new Steps(directory, name);
             steps.Delete(name);
+            _ = mayReturn ? 0 : steps.Run(IoKind.SyncDirectory, null);
             return;
         }
 
-        // Opening a real ring takes threads and descriptors, which this must not depend on.
+        // Opening a real ring takes threads, which this must not depend on.
         File.Delete(Path.Combine(directory, name));
+        using ManagedDirectory? parent = mayReturn ? null : new(directory, isReadOnly: false);
+        if (parent?.Execute(new IoOp(IoKind.SyncDirectory, IoFlags.None, 0, 0, 0, 0)) is < 0 and int result)
+        {
+            throw new IOException($"Cannot delete {Path.Combine(directory, name)} ({Errno.Text(-result)}).");
+        }
     }
 
     /// <summary>Moves a durable file to another directory, and fsyncs it and both directories.</summary>

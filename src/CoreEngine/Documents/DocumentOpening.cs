@@ -228,7 +228,7 @@ internal sealed class DocumentOpening(
         }
         else if (options.BeginsAnew && marker is not null)
         {
-            DurableFile.Write(host.Options.Directory, markerName, "BeginsAnew applies again after a start without it.");
+            DurableFile.Mark(host.Options.Directory, markerName, "BeginsAnew applies again after a start without it.");
         }
 
         GroupOptions local = new()

@@ -1,4 +1,3 @@
-using System;
 using System.IO;
 using System.Linq;
 using System.Threading;
@@ -19,6 +18,10 @@ internal sealed class ReplicaStanding
         + "cut off then, it may have changes of documents that no member has: 'coreengine admin add' takes it back "
         + "with them, and emptying its directory gives them up";
 
+    private const string Outside = "this data directory is not a member. It may have changes of documents that no "
+        + "member has. Let it reach a member, and it says how to take it back";
+
+    private const string SecondCluster = "this replica has led a second cluster. Empty its data directory";
     private const string Added = "this replica was empty, and is being added";
     private const string Incomplete = Added + ". If no member has that change pending, repeat its command";
     private const string IncompleteFile = "incomplete.txt";
@@ -40,8 +43,9 @@ internal sealed class ReplicaStanding
     {
         (_host, _options) = (host, host.Options);
         Fence = new RetirementFence(_options, Now);
-        _exclusion = File.Exists(PathOf(OutsideFile)) ? File.ReadAllText(PathOf(OutsideFile)!) : null;
-        _isIncomplete = File.Exists(PathOf(IncompleteFile));
+        Markers = new StandingMarkers(_options);
+        _exclusion = Markers.Read(OutsideFile, Outside);
+        _isIncomplete = Markers.Read(IncompleteFile, Incomplete) is not null;
         _mayBeNew = _options.Layout is null && (host.Roster.IsJoining || !host.Roster.HasGroups);
         if (_options.Layout is not null)
         {
@@ -51,6 +55,8 @@ internal sealed class ReplicaStanding
     }
 
     internal RetirementFence Fence { get; }
+
+    internal StandingMarkers Markers { get; }
 
     /// <summary>The directory was empty, and asks the cluster's pilot to make it a member.</summary>
     internal bool Asks { get; private set; }
@@ -109,11 +115,10 @@ internal sealed class ReplicaStanding
     /// <exception cref="EngineOpenException">The directory has led a second cluster.</exception>
     internal static void RequireNotStopped(EngineOptions options)
     {
-        string path = Path.Combine(options.Directory, SecondClusterFile);
-        if (File.Exists(path))
+        if (new StandingMarkers(options).Read(SecondClusterFile, SecondCluster) is { } reason)
         {
             throw new EngineOpenException(
-                $"{File.ReadAllText(path)}. To keep this data instead, stop the other cluster and run "
+                $"{reason}. To keep this data instead, stop the other cluster and run "
                 + $"'coreengine repair keep-cluster {options.Directory}'");
         }
     }
@@ -151,7 +156,7 @@ internal sealed class ReplicaStanding
             if (isIncomplete != _isIncomplete)
             {
                 _isIncomplete = isIncomplete;
-                Store(IncompleteFile, isIncomplete ? Incomplete : null);
+                Markers.Store(IncompleteFile, isIncomplete ? Incomplete : null);
             }
         }
     }
@@ -175,11 +180,11 @@ internal sealed class ReplicaStanding
                 _excludedUntilNs = Now + RepeatNs;
             }
 
-            if (_exclusion is null)
+            if (_exclusion is null or Outside)
             {
                 _exclusion = reason;
                 _options.Report(LogEvent.MembershipWaiting, reason);
-                Store(OutsideFile, reason);
+                Markers.Store(OutsideFile, reason);
             }
         }
     }
@@ -191,7 +196,7 @@ internal sealed class ReplicaStanding
         {
             if (IsExcluded && !IsStopped && Now >= _excludedUntilNs)
             {
-                Store(OutsideFile, null);
+                Markers.Store(OutsideFile, null);
                 _exclusion = null;
             }
         }
@@ -225,7 +230,7 @@ internal sealed class ReplicaStanding
                 shard.Loop.Post(() => shard.Loop.Stop(new EngineFault(reason, null)));
             }
 
-            Store(SecondClusterFile, reason);
+            Markers.Store(SecondClusterFile, reason);
         }
     }
 
@@ -273,33 +278,5 @@ internal sealed class ReplicaStanding
             ? mismatch
             : $"{mismatch}. A voter that is down is never retired. Start it with this Replicas, or run 'coreengine "
                 + $"admin remove {string.Join(' ', gone)}', which gives up the changes of documents that only it has";
-    }
-
-    private string? PathOf(string file) => _options.Memory is null ? Path.Combine(_options.Directory, file) : null;
-
-    /// <param name="text">Null deletes the file.</param>
-    private void Store(string file, string? text)
-    {
-        if (PathOf(file) is not { } path)
-        {
-            return;
-        }
-
-        try
-        {
-            if (text is null)
-            {
-                DurableFile.Delete(_options.Directory, file);
-            }
-            else
-            {
-                DurableFile.Write(_options.Directory, file, text);
-            }
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            _options.Report(
-                LogEvent.CallbackFailed, $"a restart will forget this replica's standing, in {path}: {error.Message}");
-        }
     }
 }

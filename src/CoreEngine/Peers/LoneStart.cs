@@ -36,7 +36,7 @@ internal static class LoneStart
     internal static void ForgetCluster(EngineOptions options) => DurableFile.Delete(options.Directory, JoinFile);
 
     internal static void RememberCluster(EngineOptions options) =>
-        DurableFile.Write(options.Directory, JoinFile, "This replica belongs to a cluster, and starts no new one.");
+        DurableFile.Mark(options.Directory, JoinFile, "This replica belongs to a cluster, and starts no new one.");
 
     /// <summary>Whether a member may yet say that it knows this replica. A caller may also be a newcomer.</summary>
     private static bool MustListen(PeerIncarnations peers, TimeSpan wait, TimeSpan uptime) =>

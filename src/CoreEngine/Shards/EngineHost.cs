@@ -38,7 +38,7 @@ internal sealed class EngineHost : IEngineHost
     private readonly Task _stopped;
     private readonly ulong _seed;
     private readonly FaultModelGuard _faultModel = new();
-    private Task _piloting = Task.CompletedTask;
+    private Task _upkeep = Task.CompletedTask;
     private int _disposed;
 
     private EngineHost(
@@ -357,7 +357,9 @@ internal sealed class EngineHost : IEngineHost
         // A release that added the first document may have been rolled back before the control group formed.
         bool isControlUnused = storages[0].Recovery.Peek(ControlGroup.Id) is { IsUnused: true };
         Housekeeping.Start();
-        _piloting = Pilot?.RunAsync(_shards[0].Stopped, Housekeeping) ?? Task.CompletedTask;
+        _upkeep = Task.WhenAll(
+            Pilot?.RunAsync(_shards[0].Stopped, Housekeeping) ?? Task.CompletedTask,
+            Standing.Markers.RetryAsync(Housekeeping));
         Array.ForEach(_shards, static shard => shard.Start());
         undo.Keep();
         _log.Flush();
@@ -455,7 +457,7 @@ internal sealed class EngineHost : IEngineHost
         Housekeeping.Stop();
 
         // These write to the directory, which the caller may delete or open again.
-        await Task.WhenAll(Documents.Recording, _piloting).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(Documents.Recording, _upkeep).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _credentials?.Dispose();
         _listener?.Dispose();
         _lock?.Dispose();

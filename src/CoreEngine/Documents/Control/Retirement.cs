@@ -15,6 +15,7 @@ namespace CoreEngine.Documents;
 internal static class Retirement
 {
     private const string FileName = "retired.txt";
+    private const int RetryMs = 500;
 
     /// <summary>The epoch of the control group that last removed this replica, or 0.</summary>
     internal static ulong EpochOf(EngineOptions options)
@@ -28,17 +29,31 @@ internal static class Retirement
     /// <summary>Records each removal, until the group stops.</summary>
     internal static async Task RecordAsync(Group control, RetirementFence fence, EngineOptions options, ulong recorded)
     {
+        ulong reported = 0;
         while (options.Memory is null && await control.Runtime.Events
             .WaitAsync(state => state.Values.HasLeft && Epoch() > recorded, default).ConfigureAwait(false) is not null)
         {
+            ulong epoch = Epoch();
             try
             {
-                DurableFile.Write(options.Directory, FileName, $"{recorded = Epoch()}");
+                DurableFile.Write(options.Directory, FileName, $"{epoch}");
+                recorded = epoch;
                 fence.Lift();
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
-                options.Report(LogEvent.CallbackFailed, $"do not restart this retired replica: {error.Message}");
+                // The epoch needs a block of the disk, so this tries again until there is one.
+                if (reported != epoch)
+                {
+                    reported = epoch;
+                    options.Report(LogEvent.CallbackFailed, $"do not restart this retired replica: {error.Message}");
+                }
+
+                await Ambient.Delay(RetryMs).ConfigureAwait(false);
+                if (control.Fault is not null)
+                {
+                    return;
+                }
             }
         }
 

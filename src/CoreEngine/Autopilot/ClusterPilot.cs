@@ -170,7 +170,10 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
         }
 
         uint next = wanted.MinBy(id => _attempts.GetValueOrDefault(id).EndedNs);
-        if (_running is null && changes.Pending is null
+
+        // An intent outlasts its sender by seconds, and may be the one that the last change has fulfilled.
+        bool isFresh = next == _self || _intents.SilenceNsOf(next) < RetryNs / 2;
+        if (isFresh && _running is null && changes.Pending is null
             && Now - _attempts.GetValueOrDefault(next).EndedNs >= RetryNs)
         {
             var change = new ReplicaChange(

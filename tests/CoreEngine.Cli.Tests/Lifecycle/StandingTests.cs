@@ -1,0 +1,78 @@
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.IO.Ring;
+using CoreEngine.Simulation.Engines;
+using Xunit;
+
+namespace CoreEngine.Cli.Tests.Lifecycle;
+
+/// <summary>Goal: what a replica has learned about its membership lasts. Method: cut the power or break the disk at the
+/// moment that it learns it.</summary>
+[Trait("Category", "Slow")]
+public sealed class StandingTests
+{
+    [SimulatedFact]
+    public async Task A_deleted_marker_does_not_return_after_a_power_cut()
+    {
+        await using Site site = await FormAsync(1);
+        string directory = site.Deployment.DirectoryOf(1);
+
+        // A power cut keeps a random part of what was not synced.
+        for (int cut = 0; cut < 8; cut++)
+        {
+            DurableFile.Write(directory, "marker.txt", "");
+            DurableFile.Delete(directory, "marker.txt");
+            await site.KillAsync(1);
+            Assert.False(File.Exists(Path.Combine(directory, "marker.txt")));
+            await site.StartAsync(1);
+        }
+    }
+
+    [SimulatedTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_replica_stays_outside_although_it_could_not_write_that_down(bool isFull)
+    {
+        await using Site site = await FormAsync(3);
+        site.Links.Block(Links.All);
+        await Ambient.Delay(1000);
+        string directory = site.Deployment.DirectoryOf(3);
+        VirtualEnvironment.Current.VolumeAt(directory).FreeBytes = isFull ? 0 : null;
+        DirectoryInfo? obstacle = isFull ? null : Directory.CreateDirectory(Path.Combine(directory, "outside.txt.new"));
+        ((HostedDeployment)site.Deployment).Get<Engine>(3).Host.Standing.Exclude("it is not a member");
+        obstacle?.Delete();
+        await Ambient.Delay(isFull ? 0 : 1000);
+
+        await site.KillAsync(3);
+        await site.StartAsync(3);
+        Assert.Matches("Unhealthy.*not a member", $"{await site.Deployment.CheckAsync(3)}");
+    }
+
+    [SimulatedFact]
+    public async Task A_newcomer_that_falls_silent_after_its_change_is_not_added_again()
+    {
+        await using Site site = await FormAsync(3);
+        await site.WipeAsync([3]);
+        await site.StartAsync(3);
+        await UntilAsync(IsChangingAsync);
+        await UntilAsync(async () => !await IsChangingAsync());
+
+        site.Links.MachineOf(3).Partition = 1;
+        for (int look = 0; look < 50; look++)
+        {
+            await Ambient.Delay(100);
+            Assert.False(await IsChangingAsync());
+        }
+
+        async Task<bool> IsChangingAsync() =>
+            (await Task.WhenAll(site.Running.Select(site.Deployment.CoordinatesAsync))).Contains(true);
+    }
+
+    private static async Task<Site> FormAsync(int replicas)
+    {
+        var site = new Site(new HostedDeployment(Parts.Named)) { ChooseEnding = static () => Ending.PowerCut };
+        await new Operator(site, new(1)).FormAsync(replicas);
+        return site;
+    }
+}

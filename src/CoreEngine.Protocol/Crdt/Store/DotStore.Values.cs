@@ -19,6 +19,9 @@ internal sealed partial class DotStore
     /// <summary>The part of <see cref="BytesInUse"/> that is in the file.</summary>
     internal long FileBytes { get; private set; }
 
+    /// <summary>Some values are in memory only because the file refused them.</summary>
+    internal bool HasRefusedValues { get; private set; }
+
     /// <summary>The element of an entry. Valid while the entry is.</summary>
     internal ReadOnlySpan<byte> ElementOf(int slot)
     {
@@ -46,6 +49,41 @@ internal sealed partial class DotStore
         {
             _file?.Dispose();
         }
+    }
+
+    /// <summary>Moves values from memory to the file, until it refuses one. Call it between commands.</summary>
+    /// <remarks>It takes the resident values too, so that the arena ends sparse and its copy is small.</remarks>
+    /// <returns>True if it stopped at <paramref name="bytesMax"/>.</returns>
+    internal bool Spill(long bytesMax)
+    {
+        // A view reads entries on another thread.
+        if (!HasRefusedValues || _views.Count > 0)
+        {
+            return false;
+        }
+
+        Invariant.Holds(_changes.Count == 0);
+        long endBytes = FileBytes + bytesMax;
+        foreach (ref DotEntry entry in _entries.AsSpan(0, _used))
+        {
+            if (entry.Dot == 0 || entry.IsInline || entry.IsInFile || entry.ValueLength < Placement!.ValueBytesMin)
+            {
+                continue;
+            }
+
+            DotEntry old = entry;
+            Span<byte> bytes = Open(ref entry);
+            if (FileBytes >= endBytes || !TryWrite(ref entry, bytes[..old.ElementLength], bytes[old.ElementLength..]))
+            {
+                return FileBytes >= endBytes;
+            }
+
+            Invariant.Holds(entry.Weight == old.Weight);
+            FreeBytes(old);
+        }
+
+        HasRefusedValues = false;
+        return false;
     }
 
     private Span<byte> Load(in DotEntry entry, ByteBuffer? buffer)
@@ -79,15 +117,16 @@ internal sealed partial class DotStore
     {
         bool isCold = Objects[entry.Object].Parent == 0 && Objects[entry.Object].Kind == Placement!.ColdKind;
         bool fits = Arena.BytesReserved < Placement!.ResidentBytes || Arena.HasFreeBlock(entry.Length);
-        if (fits && !isCold)
-        {
-            return false;
-        }
+        return (!fits || isCold) && TryWrite(ref entry, element, value);
+    }
 
-        _file ??= Placement.Open();
+    private bool TryWrite(ref DotEntry entry, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value)
+    {
+        _file ??= Placement!.Open();
         uint address = _file.Write(value);
         if (address == 0)
         {
+            HasRefusedValues = true;
             return false;
         }
 

@@ -37,6 +37,10 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     /// <summary>Changes wait meanwhile, so a slower snapshot is aborted, and a hanging disk is passed over.</summary>
     private const int SnapshotWaitMs = 15_000;
 
+    /// <summary>Reads wait while values move to their file, so one command moves only this much.</summary>
+    private const long SpillBytesMax = 32 * 1024 * 1024;
+    private const long SpillRetryNs = 1_000_000_000;
+
     private readonly ByteBuffer _reply = new(256);
     private readonly ConcurrentQueue<DocumentSnapshot> _ended = new();
     private readonly long _eventBytesMax;
@@ -47,6 +51,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     private FrozenVector _observed;
     private bool _hasClosedViews;
     private bool _isReleasing;
+    private long _spillAtNs;
     private int _images;
     private volatile bool _awaitsImages;
     private volatile bool _abortsImages;
@@ -71,7 +76,12 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     internal DocumentDirectory? Directory { get; }
 
     /// <summary>The files of its values, which close when its log leaves the shard.</summary>
-    internal IDisposable? Files { get; init; }
+    internal ValueFiles? Files { get; init; }
+
+    /// <summary>When <see cref="ProposeUpkeep"/> is next due, in monotonic nanoseconds.</summary>
+    internal long DeadlineNs => long.Min(ReplayGuard.DeadlineNs, NeedsSpill ? _spillAtNs : long.MaxValue);
+
+    private bool NeedsSpill => State.Store.HasRefusedValues && Files is not null;
 
     /// <summary>The custom types.</summary>
     internal IReadOnlyList<IObjectType> Types { get; }
@@ -136,6 +146,10 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
             {
                 AwaitSnapshots();
             }
+            else if (entry.Command.IsEmpty)
+            {
+                Spill();
+            }
 
             ulong before = State.Vector[State.Actor];
             DocumentLog.Apply(State, entry.Command, entry.Stamp, _reply);
@@ -183,6 +197,13 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         if (IsShortOfMemory && !_isReleasing && (_hasClosedViews || !_ended.IsEmpty))
         {
             _isReleasing = document.TryPropose([]);
+        }
+
+        // A full log refuses the command, so the values leave the first free space to the log.
+        if (NeedsSpill && document.Loop.Shard.Now >= _spillAtNs)
+        {
+            _spillAtNs = document.Loop.Shard.Now + SpillRetryNs;
+            _ = document.TryPropose([]);
         }
     }
 
@@ -328,6 +349,24 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     }
 
     private bool TryAwaitImages() => Ambient.SpinUntil(() => Volatile.Read(ref _images) == 0, SnapshotWaitMs);
+
+    /// <summary>Moves values out of memory that a full disk has left there.</summary>
+    private void Spill()
+    {
+        if (!NeedsSpill || !Files!.MayWrite)
+        {
+            return;
+        }
+
+        if (State.Store.Spill(SpillBytesMax))
+        {
+            _spillAtNs = 0;
+        }
+        else if (!NeedsSpill)
+        {
+            State.ReleaseMemory();
+        }
+    }
 
     private void ReleaseViews()
     {

@@ -200,7 +200,7 @@ internal sealed class DocumentReplication : ISyncPort
         _compactions?.Turn(this);
         _machine.ProposeUpkeep(this);
         DeadlineNs = long.Min(
-            long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.ReplayGuard.DeadlineNs),
+            long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.DeadlineNs),
             long.Min(Rights.DeadlineNs, ControlClient?.DeadlineNs ?? long.MaxValue));
         if (ControlClient is { } client && (client.MayWrite || client.Refusal is not null))
         {

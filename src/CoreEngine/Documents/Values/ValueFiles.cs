@@ -11,8 +11,8 @@ using Microsoft.Win32.SafeHandles;
 namespace CoreEngine.Documents;
 
 /// <summary>Owns the scratch files of one document, and decides what their failures mean. Thread-safe.</summary>
-/// <remarks>A value that cannot be written stays in memory, whose budget then refuses further writes. One that cannot
-/// be read stops the document.</remarks>
+/// <remarks>A value that cannot be written stays in memory until it can, and the budget may refuse writes meanwhile.
+/// One that cannot be read stops the document.</remarks>
 internal sealed class ValueFiles(EngineOptions options, HeapBudget budget, DocumentIdentity document) : IDisposable
 {
     /// <summary>A document, or the named documents of all shards, keep one such part of the budget in memory.</summary>
@@ -35,6 +35,9 @@ internal sealed class ValueFiles(EngineOptions options, HeapBudget budget, Docum
 
     internal ValuePlacement Placement => new(
         () => new ValueFile(this), long.Max(ResidentBytesMin, budget.Bytes / BudgetParts / options.Shards));
+
+    /// <summary>No write has failed just now.</summary>
+    internal bool MayWrite => HeapBudget.NowMs >= _retryAtMs;
 
     public void Dispose()
     {
@@ -73,7 +76,7 @@ internal sealed class ValueFiles(EngineOptions options, HeapBudget budget, Docum
     /// <summary>Whether a write has just failed. Throws if memory has no space for values either.</summary>
     internal bool IsPaused()
     {
-        if (HeapBudget.NowMs >= _retryAtMs)
+        if (MayWrite)
         {
             return false;
         }
@@ -96,7 +99,7 @@ internal sealed class ValueFiles(EngineOptions options, HeapBudget budget, Docum
             options.Report(
                 LogEvent.MemoryFilling,
                 $"{document} keeps new values in memory, because its scratch file cannot be written: {cause}. Free "
-                + $"disk space in {options.Directory}. Those values stay in memory until this replica restarts");
+                + $"disk space in {options.Directory}. Those values stay in memory until then");
         }
     }
 

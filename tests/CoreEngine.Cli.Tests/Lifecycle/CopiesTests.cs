@@ -77,6 +77,18 @@ public sealed class CopiesTests
     }
 
     [SimulatedFact]
+    public async Task A_replica_that_is_cut_off_stays_ready_and_asks_to_keep_its_disk()
+    {
+        await using Site site = await FormAsync(Parts.Named);
+        site.Links.MachineOf(3).Partition = 1;
+        await Ambient.Delay(5000);
+
+        Health[] all = await Task.WhenAll(site.Running.Select(site.Deployment.CheckAsync));
+        Assert.Matches("Degraded.*Keep its disk.*1 is unreachable.*2 is unreachable", $"{all[2]}");
+        Assert.All(all[..2], static it => Assert.Matches("Degraded.*3 is unreachable", $"{it}"));
+    }
+
+    [SimulatedFact]
     public async Task Steady_writes_and_a_burst_leave_every_replica_ready()
     {
         await using Site site = await FormAsync(Parts.Named | Parts.Document, writePauseMs: 20);

@@ -256,12 +256,16 @@ internal sealed class Site : IAsyncDisposable
     private async Task BelieveReadinessAsync()
     {
         if (Ambient.IsSimulated && Running.Length > 1 && Running.SequenceEqual(Wanted)
-            && (await Task.WhenAll(Running.Select(Deployment.CheckAsync))).All(static it => it.IsReady))
+            && await Task.WhenAll(Running.Select(Deployment.CheckAsync)) is var all && all.All(static it => it.IsReady))
         {
-            int[] disks = [.. Running.Select(id => Disks[id])];
+            // A replica that is cut off must stay ready, like a last survivor. Only its own warning excuses its disk.
+            int[] disks = [.. Running.Where((_, i) => !WarnsOfIsolation(all[i])).Select(id => Disks[id])];
             Clients.MarkReplicated(Clients.AcknowledgedBefore(Ambient.UtcNow - Lag, disks));
         }
     }
+
+    private bool WarnsOfIsolation(Health health) => Regex.IsMatch(health.Text, "no other replica has confirmed")
+        && Regex.Count(health.Text, @"replica \d is unreachable since") == Running.Length - 1;
 
     /// <summary>A load balancer may send the first calls to one replica.</summary>
     private async Task CheckFirstWritesAsync(int id)

@@ -46,7 +46,7 @@ internal sealed class DocumentOpening(
     /// <summary>Null until the log is recovered.</summary>
     internal DocumentReplication? Replication => _document;
 
-    internal DocumentLag Lag { get; } = new(host.Options.Replica);
+    internal DocumentLag Lag { get; } = new(host.Options.Replica, options.ClockDrift);
 
     /// <summary>It stores named documents, and the cluster has used documents before.</summary>
     internal bool IsEstablishedPartition => partition is not null && control.Group.Runtime.Configuration.Epoch != 0;

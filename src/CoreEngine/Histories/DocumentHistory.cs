@@ -103,13 +103,20 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
 
         if (copies is null)
         {
-            bool wasReady = lag.WasReady ?? !isOnAll;
-            return new(wasReady, wasReady ? null : "this replica is catching up with its peers");
+            bool wasReady = lag.RecordBusy(isReadyAtFirst: !isOnAll);
+            return new(wasReady, wasReady ? null : "this replica is catching up with its peers, or too busy to compare "
+                + "its changes with theirs. If that lasts, check its CPU, its disk and its custom types");
         }
 
         bool isFull = document.Loop.Shard.IsLogFull;
         PeerCopy? awaited = FindAwaited(copies);
         bool isReady = lag.Record(copies, awaited is not null, isFull);
+        if (lag.HasWrongClock(copies))
+        {
+            return new(isReady, "changes do not replicate, because this replica's clock differs from its peers' by "
+                + "more than DocumentOptions.ClockDrift. Keep all disks, and correct the clocks");
+        }
+
         return new(isReady, awaited is null
             ? Describe(copies, isFull)
             : $"this replica has just started, and waits to hear which changes replica {awaited.Replica} has");

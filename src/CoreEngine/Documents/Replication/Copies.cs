@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Protocol.Crdt;
@@ -53,6 +54,9 @@ internal sealed record PeerCopy(uint Replica, VersionVector Has)
 
     /// <summary>This replica rejects its events, because of a wrong clock or a second writer.</summary>
     internal bool IsRefused { get; init; }
+
+    /// <inheritdoc cref="ReplicaStatus.ClockSkew"/>
+    internal TimeSpan ClockSkew { get; init; }
 
     /// <summary>How many events of its first answer this replica lacks.</summary>
     internal long Lacked { get; init; }

@@ -38,7 +38,7 @@ internal sealed class DocumentCopies(DocumentReplication document)
         Copies? copies = null;
         for (int pauseMs = 1; document.Log.Fault is null && !timeout.IsCancellationRequested;)
         {
-            copies = await LookAsync(() => comparison, timeout).ConfigureAwait(false) ?? copies;
+            copies = await LookWhenFreeAsync(comparison, timeout).ConfigureAwait(false) ?? copies;
             if (copies is not null && isEnough(copies))
             {
                 break;
@@ -91,6 +91,17 @@ internal sealed class DocumentCopies(DocumentReplication document)
 
     private static long CountBeyond(VersionVector more, VersionVector less) => Enumerable.Range(0, more.Length)
         .Sum(actor => long.CreateSaturating(more[actor] - ulong.Min(more[actor], less[actor])));
+
+    /// <summary>Queues behind the worker, because polling may never find a large document free under load.</summary>
+    private async Task<Copies?> LookWhenFreeAsync(Comparison comparison, CancellationToken timeout)
+    {
+        var done = new TaskCompletionSource<Copies?>(TaskCreationOptions.RunContinuationsAsynchronously);
+        document.Post(() => done.SetResult(document.Log.Fault is null ? Look(comparison) : null), Fail, Fail);
+        await ((Task)done.Task).WaitAsync(timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return done.Task.IsCompleted ? await done.Task.ConfigureAwait(false) : null;
+
+        void Fail() => done.TrySetResult(null);
+    }
 
     private async Task<Copies?> LookAsync(Func<Comparison> comparison, CancellationToken timeout)
     {
@@ -155,6 +166,7 @@ internal sealed class DocumentCopies(DocumentReplication document)
             HasAnswered = hasAnswered,
             IsExpected = report.Round == 0 && MayBeStarting(peer, isConnected, sinceNs),
             IsRefused = peer.RefusedTimestamp != 0 || peer.HasSecondWriter,
+            ClockSkew = _loop.PeerMonitor?.StatusOf(peer.Id).ClockSkew ?? default,
             Lacked = hasAnswered || peer.HasSentDigest ? CountBeyond(wanted, document.Machine.State.Vector) : 0,
             Owed = CountBeyond(own, has),
         };

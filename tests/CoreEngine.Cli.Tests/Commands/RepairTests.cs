@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using Microsoft.Data.Sqlite;
 using Xunit;
@@ -59,6 +60,23 @@ public sealed class RepairTests
         Assert.Equal(
             ExitCode.Ok, await Program.Main(["repair", "discard-database", cluster.Directory(1), DatabaseOf(cluster)]));
         Assert.Equal(2, await AddAsync(cluster, "CREATE TABLE t (n)"));
+    }
+
+    [Fact]
+    public async Task The_database_of_a_running_replica_is_not_discarded_with_the_directory_of_a_stopped_one()
+    {
+        await using var running = new DiskCluster(1);
+        await using var stopped = new DiskCluster(1);
+        Assert.Equal(1, await AddAsync(running, "CREATE TABLE t (n)"));
+        _ = await stopped.StartEngineAsync(1);
+        await stopped.StopAsync(1);
+
+        // A process does not see its own file locks.
+        ChildResult result = await ChildProcess.RunAsync(
+            ToolProcess.Command(["repair", "discard-database", stopped.Directory(1), DatabaseOf(running)]));
+        Assert.Equal(ExitCode.BadInput, result.ExitCode);
+        Assert.Contains("a process has", result.Errors, StringComparison.Ordinal);
+        Assert.True(File.Exists(DatabaseOf(running)));
     }
 
     private static string DatabaseOf(DiskCluster cluster) => Path.Combine(cluster.Directory(1), "app.db");

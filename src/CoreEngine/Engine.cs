@@ -38,7 +38,8 @@ public sealed partial class Engine : IAsyncDisposable
     {
         (_host, Calls) = (host, new PeerCalls(host.Shards[0].Rpc!));
         RemoteGroups.Serve(host, host.Documents);
-        Findings = new FindingList(host, host.Histories, () => (Peers, FaultTolerance, DiskLatency));
+        var spares = new SpareCopies(host, DocumentLoans.Serve(host, host.Documents));
+        Findings = new FindingList(host, host.Histories, spares, () => (Peers, FaultTolerance, DiskLatency));
         MemoryWatch.Start(host, Calls);
     }
 

@@ -174,6 +174,13 @@ internal static class EngineBackup
                     Array.FindAll(owners, owner => IsSelected(owner, names, open)));
         }
 
+        // The application knows nothing of these, and they close by themselves.
+        DocumentMarkers spares = host.Loop.Service<DocumentTurns>().Spares;
+        omitted.AddRange(unopened.Concat(documents.Select(static it => (it.Id, it.Name)))
+            .Where(it => spares.Contains(it.Id))
+            .Select(static it => $"'{it.Name}' is left out, because this replica only keeps a spare copy of it."));
+        _ = unopened.RemoveAll(it => spares.Contains(it.Id));
+        _ = documents.RemoveAll(it => spares.Contains(it.Id));
         if (unopened.Where(item => !IsOwned(item.Name)).Order().ToArray() is [var (id, name), ..])
         {
             throw new BackupException(

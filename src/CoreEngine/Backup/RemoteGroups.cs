@@ -76,7 +76,7 @@ internal static class RemoteGroups
             UnopenedGroup[] closed = await host.ListClosedAsync(cancellationToken).ConfigureAwait(false);
 
             // The caller may have such a document open, but cannot have fetched its last changes.
-            OnlyCopies onlyCopies = host.Loop.Service<DocumentTurns>().OnlyCopies;
+            DocumentMarkers onlyCopies = host.Loop.Service<DocumentTurns>().OnlyCopies;
             known.ExceptWith(closed.Select(static it => it.Id).Where(onlyCopies.Contains));
             stored.AddRange(
                 closed.Select(it => (it.Id, documents.NameOf(it.Id) is null ? it.Label : Optional + it.Name)));

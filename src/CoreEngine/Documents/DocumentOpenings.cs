@@ -111,6 +111,11 @@ internal sealed class DocumentOpenings
             await WaitAsync(opening, started.WaitAsync, options, cancellationToken).ConfigureAwait(false);
             isOpen = true;
             Document document = await started.ConfigureAwait(false);
+
+            // Before the first change, because a crash leaves no time to compare.
+            DocumentTurns turns = _host.Loop.Service<DocumentTurns>();
+            turns.OnlyCopies.Add(options.Number);
+            turns.Spares.Remove(options.Number);
             var closing = new Lazy<Task>(() => CloseAsync(document));
             document.CloseLog = () => closing.Value;
             return document;
@@ -136,6 +141,16 @@ internal sealed class DocumentOpenings
         lock (machine.Gate)
         {
             return machine.State.Find(id)?.Name is { } name && !DocumentPartitions.IsPartition(id, name) ? name : null;
+        }
+    }
+
+    /// <summary>The opening of a numbered document, or null if it is closed.</summary>
+    internal DocumentOpening? Find(uint id)
+    {
+        lock (_gate)
+        {
+            return _borrowed.GetValueOrDefault(id) ?? _claimed.GetValueOrDefault(id)
+                ?? _abandoned.GetValueOrDefault(id);
         }
     }
 

@@ -13,6 +13,9 @@ namespace CoreEngine.Histories;
 /// </remarks>
 internal sealed class ClosedHistory(UnopenedGroup stored, string? problem) : IHistory
 {
+    private const string OnlyCopy = "it was closed with changes that no other replica has confirmed. Keep this "
+        + "replica's disk. If that lasts, open the document here and on another replica";
+
     public uint? Id => stored.Id;
 
     public string Name => stored.Label;
@@ -40,7 +43,8 @@ internal sealed class ClosedHistory(UnopenedGroup stored, string? problem) : IHi
             cancellationToken).ConfigureAwait(false);
     }
 
-    public Task<Finding> ProbeAsync(CancellationToken timeout) => Task.FromResult(new Finding(true, null));
+    public Task<Finding> ProbeAsync(CancellationToken timeout) =>
+        Task.FromResult(new Finding(true, null) { NeedsCopy = problem == OnlyCopy });
 
     /// <summary>The members hold a newcomer back for their closed state, and its own is no copy yet.</summary>
     public ValueTask<string?> FindLackAsync(IReadOnlyDictionary<uint, int> holders, CancellationToken timeout) =>
@@ -51,8 +55,7 @@ internal sealed class ClosedHistory(UnopenedGroup stored, string? problem) : IHi
     {
         if (host.Loop.Service<DocumentTurns>().OnlyCopies.Contains(stored.Id))
         {
-            return "it was closed with changes that no other replica has confirmed. Keep this replica's disk, and open "
-                + "the document here and on another replica";
+            return members is [_] ? null : OnlyCopy;
         }
 
         uint[] lost = stored.FindLostCopies(host.Options.Replica, members, host.Loop.Peers.LinkedIncarnation);

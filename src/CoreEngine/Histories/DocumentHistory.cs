@@ -37,6 +37,9 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
 
     internal bool IsOpen => started is { IsCompletedSuccessfully: true } && Fault is null;
 
+    /// <summary>The application does not need it here, so a failure to open it leaves the replica ready.</summary>
+    private bool IsBorrowed => Declaration is null && opening is { IsBorrowed: true };
+
     private bool AwaitsAllMembers => opening?.Replication is { ControlClient.AwaitsAllMembers: true };
 
     /// <summary>The application waits by itself for a document that it opens on demand.</summary>
@@ -50,12 +53,12 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
 
         if (Fault is { } fault)
         {
-            return new(!isAwaited && started is { IsFaulted: true }, fault.Reason);
+            return new(IsBorrowed || (!isAwaited && started is { IsFaulted: true }), fault.Reason);
         }
 
         if (AwaitsAllMembers)
         {
-            return new(false, OpeningStall.NeedsActorId);
+            return new(IsBorrowed, OpeningStall.NeedsActorId);
         }
 
         if (IsOpen && opening is not null)
@@ -117,9 +120,10 @@ internal sealed class DocumentHistory(uint id, string name, Task<Document>? star
                 + "more than DocumentOptions.ClockDrift. Keep all disks, and correct the clocks");
         }
 
-        return new(isReady, awaited is null
+        string? cause = awaited is null
             ? Describe(copies, isFull)
-            : $"this replica has just started, and waits to hear which changes replica {awaited.Replica} has");
+            : $"this replica has just started, and waits to hear which changes replica {awaited.Replica} has";
+        return new(isReady, cause) { NeedsCopy = copies.IsOnlyCopy && !isOnAll && document.Machine.Directory is null };
 
         PeerCopy? FindAwaited(Copies seen) => !isOnAll || !lag.IsStarting ? null : seen.Peers.FirstOrDefault(
             static it => it is { IsExpected: true } or { IsListening: true, HasAnswered: false });

@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
+using CoreEngine.Documents;
 using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 
@@ -14,6 +15,7 @@ namespace CoreEngine.Histories;
 internal sealed class FindingList(
     IEngineHost host,
     HistoryList histories,
+    SpareCopies spares,
     Func<(IReadOnlyList<ReplicaStatus> Peers, int? FaultTolerance, TimeSpan? DiskLatency)> measure)
 {
     /// <summary>A report that is polled starts a probe when the last one is this old. Each wakes idle groups.</summary>
@@ -101,7 +103,11 @@ internal sealed class FindingList(
             }
         }
 
-        return findings;
+        // A host is about to open what it declares.
+        IEnumerable<uint> alone = all.Where((_, i) => findings[i].NeedsCopy).Select(static it => it.Id)
+            .Except(from it in all where it.Declaration is not null select it.Id).OfType<uint>();
+        string? wait = await spares.SpreadAsync([.. alone], up, timeout.Token).ConfigureAwait(false);
+        return [.. findings, new(wait is null, wait)];
     }
 
     /// <returns>Null if there is neither a cause nor a problem.</returns>

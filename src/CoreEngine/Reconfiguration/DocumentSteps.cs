@@ -52,11 +52,13 @@ internal static class DocumentSteps
                 || 2 * copies[i]?.Peers.Count(peer => heirs.Contains(peer.Replica) && peer.Owed == 0) > heirs.Length)
             .Select(static it => it.Id);
 
-        // A document that has stopped can send nothing.
+        // A document that has stopped can send nothing. A spare copy has acknowledged nothing, and its holder makes
+        // another.
+        DocumentMarkers spares = host.Loop.Service<DocumentTurns>().Spares;
         uint[] left =
         [
             .. request.Handover.Documents.Where(id => openings.IsStored(id))
-                .Union(LogsOf(host).Select(static log => log.Id)).Except(finished)
+                .Union(LogsOf(host).Select(static log => log.Id)).Except(finished).Where(id => !spares.Contains(id))
                 .Except(LogsOf(host).Where(static log => log.Fault is not null).Select(static log => log.Id)),
         ];
         return left is [] ? null

@@ -34,8 +34,12 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
 
     internal IReadOnlyList<DocumentReplication> All => _all;
 
-    /// <summary>Any thread. Only the first shard has numbered documents.</summary>
-    internal OnlyCopies OnlyCopies { get; } = new(loop.Shard.Options);
+    /// <summary>Any thread: the numbered documents that may have changes which no other replica has, from their opening
+    /// until they close with all confirmed. Only the first shard has any.</summary>
+    internal DocumentMarkers OnlyCopies { get; } = new(loop.Shard.Options, "only-copy-");
+
+    /// <summary>Any thread: those that are stored for a peer, and that the application has never opened here.</summary>
+    internal DocumentMarkers Spares { get; } = new(loop.Shard.Options, "spare-");
 
     /// <summary>Null unless the control group runs in this shard.</summary>
     internal ControlFeed? Feed { get; private set; }
@@ -184,9 +188,14 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     private void RecordClosed(DocumentReplication document)
     {
         bool? isOnlyCopy = document.Copies.HasClosedOnlyCopy();
-        if (isOnlyCopy is not null && document.Machine.Directory is null)
+        if (isOnlyCopy == false)
         {
-            OnlyCopies.Set(document.Id, isOnlyCopy.Value);
+            // A stop may close thousands, and a marker that returns only causes another comparison.
+            OnlyCopies.Remove(document.Id, mayReturn: true);
+        }
+        else if (isOnlyCopy == true && document.Machine.Directory is null)
+        {
+            OnlyCopies.Add(document.Id);
         }
 
         if (isOnlyCopy == true)

@@ -226,14 +226,15 @@ public sealed class CopiesTests
         await notes[2].CloseAsync();
         await site.KillAsync(3);
         await site.StartAsync(3);
-        await site.ReachAsync(HealthStatus.Degraded);
-        Assert.Matches("Degraded.*notes: it was closed with changes", $"{await site.Deployment.CheckAsync(3)}");
-        _ = await OpenAsync(1);
+        await site.AuditWritesAsync();
+        Document reopened = await OpenAsync(1);
         BackupSummary backup = await EngineOf(site, 1).BackupAsync(System.IO.Stream.Null);
         Assert.Contains("part of 'notes', which replica 3", Assert.Single(backup.Warnings), StringComparison.Ordinal);
 
-        _ = await OpenAsync(3);
+        // The first probe also has the changes passed on.
+        Assert.Matches("Degraded.*notes: it was closed with changes", $"{await site.Deployment.CheckAsync(3)}");
         await site.ReachAsync(HealthStatus.Healthy);
+        Assert.Contains("alone", (await reopened.Set("numbers").ReadAsync()).Value!);
 
         Task<Document> OpenAsync(int id) =>
             EngineOf(site, id).OpenDocumentAsync("notes", new() { Number = 9 }).AsTask();

@@ -170,11 +170,7 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
         }
 
         uint next = wanted.MinBy(id => _attempts.GetValueOrDefault(id).EndedNs);
-
-        // An intent outlasts its sender by seconds, and may be the one that the last change has fulfilled.
-        bool isFresh = next == _self || _intents.SilenceNsOf(next) < RetryNs / 2;
-        if (isFresh && _running is null && changes.Pending is null
-            && Now - _attempts.GetValueOrDefault(next).EndedNs >= RetryNs)
+        if (_running is null && changes.Pending is null && IsDue(next))
         {
             var change = new ReplicaChange(
                 plan.Add.Contains(next) ? [layout.PeerOf(next)] : [], host.Roster.Contains(next) ? [next] : [])
@@ -185,6 +181,11 @@ internal sealed class ClusterPilot(IEngineHost host, ReplicaChanges changes, Clu
             _running = (next, changes.ChangeAsync(change, null, default));
         }
     }
+
+    /// <summary>An intent outlasts its sender by seconds, and may be the one that the last change has fulfilled.
+    /// </summary>
+    private bool IsDue(uint replica) => Now - _attempts.GetValueOrDefault(replica).EndedNs >= RetryNs
+        && (replica == _self || _intents.SilenceNsOf(replica) < RetryNs / 2);
 
     /// <summary>Only the leader of an open group coordinates, so nobody else would tell a newcomer why it waits.
     /// </summary>

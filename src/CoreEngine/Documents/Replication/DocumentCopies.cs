@@ -166,11 +166,13 @@ internal sealed class DocumentCopies(DocumentReplication document)
             HasAnswered = hasAnswered,
             IsExpected = report.Round == 0 && MayBeStarting(peer, isConnected, sinceNs),
             IsRefused = peer.RefusedTimestamp != 0 || peer.HasSecondWriter,
-            ClockSkew = _loop.PeerMonitor?.StatusOf(peer.Id).ClockSkew ?? default,
+            ClockSkew = SkewOf(peer),
             Lacked = hasAnswered || peer.HasSentDigest ? CountBeyond(wanted, document.Machine.State.Vector) : 0,
             Owed = CountBeyond(own, has),
         };
     }
+
+    private TimeSpan SkewOf(SyncPeer peer) => _loop.PeerMonitor?.StatusOf(peer.Id).ClockSkew ?? default;
 
     private bool MayBeStarting(SyncPeer peer, bool isConnected, long sinceNs) => !peer.HasSentDigest && (isConnected
         ? _loop.Shard.Now - _openedNs < OpeningNs

@@ -93,7 +93,8 @@ internal sealed class CommandCode
 
     private void Reach(ISymbol? member, IOperation? call)
     {
-        if (member is IMethodSymbol { MethodKind: MethodKind.LocalFunction } || Project.BodyOf(member) is not { } body)
+        if (member is IMethodSymbol { MethodKind: MethodKind.LocalFunction }
+            || (Project.BodyOf(member) ?? ConstructedValueOf(member)) is not { } body)
         {
             return;
         }
@@ -107,6 +108,13 @@ internal sealed class CommandCode
 
         calls.AddRange(call is null ? [] : [call]);
     }
+
+    /// <summary>The value that a state machine's constructor assigns to one of its members.</summary>
+    private IOperation? ConstructedValueOf(ISymbol? member) => !Machine.IsMember(member) ? null :
+        (from constructor in member!.ContainingType.InstanceConstructors
+         from use in Project.BodyOf(constructor)?.UsesOf(member) ?? []
+         where use.IsAssigned()
+         select ((IAssignmentOperation)use.Parent!).Value).FirstOrDefault();
 
     private IEnumerable<ISymbol?> TargetsOf(IOperation operation) => operation switch
     {
@@ -143,11 +151,18 @@ internal sealed class CommandCode
             return [Machine.Type.Implementation(method)];
         }
 
-        // The source does not say which implementation of a service is injected.
+        INamedTypeSymbol[] types =
+            [.. Project.Types.Where(it => it.SelfAndBases().Concat(it.AllInterfaces).Any(method.ContainingType.Is))];
+        return IsUnknownService(call, types) ? [method] : types.Select(type => type.Implementation(method));
+    }
+
+    /// <summary>The source does not say which of several implementations is injected. A service whose result is not
+    /// used may only observe the command.</summary>
+    private bool IsUnknownService(IOperation call, INamedTypeSymbol[] types)
+    {
         ISymbol? origin = Origins.Of(call.Receiver());
-        return origin is { IsStatic: true } || Machine.IsMember(origin)
-            ? [method]
-            : Project.Types.Where(type => type.SelfAndBases().Concat(type.AllInterfaces).Any(method.ContainingType.Is))
-                .Select(type => type.Implementation(method));
+        return (origin is { IsStatic: true } || Machine.IsMember(origin))
+            && (types.Count(static type => !type.IsAbstract) != 1 || call.Parent is IExpressionStatementOperation
+                || call.Type?.SpecialType is SpecialType.System_Void);
     }
 }

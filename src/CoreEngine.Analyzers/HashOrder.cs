@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using System.Linq;
+using System.Text.RegularExpressions;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.Operations;
 
@@ -24,6 +25,9 @@ internal sealed class HashOrder(CommandCode code)
     private static readonly HashSet<string> Sequences =
         ["List", "Queue", "Stack", "LinkedList", "StringBuilder", "ImmutableList", "ImmutableArray", "ImmutableQueue"];
 
+    /// <summary>The names of numbers that usually differ for each item.</summary>
+    private static readonly Regex UniqueName = new("(Id|ID|Key|Index|Number|No|Seq|Sequence|Position|Order|Version)$");
+
     private readonly HashSet<IOperation> _seen = [];
 
     internal static bool Matters(IOperation step, ISymbol owner, CommandCode code) =>
@@ -42,9 +46,27 @@ internal sealed class HashOrder(CommandCode code)
         type is IArrayTypeSymbol || Sequences.Contains(type?.Name ?? "");
 
     /// <summary>A search for an equal value usually has one match, such as a user with a given address.</summary>
-    private static bool IsLookup(IOperation? condition) => condition?.DescendantsAndSelf().Any(static each =>
+    private static bool IsLookup(IOperation? condition) => condition?.DescendantsAndSelf().Any(each =>
         (each is IBinaryOperation { OperatorKind: BinaryOperatorKind.Equals } || each.Symbol()?.Name is "Equals")
-        && !each.ChildOperations.Any(static side => side.WithoutConversions()!.ConstantValue.HasValue)) is true;
+        && !each.ChildOperations.Any(static side => side.WithoutConversions()!.ConstantValue.HasValue)
+        && !each.Ancestors().Any(outer => outer is IUnaryOperation { OperatorKind: UnaryOperatorKind.Not }
+            && condition.Syntax.Span.Contains(outer.Syntax.Span))) is true;
+
+    /// <summary>The member that a call such as <c>OrderBy(item => item.Score)</c> selects.</summary>
+    private static IMemberReferenceOperation? SelectedBy(IOperation call) =>
+        call.Argument(1)?.Returns().FirstOrDefault().WithoutConversions() as IMemberReferenceOperation;
+
+    /// <summary>Items with an equal amount or time stay in hash order, which is harmless if only that value is used.
+    /// </summary>
+    private static bool LeavesTies(IOperation sort) => SelectedBy(sort) is { } key
+        && key.Type.HasStableHash() && key.Type.WithoutNullable()?.Name is not "Guid"
+        && !UniqueName.IsMatch(key.Member.Name)
+        && !sort.Ancestors().Any(use => key.Member.Is(use switch
+        {
+            IInvocationOperation { TargetMethod.Name: "Select" or "Sum" or "Average" } => SelectedBy(use)?.Member,
+            IConditionalAccessOperation access => access.WhenNotNull.Symbol(),
+            _ => use.Symbol(),
+        }));
 
     /// <summary>Whether the order of this expression's items can affect the command.</summary>
     private bool Matters(IOperation items) => code.Contains(items) && _seen.Add(items) && items.Parent switch
@@ -54,8 +76,12 @@ internal sealed class HashOrder(CommandCode code)
         IPropertyReferenceOperation { Property.IsIndexer: true } or IArrayElementReferenceOperation
             or IImplicitIndexerReferenceOperation => IsSequence(items.Type) && !IsInLoop(items),
         IPropertyReferenceOperation part => KeepOrder.Contains(part.Property.Name) && Matters(part),
+        IArgumentOperation { Parent: { } call } argument when code.Project.CodeOf(call) is { } helper =>
+            helper.UsesOf(argument.Parameter).All(use => !code.Contains(use) || IsCopy(use))
+            && MattersInLocal(argument.Parameter!, helper),
         IArgumentOperation { Parent: { } call } => MattersInCall(items, call),
-        IForEachLoopOperation loop => loop.Body.DescendantsAndSelf().Any(each => MattersInLoop(each, loop)),
+        IForEachLoopOperation loop =>
+            loop.Body.DescendantsAndSelf().Any(each => MattersInLoop(each, loop) || UsesRunningTotal(each, loop)),
         IReturnOperation when !items.Ancestors().Any(Operations.IsFunction) =>
             code.CallersOf(code.OwnerOf(items)).Any(call => IsCopy(call) && Matters(call)),
         _ when items.StoredIn() is { } local => IsCopy(items) && MattersInLocal(local, items),
@@ -78,9 +104,7 @@ internal sealed class HashOrder(CommandCode code)
         ISymbol? method = call.Symbol();
         if (method.IsIn("System.Linq") || method.IsIn("System.Collections.Immutable"))
         {
-            bool isLookup = method!.Name is "Where" or "First" or "FirstOrDefault" && IsLookup(call.Argument(1));
-            return !isLookup && call.Receiver() == items.WithoutConversions()
-                && (UsePosition.Contains(method.Name) || (KeepOrder.Contains(method.Name) && Matters(call)));
+            return call.Receiver() == items.WithoutConversions() && MattersInQuery(method!.Name, call);
         }
 
         return method?.Name switch
@@ -91,6 +115,14 @@ internal sealed class HashOrder(CommandCode code)
             _ => false,
         };
     }
+
+    private bool MattersInQuery(string name, IOperation call) => name switch
+    {
+        "Where" or "First" or "FirstOrDefault" when IsLookup(call.Argument(1)) => false,
+        "MinBy" or "MaxBy" => LeavesTies(call),
+        "OrderBy" or "OrderByDescending" or "ThenBy" or "ThenByDescending" => LeavesTies(call) && Matters(call),
+        _ => UsePosition.Contains(name) || (KeepOrder.Contains(name) && Matters(call)),
+    };
 
     private bool MattersInLocal(ISymbol local, IOperation scope)
     {
@@ -120,6 +152,19 @@ internal sealed class HashOrder(CommandCode code)
             && MattersInSequence(target),
         _ => false,
     };
+
+    /// <summary>Whether an item gets a value from a counter or remainder that the items before it have changed.
+    /// </summary>
+    private bool UsesRunningTotal(IOperation step, IForEachLoopOperation loop) =>
+        step is ILocalReferenceOperation { Local: var total } && IsUpdated(step) && !UsesItem(step, loop)
+        && !IsFound(step, loop) && loop.Body.UsesOf(total).Where(code.Contains).Any(static use => IsUpdated(use)
+            ? use.Parent!.Parent is not
+                (IExpressionStatementOperation or IBinaryOperation or IArrayElementReferenceOperation)
+            : use.Parent is IArgumentOperation or IVariableInitializerOperation or IAssignmentOperation
+                && !use.IsAssigned());
+
+    private static bool IsUpdated(IOperation use) =>
+        use.Parent is IIncrementOrDecrementOperation || (use.Parent as ICompoundAssignmentOperation)?.Target == use;
 
     private static bool UsesItem(IOperation value, IForEachLoopOperation loop) => value.DescendantsAndSelf()
         .OfType<ILocalReferenceOperation>().Any(use => loop.Syntax.Span.Contains(use.Local.Locations[0].SourceSpan));

@@ -69,6 +69,11 @@ internal sealed class JsonMembers(Project project, ITypeSymbol context)
                 + "[JsonIgnore]";
     }
 
+    internal string? LossOf(ITypeSymbol type) =>
+        type.IsTupleType && _options.Argument("IncludeFields").Value is not true
+            ? "the items of a tuple are fields. Use a record, or set IncludeFields in the context"
+            : null;
+
     internal string? ChangeOf(ISymbol member)
     {
         if (ConditionOf(member) is WhenWritingDefault && TypeOf(member).SpecialType

@@ -57,6 +57,7 @@ internal sealed class JsonTypes(Project project, ITypeSymbol context, Location c
         }
 
         Report(Rules.JsonChanges, holder, ChangeOf(type));
+        Report(Rules.JsonLoses, holder, _members.LossOf(type));
         CheckRecursion(type);
         if (project.Declares(type) && !_seen.Add(type))
         {

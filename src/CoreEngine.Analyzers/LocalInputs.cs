@@ -43,6 +43,7 @@ internal static class LocalInputs
 
         // The text of an exception changes no state.
         return IsRandom(step, code) ? Rules.Randomness
+            : IsSetting(member) ? Rules.InputOutput
             : IsUnstableHash(step, code.Project) ? Rules.HashCode
             : UsesCulture(step) && !step.Ancestors().Any(static each => each is IThrowOperation) ? Rules.Culture
             : null;
@@ -57,6 +58,10 @@ internal static class LocalInputs
             code.Origins.Of(call.Instance) is { } origin && Origins.IsShared(origin) && code.Project.Declares(origin),
         _ => false,
     };
+
+    private static bool IsSetting(ISymbol? member) =>
+        member?.Name is "Value" or "CurrentValue" or "Get" or "GetValue" or "this[]"
+        && (member.IsIn("Microsoft.Extensions.Options") || member.IsIn("Microsoft.Extensions.Configuration"));
 
     private static bool IsUnstableHash(IOperation step, Project project)
     {
@@ -77,7 +82,8 @@ internal static class LocalInputs
         IBinaryOperation { OperatorKind: BinaryOperatorKind.Add, Type.SpecialType: SpecialType.System_String } sum =>
             sum.ChildOperations.Any(static part => IsLocalized(part.WithoutConversions()?.Type, null)),
         IInvocationOperation call when !call.TargetMethod.Parameters.Any(static parameter =>
-            parameter.Type.Name is "IFormatProvider" or "CultureInfo" or "StringComparison") => UsesCulture(call),
+            parameter.Type.Name is "IFormatProvider" or "CultureInfo" or "StringComparison") =>
+            UsesCulture(call) || SortKeyOf(call.TargetMethod)?.SpecialType is SpecialType.System_String,
         _ => false,
     };
 
@@ -90,6 +96,15 @@ internal static class LocalInputs
             call.Argument(0)?.Type?.SpecialType is SpecialType.System_String && IsLocalized(call.Type, null),
         _ => false,
     };
+
+    /// <summary>The type that a library method sorts by, if it uses the default comparer.</summary>
+    private static ITypeSymbol? SortKeyOf(IMethodSymbol method) =>
+        method.Name is "Sort" or "Order" or "OrderDescending" or "OrderBy" or "OrderByDescending" or "ThenBy"
+            or "ThenByDescending"
+        && method.IsIn("System") && !method.Parameters.Any(static each => each.Type.Name is "IComparer" or "Comparison")
+            ? (method.Name is "Sort" ? method.TypeArguments.FirstOrDefault() : method.TypeArguments.LastOrDefault())
+                ?? method.ContainingType.ItemType()
+            : null;
 
     /// <summary>Integers are left out, because only their minus sign differs, and in few cultures.</summary>
     private static bool IsLocalized(ITypeSymbol? type, IOperation? format) => type.WithoutNullable().FullName() switch

@@ -29,7 +29,7 @@ internal static class Rules
         "'{0}' in '{1}' makes the result depend on timing. Do the work on the calling thread, or in a leader service.");
 
     internal static readonly DiagnosticDescriptor InputOutput = Rule(
-        "CE1005", "A command uses files, the network or the environment",
+        "CE1005", "A command uses files, the network, a setting or the environment",
         "'{0}' in '{1}' runs on every replica and again in each replay. Put its input in the command, and send its "
         + "output through an outbox.");
 

@@ -31,6 +31,7 @@ public class AnalyzerTests
 
     [Theory]
     [InlineData("Inputs")]
+    [InlineData("Services")]
     [InlineData("Kinds")]
     [InlineData("Changes")]
     [InlineData("Order")]

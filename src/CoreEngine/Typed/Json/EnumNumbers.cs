@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Linq;
 
@@ -20,7 +21,7 @@ internal static class EnumNumbers
                 continue;
             }
 
-            if (Compare(ours.Numbering, theirs.Numbering) is { } change)
+            if (Compare(NumbersRead(ours), theirs.Numbering) is { } change)
             {
                 return change;
             }
@@ -39,6 +40,11 @@ internal static class EnumNumbers
 
         return null;
     }
+
+    /// <summary>An enum that this release writes as names still reads the numbers that an earlier one wrote.</summary>
+    private static string NumbersRead(Shape own) => own is { Numbering: "", Type: { IsEnum: true } type }
+        ? string.Join(',', Enum.GetNames(type).Select(name => $"{name}={Enum.Parse(type, name):D}"))
+        : own.Numbering;
 
     /// <summary>A number that only has a new name is a rename, and keeps its meaning.</summary>
     private static string? Compare(string own, string other) =>

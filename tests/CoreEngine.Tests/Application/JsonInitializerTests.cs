@@ -110,6 +110,17 @@ public sealed partial class JsonInitializerTests
     }
 
     [Fact]
+    public void A_reply_is_lost_only_if_a_setter_refuses_a_null_that_was_omitted()
+    {
+        ISerializer<Basket> replies = For<Basket>("reply");
+        var kept = new Basket(0) { Left = null };
+        Assert.Equal(kept, replies.Deserialize(Write(replies, kept)));
+
+        byte[] sent = Write(replies, new Basket(0).Close());
+        _ = Assert.Throws<UnserializableException>(() => replies.Deserialize(sent));
+    }
+
+    [Fact]
     public void A_value_that_reading_would_change_is_not_stored()
     {
         AssertRefused(new Html("a&b"), "Html.Text changes");
@@ -210,6 +221,17 @@ public sealed partial class JsonInitializerTests
         public string? Name { get; set => field = value?.Trim(); }
     }
 
+    internal sealed record Basket(int? Total)
+    {
+        private int? _spare = Total;
+
+        public int? Left { get; set; } = Total;
+
+        public int? Spare { get => _spare; set => _spare = value ?? throw new ArgumentNullException(nameof(value)); }
+
+        public Basket Close() => this with { _spare = null };
+    }
+
     internal sealed record Filled(string? Name)
     {
         public string? Name { get; init; } = Name ?? "";
@@ -256,6 +278,7 @@ public sealed partial class JsonInitializerTests
     [JsonSerializable(typeof(AliasedQuota))]
     [JsonSerializable(typeof(LaterQuota))]
     [JsonSerializable(typeof(Trimmed))]
+    [JsonSerializable(typeof(Basket))]
     [JsonSerializable(typeof(Filled))]
     [JsonSerializable(typeof(Guest))]
     [JsonSerializable(typeof(Visit))]

@@ -14,6 +14,10 @@ namespace CoreEngine.Typed.Json;
 /// how a reply is read.</remarks>
 internal static class OmittedDefaults
 {
+    /// <summary>What an accessor threw while this thread cleared the reply that it is reading, or null.</summary>
+    [ThreadStatic]
+    private static string? _refusal;
+
     /// <summary>Returns whether a member may have such an initializer. A reply's is undone when it is read.</summary>
     internal static bool Protect(JsonTypeInfo type, JsonMember[] members, bool usesBuilder, JsonContract contract)
     {
@@ -49,12 +53,27 @@ internal static class OmittedDefaults
         return contract.Writing;
     }
 
-    /// <summary>Undoing an initializer may run the application's setters. Such a copy is used only if it is exact.
-    /// </summary>
+    /// <exception cref="UnserializableException">An accessor refuses a default that the reply needs.</exception>
     internal static T ReadReply<T>(ReadOnlySpan<byte> json, JsonTypeInfo type, JsonContract contract)
     {
+        if (!contract.MayReplaceDefaults)
+        {
+            return contract.Read<T>(json);
+        }
+
+        _refusal = null;
+        T reply = ReadCleared<T>(json, type, contract);
+        return _refusal is { } refusal && !JsonTree.IsExactCopy(json, reply, type, contract.Shape)
+            ? throw new UnserializableException(refusal)
+            : reply;
+    }
+
+    /// <summary>Undoing an initializer may run the application's setters. Such a copy is used only if it is exact.
+    /// </summary>
+    private static T ReadCleared<T>(ReadOnlySpan<byte> json, JsonTypeInfo type, JsonContract contract)
+    {
         T reply = contract.Read<T>(json);
-        if (!contract.MayReplaceDefaults || !contract.NeedsReadBack)
+        if (!contract.NeedsReadBack)
         {
             return reply;
         }
@@ -93,7 +112,8 @@ internal static class OmittedDefaults
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
-                // NativeAOT hides which accessors are the application's. One that refuses the default did not hold it.
+                // The JSON may still set the member, so only ReadReply can tell whether a value was lost.
+                _refusal = $"{reply.GetType().Name}.{member.Property.Name} refuses an omitted default: {error.Message}";
             }
         }
     }

@@ -1,5 +1,4 @@
 using System.Collections.Generic;
-using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 
 namespace CoreEngine.Recipes.Storage;
@@ -33,8 +32,8 @@ internal sealed class LockTable
         .OrderBy(held => (held.Owner.Id, held.Owner.Hash, held.Timestamp, held.Range.Intersect(range).Start))
         .ThenBy(held => held.Range.Intersect(range).End));
 
-    /// <summary>Finds another transaction's lock that prevents a write to a key.</summary>
-    [SuppressMessage("CoreEngine", "CE1008", Justification = "only a reply names the lock, and any blocker serves")]
+    /// <summary>Finds another transaction's lock that prevents a write to a key. Every replica finds the same.
+    /// </summary>
     internal KeyLock? FindWriteBlocker(StoreKey key, LockOwner writer)
     {
         if (Intents.Find(key) is { } intent && intent.Owner != writer)
@@ -42,15 +41,17 @@ internal sealed class LockTable
             return intent;
         }
 
+        KeyLock? first = null;
         foreach (KeyLock held in _readLocks)
         {
-            if (held.Range.Contains(key) && held.Owner != writer)
+            if (held.Range.Contains(key) && held.Owner != writer
+                && (first is null || RankOf(held).CompareTo(RankOf(first)) < 0))
             {
-                return held;
+                first = held;
             }
         }
 
-        return null;
+        return first;
     }
 
     /// <summary>Finds another transaction's intent in a range that may commit at or before a timestamp.</summary>
@@ -117,6 +118,9 @@ internal sealed class LockTable
             Add(held with { Range = rest });
         }
     }
+
+    private static (RequestId, ulong, ulong, StoreKey, StoreKey?) RankOf(KeyLock held) =>
+        (held.Owner.Id, held.Owner.Hash, held.Timestamp, held.Range.Start, held.Range.End);
 
     private void Account(KeyLock held, int sign)
     {

@@ -16,6 +16,14 @@ public class ConsumerTests(Feed feed)
 {
     private const string JitDelay = "System.Runtime.TieredCompilation.CallCountingDelayMs";
 
+    private const string RandomIds =
+        """
+        abstract class Ids() : CoreEngine.StateMachine<Guid, int, Guid>(default, null!)
+        {
+            protected override Guid Apply(int command, CoreEngine.CommandContext context) => Guid.NewGuid();
+        }
+        """;
+
     private const string Project =
         """
         <Project Sdk="Microsoft.NET.Sdk">
@@ -64,17 +72,19 @@ public class ConsumerTests(Feed feed)
         string name, string settings, string expected, string? template = null)
     {
         // The same build shows that the analyzer loads through another package, and that its warning is no error.
-        string program = $$"""
-            Console.Write(AppContext.GetData("{{JitDelay}}"));
-            abstract class Ids() : CoreEngine.StateMachine<Guid, int, Guid>(default, null!)
-            {
-                protected override Guid Apply(int command, CoreEngine.CommandContext context) => Guid.NewGuid();
-            }
-            """;
+        string program = $"Console.Write(AppContext.GetData(\"{JitDelay}\"));\n{RandomIds}";
         ChildResult run = await RunAsync(
             await BuildAsync(name, program, "CoreEngine.Simulation", settings, template, "warning CE1002"));
         Assert.Equal(expected, run.Output.Trim());
     }
+
+    [Fact]
+    public Task Strict_warnings_fail_a_build_that_treats_warnings_as_errors() => BuildAsync(
+        "strict",
+        $"return;\n{RandomIds}",
+        settings: "<PropertyGroup><CoreEngineStrictWarnings>true</CoreEngineStrictWarnings></PropertyGroup>",
+        output: "error CE1002",
+        exitCode: 1);
 
     [Fact]
     public async Task Three_replicas_of_the_tutorial_count_each_vote_once_and_restart_from_snapshots()
@@ -175,7 +185,7 @@ public class ConsumerTests(Feed feed)
 
     private async Task<string> BuildAsync(
         string name, string program, string package = "CoreEngine", string settings = "", string? template = null,
-        string output = "")
+        string output = "", int exitCode = 0)
     {
         await feed.PackAsync();
         string directory = feed.NewDirectory(name);
@@ -190,7 +200,7 @@ public class ConsumerTests(Feed feed)
         }
 
         ChildResult built = await feed.DotnetAsync(directory, "build", "-c", "Release", "-o", "app", "--nologo");
-        Assert.True(built.ExitCode == 0, $"{built}");
+        Assert.True(built.ExitCode == exitCode, $"{built}");
         Assert.Contains(output, built.Output, StringComparison.Ordinal);
         return directory;
     }

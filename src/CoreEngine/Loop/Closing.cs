@@ -108,6 +108,14 @@ internal static class Closing
     {
         foreach (GroupRuntime group in loop.Groups)
         {
+            if (group.Fault is null && group.DelaysStop?.Invoke() == true)
+            {
+                group.Context.Report(
+                    LogEvent.SnapshotSkipped,
+                    "stopping without a snapshot, because CloseTimeout has passed. The next start replays the commands "
+                    + "since the last one");
+            }
+
             loop.Proposals.EndAll(group.Proposals);
             bool canWrite = true;
             while (canWrite && !Persister.TryStageStop(loop, group))

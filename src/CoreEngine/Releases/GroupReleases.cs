@@ -45,9 +45,9 @@ internal sealed class GroupReleases : IGroupStage, ISnapshotSection
         _outbox = new ReleaseOutbox(group, runtime.Driver);
         _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox, MayAnyonePropose);
         _comparison = new StateComparison(group, _outbox, replay);
-        var last = new StopSnapshot(group, runtime.Snapshots, machine);
+        var last = new StopSnapshot(group, runtime.Snapshots, machine, _comparison);
         runtime.DelaysStop = _applier.Store is not null ? null : () => last.DelaysStop(
-            _negotiation.IsAnnounced && _comparison.IsTrusted ? _ledger.Find(group.Shard.Replica) : null);
+            _negotiation.IsAnnounced ? _ledger.Find(group.Shard.Replica) : null);
         _rebuilds = new RebuildRequests(group, runtime.Snapshots, _outbox, runtime.Driver);
         _snapshotAfter = _skipped.LastIndex;
         (_applier.Releases, _applier.Sessions.Rewritten) = (this, new());

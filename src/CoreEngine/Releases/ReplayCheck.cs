@@ -2,6 +2,7 @@ using System;
 using System.Buffers.Binary;
 using System.IO;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Releases;
@@ -15,6 +16,7 @@ internal sealed class ReplayCheck
     /// <summary>Index, stamp, digest, hash, format, whether the hash is conclusive, and the CRC-32C of these.</summary>
     private const int Bytes = (4 * sizeof(ulong)) + (3 * sizeof(uint));
 
+    private readonly GroupContext _group;
     private readonly string? _path;
     private readonly (ulong Index, ulong Stamp, StateReport Report)? _recorded;
     private volatile string? _difference;
@@ -22,8 +24,13 @@ internal sealed class ReplayCheck
     /// <param name="isEnabled">There is a data directory, from which every start rebuilds the state.</param>
     internal ReplayCheck(GroupContext group, bool isEnabled)
     {
+        _group = group;
         _path = isEnabled ? PathOf(group.EngineOptions, group.Id) : null;
         _recorded = File.Exists(_path) ? Parse(File.ReadAllBytes(_path)) : null;
+        if (_recorded is null && File.Exists(_path))
+        {
+            ReportUnchecked($"{_path} is corrupt, as it can be after a power loss");
+        }
     }
 
     /// <summary>Any thread: how the replay differed, with the remedies, or null.</summary>
@@ -57,6 +64,12 @@ internal sealed class ReplayCheck
             bool differs = before.Digest != report.Digest
                 || (before.IsConclusive && report.IsConclusive && before.DiffersFrom(report));
             _difference = differs ? Describe(index) : null;
+            if (!differs && (before.Format, before.Hash) != (report.Format, report.Hash))
+            {
+                ReportUnchecked(before.Format == report.Format
+                    ? $"its hash at index {index} differs, but the serializer may write equal states differently"
+                    : "this release has changed the state's initial values, migrations or serializer");
+            }
         }
         else if (_path is not null && _difference is null)
         {
@@ -64,6 +77,11 @@ internal sealed class ReplayCheck
             Write(_path, index, stamp, report);
         }
     }
+
+    private void ReportUnchecked(string reason) => _group.Report(
+        LogEvent.ReplayUnchecked,
+        $"the replayed state is not checked against the one before the restart, because {reason}. The next comparison "
+        + "records a new hash");
 
     private static string PathOf(EngineOptions options, uint group) =>
         Path.Combine(options.Directory, $"state-{group}.hash");
@@ -95,5 +113,6 @@ internal sealed class ReplayCheck
         BinaryPrimitives.WriteUInt32LittleEndian(bytes[40..], Crc32C.Compute(bytes[..40]));
         using FileStream file = PrivateFiles.Create(path, FileMode.OpenOrCreate);
         file.Write(bytes);
+        file.SetLength(Bytes);
     }
 }

@@ -27,10 +27,14 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     /// <summary>A group with few commands compares this long after the last comparison.</summary>
     private const long QuietNs = 60 * SecondNs;
 
+    /// <summary>A group compares this long after its last command, so that the check of a replay covers it.</summary>
+    private const long IdleNs = 5 * SecondNs;
+
     private readonly ShardContext _shard = group.Shard;
     private StateProbe? _probe;
     private StateProbe? _uncaptured;
     private long _commands;
+    private long _lastCommandNs;
     private long _stateBytes;
     private long _comparedNs = group.Shard.Now;
     private long _probedNs = long.MinValue / 2;
@@ -64,9 +68,18 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     /// <summary>Nothing suggests that this replica's state is wrong.</summary>
     internal bool IsTrusted => replay.Difference is null && !group.Problems.ContainsKey(LogEvent.StateDiverged);
 
+    /// <summary>The last probe that measured the state's size; null if none has since the state was restored.</summary>
+    internal StateProbe? Measured { get; private set; }
+
     private long PauseNs => long.Max(SecondNs, _stateBytes * NsPerByte);
 
-    internal void Count(int commands) => (_commands, HasData) = (_commands + commands, HasData || commands > 0);
+    internal void Count(int commands)
+    {
+        if (commands > 0)
+        {
+            (_commands, _lastCommandNs, HasData) = (_commands + commands, _shard.Now, true);
+        }
+    }
 
     /// <param name="copiedAt">The index of the last snapshot that a Raft leader sent, or 0.</param>
     /// <param name="isResumed">A database has kept its state, so nothing was restored into it.</param>
@@ -77,7 +90,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
         group.ClearProblem(LogEvent.ReplayDiffers);
         _stateBytes = _shard.Snapshots.Newest(group.Id)?.Manifest.MachineBytes ?? 0;
         _isResumed = isResumed && _stateBytes > SnapshotSchedule.SmallStateBytes;
-        (HasData, _isUnchecked, _probe, IsDisputed) = (true, true, null, false);
+        (HasData, _isUnchecked, _probe, Measured, IsDisputed) = (true, true, null, null, false);
         (_copiedAt, _isCopy) = (copiedAt, copiedAt != 0);
         TrackCopy(ledger);
     }
@@ -255,7 +268,8 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
             return _isUnchecked && outbox.HasReached(_comparedNs + (isPlainRestart ? PauseNs : SecondNs / 4));
         }
 
-        long waitNs = _commands < group.Options.DigestEvery ? QuietNs : 0;
+        long quietNs = replay.IsEnabled ? long.Min(QuietNs, _lastCommandNs + IdleNs - _comparedNs) : QuietNs;
+        long waitNs = _commands < group.Options.DigestEvery ? quietNs : 0;
         if (HasStraggler(ledger, members))
         {
             waitNs = long.Max(waitNs, StragglerNs);
@@ -267,6 +281,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     private void RecordOutcome(StateProbe probe)
     {
         _stateBytes = probe.Error is null ? probe.Bytes : _stateBytes;
+        Measured = probe.Bytes > 0 ? probe : Measured;
         if (replay.Difference is { } difference)
         {
             group.SetProblem(LogEvent.ReplayDiffers, difference);

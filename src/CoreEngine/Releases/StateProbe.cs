@@ -24,6 +24,9 @@ internal sealed class StateProbe(GroupContext group, ulong index, Action<StateRe
 
     internal long Bytes { get; private set; }
 
+    /// <summary>The size of the commands that the state machine had applied at the capture.</summary>
+    internal long CommandBytes { get; private set; }
+
     /// <summary>Why the report has no hash although the state machine supports one, or was not recorded.</summary>
     internal Exception? Error { get; private set; }
 
@@ -31,6 +34,7 @@ internal sealed class StateProbe(GroupContext group, ulong index, Action<StateRe
     internal void Capture(ulong sessionDigest)
     {
         _digest = unchecked(group.Machine.StateDigest * 0x9E3779B97F4A7C15) ^ sessionDigest;
+        CommandBytes = ((IReleasedMachine)group.Machine).CommandBytes;
         group.Shard.Calls.Begin(this, "the hash of the state", group);
         Attempt(() => _view = ((IReleasedMachine)group.Machine).CaptureComparable());
         group.Shard.Workers.RunLong(this);

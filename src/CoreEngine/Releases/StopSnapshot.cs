@@ -1,4 +1,5 @@
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.Protocol.Releases;
 using CoreEngine.Snapshots;
 using CoreEngine.Typed;
@@ -7,34 +8,52 @@ namespace CoreEngine.Releases;
 
 /// <summary>Takes a snapshot of an in-memory state when the engine stops, so that the next release and its settings
 /// replay no command that this one has acknowledged. Shard's thread only.</summary>
-internal sealed class StopSnapshot(GroupContext group, GroupSnapshots snapshots, IReleasedMachine machine)
+internal sealed class StopSnapshot(
+    GroupContext group, GroupSnapshots snapshots, IReleasedMachine machine, StateComparison comparison)
 {
     /// <summary>A slow serializer manages this much, so a larger state might outlast the close timeout.</summary>
     private const long BytesPerSecond = 10 * 1024 * 1024;
 
     private bool? _isTaking;
 
+    /// <summary>Assumes that the state has grown by its commands since its last snapshot or comparison.</summary>
+    private long StateBytes => long.Min(
+        snapshots.Size.Bytes + snapshots.Size.Growth,
+        comparison.Measured is { } probe ? probe.Bytes + machine.CommandBytes - probe.CommandBytes : long.MaxValue);
+
     /// <summary>Decides at the first call. Returns whether the stop must wait for the snapshot.</summary>
-    /// <param name="own">The announcement of this start; null if there is none yet, or the state is in doubt.</param>
+    /// <param name="own">The announcement of this start; null if there is none yet.</param>
     internal bool DelaysStop(LedgerMember? own)
     {
-        if (_isTaking is null)
-        {
-            _isTaking = own is not null && IsWanted() && AllowsRollback(own);
-            if (_isTaking.Value)
-            {
-                snapshots.Request(null);
-            }
-        }
-
+        _isTaking ??= snapshots.Size.Growth > 0 && TryRequest(own);
         return _isTaking.Value && snapshots.IsRequested;
     }
 
-    /// <remarks>Signed snapshots need a quorum, which a stopping cluster may not have.</remarks>
-    private bool IsWanted() => snapshots is { Size.Growth: > 0, Signed: null, IsSupported: true, IsInstalling: false }
-        && group is { Pause: null, Options.Snapshots.LogBytes: not 0, Shard.IsLogFull: false }
-        && snapshots.Size.Bytes + snapshots.Size.Growth
-            < BytesPerSecond * group.EngineOptions.CloseTimeout.TotalSeconds;
+    private bool TryRequest(LedgerMember? own)
+    {
+        if (FindObstacle(own) is { } obstacle)
+        {
+            group.Report(
+                LogEvent.SnapshotSkipped,
+                $"stopping without a snapshot, because {obstacle}. The next start replays the commands since the last "
+                + "one");
+            return false;
+        }
+
+        snapshots.Request(null);
+        return true;
+    }
+
+    private string? FindObstacle(LedgerMember? own) =>
+        !snapshots.IsSupported || group.Options.Snapshots.LogBytes == 0 ? "automatic snapshots are off"
+        : snapshots.Signed is not null ? "a quorum must sign it, and a stopping cluster may have none"
+        : group.Pause is not null || !comparison.IsTrusted ? "this replica has paused, or its state is in doubt"
+        : own is null || snapshots.IsInstalling ? "this replica has not caught up, or its feature level is too low"
+        : group.Shard.IsLogFull ? "the log or the disk is full"
+        : StateBytes >= BytesPerSecond * group.EngineOptions.CloseTimeout.TotalSeconds
+            ? $"about {StateBytes} bytes of state need a CloseTimeout of {(StateBytes / BytesPerSecond) + 1} s"
+        : !AllowsRollback(own) ? "the previous release might not read it after a rollback"
+        : null;
 
     /// <summary>The release before this one can read the snapshot, or already depends on one of this release.</summary>
     private bool AllowsRollback(LedgerMember own) => own.ChangedAt == 0 || machine.HasRestoredOwnLayout

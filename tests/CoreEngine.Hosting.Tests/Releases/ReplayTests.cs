@@ -2,6 +2,7 @@ using System;
 using System.Buffers;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.IO;
 using System.Linq;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -31,6 +32,14 @@ public sealed partial class ReplayTests : IAsyncLifetime
     }
 
     public enum Renumbered
+    {
+        Placed,
+        Cancelled,
+        Shipped,
+    }
+
+    [JsonConverter(typeof(JsonStringEnumConverter<Named>))]
+    public enum Named
     {
         Placed,
         Cancelled,
@@ -67,6 +76,20 @@ public sealed partial class ReplayTests : IAsyncLifetime
     }
 
     [SimulatedFact]
+    public async Task A_group_that_is_never_idle_records_its_hash_after_a_minute()
+    {
+        await StartAsync(1);
+        for (int second = 0; second < 62; second++)
+        {
+            _ = await HostCluster.CommitAsync(_cluster.Group<Course>(), $"{second}");
+            await Ambient.Delay(1000);
+        }
+
+        await RestartAllAsync(1, _rules with { Places = 2 });
+        await _cluster.UntilAsync(1, "ready", HealthStatus.Degraded);
+    }
+
+    [SimulatedFact]
     public async Task A_snapshot_accepts_a_replay_that_differed()
     {
         await BookAsync(1);
@@ -99,6 +122,63 @@ public sealed partial class ReplayTests : IAsyncLifetime
         _add = static engine => engine.AddGroup<Course>("course");
         await RestartAllAsync(1, _rules);
         await ExpectHealthyAsync(5);
+        Assert.Equal(1, CountLogged("without a snapshot, because the previous release"));
+    }
+
+    [SimulatedFact]
+    public async Task A_small_state_gets_its_snapshot_after_many_bytes_of_commands()
+    {
+        await BookAsync(1, closeTimeout: "500ms");
+        for (int count = 0; count < 14; count++)
+        {
+            _ = await HostCluster.CommitAsync(_cluster.Group<Course>(), new string('x', 400_000));
+        }
+
+        await Ambient.Delay(6000);
+        await RestartAllAsync(1, _rules with { Places = 2 });
+        await ExpectHealthyAsync(4);
+        Assert.Equal(0, CountLogged("without a snapshot"));
+    }
+
+    [SimulatedFact]
+    public async Task A_stop_that_times_out_before_its_snapshot_says_so()
+    {
+        await BookAsync(1, closeTimeout: "00:00:00.0001");
+        await _cluster.StopAsync(1);
+        Assert.Equal(1, CountLogged("without a snapshot, because CloseTimeout has passed"));
+    }
+
+    [SimulatedTheory]
+    [InlineData(0)]
+    [InlineData(44)]
+    [InlineData(100)]
+    public async Task A_corrupt_record_is_logged_and_replaced(int length)
+    {
+        await BookAsync(1);
+        await _cluster.StopAsync(1);
+        Overwrite(Directory.GetFiles(_cluster.DirectoryOf(1), "state-*.hash").Single());
+        await _cluster.StartAllAsync();
+        await ExpectHealthyAsync(4);
+
+        await RestartAllAsync(1, _rules with { Places = 2 });
+        await _cluster.UntilAsync(1, "ready", HealthStatus.Degraded);
+        Assert.Equal(1, CountLogged(".hash is corrupt"));
+
+        void Overwrite(string path) => File.WriteAllBytes(path, new byte[length]);
+    }
+
+    [SimulatedFact]
+    public async Task A_replay_whose_hash_has_another_format_is_logged_as_unchecked()
+    {
+        await BookAsync(1);
+        await RestartAllAsync(1, _rules);
+        await ExpectHealthyAsync(4);
+        Assert.Equal(0, CountLogged("is not checked"));
+
+        _add = static engine => engine.AddGroup<MigratedCourse>("course");
+        await RestartAllAsync(1, _rules);
+        await Ambient.Delay(3000);
+        Assert.Equal(1, CountLogged("is not checked"));
     }
 
     [SimulatedFact]
@@ -123,11 +203,11 @@ public sealed partial class ReplayTests : IAsyncLifetime
         _ = await HostCluster.CommitAsync(_cluster.Group<Order<Status>>(), Status.Shipped);
         Assert.True(!hasSnapshot || (await _cluster.Group<Order<Status>>().Group.SnapshotAsync()).IsTaken);
 
-        _add = static engine => engine.AddGroup<Order<Renumbered>>("order");
-        await _cluster.StopAsync(1);
-        await _cluster.StartAsync(1);
-        await UntilAsync(async () => await _cluster.CheckAsync(1, "ready") is { Status: HealthStatus.Unhealthy } it
-            && it.Description!.Contains("'Shipped = 1'", StringComparison.Ordinal));
+        await ExpectRefusedAsync<Renumbered>();
+        if (hasSnapshot)
+        {
+            await ExpectRefusedAsync<Named>();
+        }
 
         _add = static engine => engine.AddGroup<Order<Extended>>("order");
         await RestartAllAsync(1, _rules);
@@ -168,7 +248,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         await _cluster.StartAllAsync();
     }
 
-    /// <summary>Waits until the group has compared its state, which a quiet one does after a minute.</summary>
+    /// <summary>Waits until the group has compared its state, which an idle one does after five seconds.</summary>
     private async Task BookAsync(int replicas, string closeTimeout = "0")
     {
         await StartAsync(replicas, closeTimeout);
@@ -177,7 +257,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
             Assert.Equal("booked", (await HostCluster.CommitAsync(_cluster.Group<Course>(), name)).Reply);
         }
 
-        await Ambient.Delay(closeTimeout == "0" ? 62_000 : 500);
+        await Ambient.Delay(closeTimeout == "0" ? 6000 : 500);
     }
 
     private async Task RestartAllAsync(int replicas, Rules rules)
@@ -194,6 +274,18 @@ public sealed partial class ReplayTests : IAsyncLifetime
         Assert.Equal(bookings, (await _cluster.Group<Course>().QueryAsync(static it => it.State.Count)).Value);
         Assert.Equal(HealthStatus.Healthy, (await _cluster.CheckAsync(1, "ready")).Status);
     }
+
+    private async Task ExpectRefusedAsync<T>()
+        where T : struct, Enum
+    {
+        _add = static engine => engine.AddGroup<Order<T>>("order");
+        await _cluster.StopAsync(1);
+        await _cluster.StartAsync(1);
+        await UntilAsync(async () => await _cluster.CheckAsync(1, "ready") is { Status: HealthStatus.Unhealthy } it
+            && it.Description!.Contains("'Shipped = 1'", StringComparison.Ordinal));
+    }
+
+    private int CountLogged(string text) => _cluster.Log.Count(line => line.Contains(text, StringComparison.Ordinal));
 
     private sealed record Rules(int Places);
 
@@ -242,6 +334,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
     [JsonSerializable(typeof(List<string>))]
     [JsonSerializable(typeof(Status))]
     [JsonSerializable(typeof(Renumbered))]
+    [JsonSerializable(typeof(Named))]
     [JsonSerializable(typeof(Extended))]
     private sealed partial class ReplayJson : JsonSerializerContext;
 }

@@ -29,11 +29,11 @@ var api = app.MapGroup("").AddEndpointFilter(async (context, next) =>
     }
 });
 
-api.MapPut("/orders/{id}", async (string id, Place order, IGroup<Orders> orders) =>
-    Reply(await orders.ProposeAsync(order with { Id = id }, KeyOf(id))));
+api.MapPut("/orders/{id}", async (string id, OrderRequest order, IGroup<Orders> orders) =>
+    Reply(await orders.PlaceAsync(id, order.Item, order.Quantity, KeyOf(id))));
 api.MapGet("/orders", async (IGroup<Orders> orders) =>
 {
-    var (read, all) = await orders.QueryAsync(machine => machine.All(), Read.Linearizable);
+    var (read, all) = await orders.AllAsync();
     return read.IsGranted ? Results.Ok(all) : Unavailable(read.Refusal.Statement);
 });
 

@@ -1,34 +1,36 @@
 using System.Data.Common;
-using System.Text.Json.Serialization;
 using Microsoft.Data.Sqlite;
 
 /// <summary>The replicated state. Every instance applies the same commands to its own SQLite file.</summary>
-sealed class Orders(EngineOptions options)
-    : SqliteStateMachine<Command, Order?>(() => Connect(options.Directory), OrdersJson.Default)
+[Replicated]
+sealed partial class Orders(EngineOptions options) : ReplicatedDatabase(() => Connect(options.Directory))
 {
     protected override string Schema => """
         CREATE TABLE orders (number INTEGER PRIMARY KEY, id TEXT, item TEXT, quantity INTEGER, shipped INTEGER);
         CREATE INDEX unshipped ON orders (number) WHERE NOT shipped;
         """;
 
+    [Query]
     public IReadOnlyList<Order> All() => Query("SELECT * FROM orders ORDER BY number", ToOrder);
 
+    [Query]
     public IReadOnlyList<Order> Unshipped() => Query("SELECT * FROM orders WHERE NOT shipped LIMIT 1000", ToOrder);
 
-    protected override Order? Apply(Command command, CommandContext context)
+    [Command, StoredAs("place")]
+    public Order Place(string? id, string? item, int quantity)
     {
-        switch (command)
+        if (id is null || item is not { Length: > 0 and <= 200 } || quantity <= 0)
         {
-            case Place { Id: not null, Item.Length: > 0 and <= 200, Quantity: > 0 } order:
-                const string Insert = "INSERT INTO orders VALUES (NULL, $1, $2, $3, FALSE) RETURNING *";
-                return Query(Insert, ToOrder, order.Id, order.Item, order.Quantity)[0];
-            case Ship { Numbers: { } numbers }:
-                numbers.ForEach(number => Execute("UPDATE orders SET shipped = TRUE WHERE number = $1", number));
-                return null;
-            default:
-                throw new CommandRejectedException("An order needs an item of 1 to 200 characters and a quantity.");
+            throw new CommandRejectedException("An order needs an item of 1 to 200 characters and a quantity.");
         }
+
+        const string Insert = "INSERT INTO orders VALUES (NULL, $1, $2, $3, FALSE) RETURNING *";
+        return Query(Insert, ToOrder, id, item, quantity)[0];
     }
+
+    [Command, StoredAs("ship")]
+    public void Ship(List<long> numbers) =>
+        numbers.ForEach(number => Execute("UPDATE orders SET shipped = TRUE WHERE number = $1", number));
 
     private static SqliteConnection Connect(string directory) =>
         new(new SqliteConnectionStringBuilder { DataSource = Path.Combine(directory, "orders.db") }.ToString());
@@ -39,14 +41,4 @@ sealed class Orders(EngineOptions options)
 
 sealed record Order(long Number, string Id, string Item, int Quantity, bool Shipped);
 
-[JsonDerivedType(typeof(Place), "place")]
-[JsonDerivedType(typeof(Ship), "ship")]
-abstract record Command;
-
-sealed record Place(string? Id, string? Item, int Quantity) : Command;
-
-sealed record Ship(List<long> Numbers) : Command;
-
-[JsonSerializable(typeof(Command))]
-[JsonSerializable(typeof(Order))]
-sealed partial class OrdersJson : JsonSerializerContext;
+sealed record OrderRequest(string? Item, int Quantity);

@@ -16,10 +16,10 @@ await using var app = builder.Build();
 var orders = app.Services.GetRequiredService<IGroup<Orders>>();
 
 // After a 503 or a broken connection, the client may repeat the request at any instance for ten minutes.
-app.MapPut("/orders/{id}", async (string id, Place order, CancellationToken aborted) =>
+app.MapPut("/orders/{id}", async (string id, OrderRequest order, CancellationToken aborted) =>
 {
     var key = IdempotencyKey.Of(id, retention: TimeSpan.FromMinutes(10));
-    var result = await orders.ProposeAsync(order with { Id = id }, key, aborted);
+    var result = await orders.PlaceAsync(id, order.Item, order.Quantity, key, aborted);
     return result switch
     {
         // This API has its own responses for four outcomes.
@@ -30,8 +30,7 @@ app.MapPut("/orders/{id}", async (string id, Place order, CancellationToken abor
         _ => result.ToHttpResult(),
     };
 });
-app.MapGet("/orders", async (CancellationToken aborted) =>
-    (await orders.QueryAsync(machine => machine.All(), Read.Linearizable, aborted)).ToHttpResult());
+app.MapGet("/orders", async (CancellationToken aborted) => (await orders.AllAsync(aborted)).ToHttpResult());
 app.MapGet("/status", () => orders.Group.Status);
 app.MapGet("/voters", () =>
     orders.Group.Members.Members.Where(it => it.Kind == MemberKind.Voter).Select(it => it.Replica).Order());

@@ -29,19 +29,35 @@ public sealed class TypedAllocationTests
     [InlineData("sqlite-keyed", Key + Insert)]
     public async Task A_call_allocates_only_what_its_command_and_key_need(string row, int extra)
     {
+        // Starting the callers takes about 10 bytes per call. One more object on each replica would take 72.
+        int bytesMax = Commands + extra + 60;
+
+        Assert.InRange(await MeasureAsync(row, bytesMax), Commands, bytesMax);
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task A_generated_call_with_value_types_allocates_nothing()
+    {
+        // Enough for starting the callers, and less than the smallest object.
+        const int BytesMax = 23;
+
+        Assert.InRange(await MeasureAsync(LadderCluster.GeneratedValues, BytesMax), 0, BytesMax);
+    }
+
+    private static async Task<double> MeasureAsync(string row, int bytesMax)
+    {
         string home = Path.Combine(AppContext.BaseDirectory, $"ladder-{Guid.NewGuid():n}");
         await using var cluster = new LadderCluster(home, callers: 1024, default);
         await cluster.OpenAsync(row);
         _ = await cluster.RunAsync(seconds: 60, 60_000);
 
-        // Starting the callers takes about 10 bytes per call. One more object on each replica would take 72.
-        int bytesMax = Commands + extra + 60;
         double bytes = double.MaxValue;
         for (int i = 0; i < 10 && bytes > bytesMax; i++)
         {
             bytes = (await Throughput.OfAsync(() => cluster.RunAsync(seconds: 60, 30_000))).Bytes;
         }
 
-        Assert.InRange(bytes, Commands, bytesMax);
+        return bytes;
     }
 }

@@ -14,8 +14,14 @@ namespace CoreEngine.Load.Ladder;
 internal sealed class LadderCluster(string home, int callers, CancellationToken stop) : IAsyncDisposable
 {
     internal const string Raw = "raw";
+    internal const string Derived = "derived";
+    internal const string Generated = "generated";
+    internal const string GeneratedValues = "generated-values";
 
-    internal static readonly string[] Rows = [Raw, "typed", "typed-keyed", "sqlite-keyed", "store-put", "store-get"];
+    private const long StockMax = 1_000_000;
+
+    internal static readonly string[] Rows =
+        [Raw, "typed", "typed-keyed", Derived, Generated, GeneratedValues, "sqlite-keyed", "store-put", "store-get"];
 
     private static readonly byte[] Payload = new byte[256];
 
@@ -54,6 +60,12 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
             Raw => OpenRawAsync(),
             "typed" => OpenTypedAsync(static _ => new Stock(), isKeyed: false),
             "typed-keyed" => OpenTypedAsync(static _ => new Stock(), isKeyed: true),
+            Derived => OpenStockAsync<DerivedStock>(
+                static stock => stock.ProposeAsync(new Restock(Change.NextItem(), 1, StockMax))),
+            Generated => OpenStockAsync<GeneratedStock>(
+                static stock => stock.RestockAsync(Change.NextItem(), 1, StockMax)),
+            GeneratedValues => OpenStockAsync<GeneratedStock>(
+                static stock => stock.RefillAsync(Random.Shared.Next(Change.Items.Length), 1, StockMax)),
             "sqlite-keyed" => OpenTypedAsync(CreateTable, isKeyed: true),
             "store-put" or "store-get" => OpenStoreAsync(reads: row == "store-get"),
             _ => throw new ArgumentException($"There is no row '{row}'.", nameof(row)),
@@ -113,6 +125,14 @@ internal sealed class LadderCluster(string home, int callers, CancellationToken 
         Use(
             at => isKeyed ? groups[at].ProposeAsync(Change.Next(), NewKey()) : groups[at].ProposeAsync(Change.Next()),
             static result => result is { Status: CommandStatus.Applied, Reply: > 0 });
+    }
+
+    private async Task OpenStockAsync<TMachine>(Func<IGroup<TMachine>, ValueTask<CommandResult<long>>> call)
+        where TMachine : class, IStateMachine, new()
+    {
+        IGroup<TMachine>[] groups =
+            [.. (await OpenGroupsAsync(static _ => new TMachine())).Select(static group => group.As<TMachine>())];
+        Use(at => call(groups[at]), static result => result is { Status: CommandStatus.Applied, Reply: > 0 });
     }
 
     private async Task OpenStoreAsync(bool reads)

@@ -57,6 +57,35 @@ internal sealed class Stock() : StateMachine<Dictionary<string, long>, Change, l
         State[command.Item] = State.GetValueOrDefault(command.Item) + command.Amount;
 }
 
+[JsonDerivedType(typeof(Restock), nameof(Restock))]
+internal abstract record StockCommand;
+
+internal sealed record Restock(string Item, int Amount, long Limit) : StockCommand;
+
+/// <summary>Stores the same bytes for a command as <see cref="GeneratedStock.Restock"/>.</summary>
+internal sealed class DerivedStock()
+    : StateMachine<Dictionary<string, long>, StockCommand, long>([], LadderJson.Default)
+{
+    protected override long Apply(StockCommand command, CommandContext context) => command is Restock it
+        ? State[it.Item] = Math.Min(State.GetValueOrDefault(it.Item) + it.Amount, it.Limit)
+        : throw new CommandRejectedException("The command is unknown.");
+}
+
+[Replicated]
+internal sealed partial class GeneratedStock
+{
+    private readonly Dictionary<string, long> _items = [];
+    private readonly Dictionary<int, long> _shelves = [];
+
+    [Command]
+    public long Restock(string item, int amount, long limit) =>
+        _items[item] = Math.Min(_items.GetValueOrDefault(item) + amount, limit);
+
+    [Command]
+    public long Refill(int shelf, int amount, long limit) =>
+        _shelves[shelf] = Math.Min(_shelves.GetValueOrDefault(shelf) + amount, limit);
+}
+
 internal sealed class ChangeTable(string path)
     : SqliteStateMachine<Change, long>(() => new SqliteConnection($"Data Source={path}"), LadderJson.Default)
 {
@@ -70,5 +99,6 @@ internal sealed class ChangeTable(string path)
 }
 
 [JsonSerializable(typeof(Change))]
+[JsonSerializable(typeof(StockCommand))]
 [JsonSerializable(typeof(Dictionary<string, long>))]
 internal sealed partial class LadderJson : JsonSerializerContext;

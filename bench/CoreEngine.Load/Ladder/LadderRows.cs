@@ -42,20 +42,35 @@ internal static class LadderRows
         }
 
         await runner.RunAsync(run.Stop);
-        run.Print($"  {"row",-13} {"calls/s",10} {"CPU us/call",12} {"B/call",8}  rate / raw");
+        run.Print($"  {"row",-16} {"calls/s",10} {"CPU us/call",12} {"B/call",8}  rate / raw");
         foreach (string row in runner.Names)
         {
             string bytes = row == Peer ? "" : $"{runner.Of(row, static one => one.Bytes).Median:N0}";
             string ratio = runner.Names.Contains(LadderCluster.Raw)
                 ? runner.Ratio(row, LadderCluster.Raw, static one => one.Rate).WithQuartiles
                 : "";
-            run.Print($"  {row,-13} {runner.Of(row, static one => one.Rate).Median,10:N0} "
+            run.Print($"  {row,-16} {runner.Of(row, static one => one.Rate).Median,10:N0} "
                 + $"{runner.Of(row, static one => one.CpuUs).Median,12:F2} {bytes,8}  {ratio}");
         }
 
+        CompareGenerated(run, runner);
         foreach (string row in run.Get(FeatureCommands.Sustain) > 0 ? runner.Names.Intersect(LadderCluster.Rows) : [])
         {
             await SustainAsync(run, row, runner.Of(row, static one => one.Rate).Median);
+        }
+    }
+
+    private static void CompareGenerated(FeatureRun run, Runner<Throughput> runner)
+    {
+        if (!runner.Names.Contains(LadderCluster.Derived))
+        {
+            return;
+        }
+
+        foreach (string row in runner.Names.Intersect([LadderCluster.Generated, LadderCluster.GeneratedValues]))
+        {
+            string ratio = runner.Ratio(row, LadderCluster.Derived, static one => one.Rate).WithQuartiles;
+            run.Print($"  rate of {row} / {LadderCluster.Derived}: {ratio}");
         }
     }
 

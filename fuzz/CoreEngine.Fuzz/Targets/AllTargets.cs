@@ -13,6 +13,7 @@ internal static class AllTargets
         .. SnapshotTargets.List,
         .. CheckpointTargets.List,
         .. ReleaseTargets.List,
+        .. GeneratedTargets.List,
         .. OutboxTargets.List,
         .. ProtocolTargets.List,
         .. DocumentTargets.List,

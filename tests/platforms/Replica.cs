@@ -23,6 +23,12 @@ if (args is ["get-only"])
     return;
 }
 
+if (args is ["replicated"])
+{
+    await ReplicatedChecks.RunAsync();
+    return;
+}
+
 const int SegmentBytes = 1024 * 1024;
 (uint id, int count, int port) = (uint.Parse(args[1]), int.Parse(args[2]), int.Parse(args[3]));
 Console.Out.NewLine = "\n";

@@ -101,7 +101,7 @@ sql() {
     echo "$platform: the SQLite checks passed"
 }
 
-# Argument: json or get-only. NativeAOT fails the former; see docs/internals/releases.md.
+# Argument: json, get-only or replicated. NativeAOT fails the first; see docs/internals/releases.md.
 checks() {
     enter "$1"
     timeout 300 ../Replica "$1" >checks.log 2>&1 || fail "the $1 checks"
@@ -132,6 +132,7 @@ case $platform in
         replica=("$out/aot/Replica")
         sql
         checks get-only
+        checks replicated
         cluster plaintext '+ [A-Za-z_]*, native library'
         cluster tls 'TLS 1.3'
         ;;
@@ -139,6 +140,7 @@ case $platform in
         sql
         checks json
         checks get-only
+        checks replicated
         ;;
     arm64)
         replica=(qemu-aarch64-static -L "$out/arm64-root" "$out/arm64/Replica")

@@ -60,7 +60,7 @@ public class HostedConsumerTests(Feed feed)
         string program = ReadmeExample.Read("hosts", "docs/host-simulation.md");
         Assert.Matches(@"(?m)^10 seeds, \d+ simulated seconds, .*: passed", await RunAsync(program));
 
-        string wrapping = program.Replace("State += count", "State = (State % 200) + count", StringComparison.Ordinal);
+        string wrapping = program.Replace("++_last", "_last = (_last % 200) + 1", StringComparison.Ordinal);
         Assert.Matches(@"seed 1 failed: .* was sold twice", await RunAsync(wrapping));
 
         async Task<string> RunAsync(string text)
@@ -84,6 +84,7 @@ public class HostedConsumerTests(Feed feed)
         Assert.Equal("200 5", await web.SendAsync(2, "PUT /changes/a", Tea));
         Assert.Matches("^409 .*not enough", await web.SendAsync(3, "PUT /changes/b", """{"item":"tea","amount":-6}"""));
         Assert.Matches("^422 ", await web.SendAsync(3, "PUT /changes/a", """{"item":"tea","amount":7}"""));
+        Assert.Matches("^422 .*null", await web.SendAsync(3, "PUT /changes/c", """{"amount":7}"""));
         Assert.Equal("200 5", await web.SendAsync(3, "GET /stock/tea"));
     }
 

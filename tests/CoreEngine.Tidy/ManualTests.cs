@@ -68,8 +68,9 @@ public class ManualTests
         // The SDK suppresses this too: the SQLite driver targets an older runtime.
         compilation = compilation.WithOptions(
             compilation.Options.WithSpecificDiagnosticOptions([new("CS1701", ReportDiagnostic.Suppress)]));
-        _ = CSharpGeneratorDriver.Create(LoadJsonGenerator())
-            .RunGeneratorsAndUpdateCompilation(compilation, out Compilation complete, out _);
+        _ = CSharpGeneratorDriver.Create(LoadJsonGenerator(), LoadReplicatedGenerator())
+            .RunGeneratorsAndUpdateCompilation(compilation, out Compilation complete, out var reported);
+        AssertNone(reported);
         AssertNone(complete.GetDiagnostics().Where(found => found.Severity >= DiagnosticSeverity.Warning));
     }
 
@@ -130,6 +131,10 @@ public class ManualTests
     private static IIncrementalGenerator LoadJsonGenerator() => (IIncrementalGenerator)System.Reflection.Assembly
         .LoadFrom(Path.Combine(AppContext.BaseDirectory, "System.Text.Json.SourceGeneration.dll"))
         .CreateInstance("System.Text.Json.SourceGeneration.JsonSourceGenerator")!;
+
+    private static IIncrementalGenerator LoadReplicatedGenerator() => (IIncrementalGenerator)System.Reflection.Assembly
+        .LoadFrom(Repository.AssemblyOf("CoreEngine.Analyzers"))
+        .CreateInstance("CoreEngine.Analyzers.Generation.ReplicatedGenerator")!;
 
     [Fact]
     public void Every_log_line_has_an_event_that_the_manual_lists()

@@ -49,7 +49,7 @@ internal sealed class Initializers(Unit unit)
     /// <param name="member">Holds the collection, or one that contains it.</param>
     internal string? ComparerOf(ITypeSymbol type, ISymbol member, bool isSorted)
     {
-        IOperation?[] own = [unit.Project.BodyOf(member is IMethodSymbol ? null : member), .. AssignedTo(member)];
+        IOperation?[] own = member is IMethodSymbol ? [.. Returned(member)] : [.. ValuesOf(member)];
         IOperation[] creations = [.. own.SelectMany(static it => it.DescendantsAndSelf()).Where(Creates)];
         if (creations.Length > 0)
         {
@@ -102,6 +102,12 @@ internal sealed class Initializers(Unit unit)
             $"{Code.Of(member.ContainingType)}.@{member.Name}",
         _ => null,
     };
+
+    /// <summary>A method's results, where a field stands for the values that it is given.</summary>
+    private IEnumerable<IOperation?> Returned(ISymbol method) => (unit.Project.BodyOf(method)?.Returns() ?? [])
+        .SelectMany(it => it.WithoutConversions() is IMemberReferenceOperation held ? ValuesOf(held.Member) : [it]);
+
+    private IEnumerable<IOperation?> ValuesOf(ISymbol member) => [unit.Project.BodyOf(member), .. AssignedTo(member)];
 
     private IEnumerable<IOperation> AssignedTo(ISymbol member) => OperationsIn(member.ContainingType)
         .OfType<IAssignmentOperation>().Where(it => member.Is(it.Target.Symbol())).Select(static it => it.Value);

@@ -25,6 +25,9 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
     private static readonly TimeSpan BackoffMin = TimeSpan.FromMilliseconds(25);
     private static readonly TimeSpan BackoffMax = TimeSpan.FromSeconds(10);
 
+    /// <summary>Of timers, and of a command's timestamp.</summary>
+    private static readonly TimeSpan Resolution = TimeSpan.FromMilliseconds(1);
+
     /// <summary>Timers do not follow a wall clock that is set forward.</summary>
     private static readonly TimeSpan SleepMax = TimeSpan.FromHours(1);
 
@@ -91,10 +94,11 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
     /// <summary>Ends only when it is cancelled.</summary>
     private async Task WatchAsync(Alarm alarm, CancellationToken lost)
     {
-        (DateTimeOffset? Due, int Attempts, DateTimeOffset RetryAt, string? Error) last = default;
+        (DateTimeOffset? Due, int Attempts, long AtNs, string? Error) last = default;
+        DateTimeOffset proposed = default;
         for (string? reported = null; ;)
         {
-            (ulong applied, long start) = (_group.Frontiers.Applied, Ambient.Time.GetTimestamp());
+            (ulong applied, long start) = (_group.Frontiers.Applied, MonotonicClock.Now());
             var read = await _group.QueryAsync<IStateMachine, Alarm, (DateTimeOffset?, string?)>(
                 static (_, it) => ReadDue(it), alarm, Read.Local, lost).ConfigureAwait(false);
             (DateTimeOffset? due, string? problem) = read.Value;
@@ -106,20 +110,24 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
                 Report(alarm, reported = problem);
             }
 
-            // A command's timestamp has whole milliseconds.
             TimeSpan? left = !read.IsGranted ? Stagger
-                : last.Attempts > 0 ? last.RetryAt - Ambient.UtcNow
-                : due - Ambient.UtcNow + Lateness + TimeSpan.FromMilliseconds(1);
+                : last.Attempts > 0 ? BackoffAfter(last.Attempts - 1) - AppliedSignal.Since(last.AtNs)
+                : Paced(due, proposed) - Ambient.UtcNow + Lateness + Resolution;
             if (left <= TimeSpan.Zero)
             {
+                proposed = Ambient.UtcNow - Resolution;
                 CommandResult<ValueTuple> result = await alarm.ProposeAsync(_group, lost).ConfigureAwait(false);
-                last = (due, last.Attempts + 1, Ambient.UtcNow + BackoffAfter(last.Attempts), result.Error);
+                last = (due, last.Attempts + 1, MonotonicClock.Now(), result.Error);
                 continue;
             }
 
             await SleepAsync(applied, AppliedSignal.PauseAfter(start), left, lost).ConfigureAwait(false);
         }
     }
+
+    /// <summary>A backlog is worked off at once. An alarm that keeps becoming due must not flood the log.</summary>
+    private static DateTimeOffset? Paced(DateTimeOffset? due, DateTimeOffset proposed) =>
+        due >= proposed && due < proposed + BackoffMin ? proposed + BackoffMin : due;
 
     private static (DateTimeOffset? Due, string? Problem) ReadDue(Alarm alarm)
     {
@@ -140,7 +148,7 @@ internal sealed class AlarmClock(GroupRuntime runtime, ReplicatedModel model)
         using var wake = CancellationTokenSource.CreateLinkedTokenSource(lost);
         if (left is { } time)
         {
-            Ambient.CancelAfter(wake, time < SleepMax ? time + TimeSpan.FromMilliseconds(1) : SleepMax);
+            Ambient.CancelAfter(wake, time < SleepMax ? time + Resolution : SleepMax);
         }
 
         await Ambient.Delay(pause, wake.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

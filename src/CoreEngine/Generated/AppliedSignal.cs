@@ -20,7 +20,9 @@ internal sealed class AppliedSignal
     /// </summary>
     /// <param name="start">The timestamp from before the query.</param>
     internal static TimeSpan PauseAfter(long start) =>
-        new(long.Clamp(4 * Ambient.Time.GetElapsedTime(start).Ticks, PauseMin.Ticks, PauseMax.Ticks));
+        new(long.Clamp(4 * Since(start).Ticks, PauseMin.Ticks, PauseMax.Ticks));
+
+    internal static TimeSpan Since(long startNs) => new((MonotonicClock.Now() - startNs) / TimeSpan.NanosecondsPerTick);
 
     /// <summary>Completes when the applied index is above this one, or the replica no longer serves.</summary>
     internal Task WhenPast(Group group, ulong index)

@@ -85,7 +85,14 @@ internal sealed class CallCodec<T>(string name, ObjectCodec<T> arguments) : Code
     internal bool Matches(ReadOnlySpan<byte> call)
     {
         var reader = new Utf8JsonReader(call);
-        return reader.Read() && TryEnter(ref reader);
+        try
+        {
+            return reader.Read() && TryEnter(ref reader);
+        }
+        catch (InvalidOperationException error)
+        {
+            throw new JsonException(error.Message, error);
+        }
     }
 
     private bool TryEnter(ref Utf8JsonReader reader) => arguments.Fields is [{ Name: "" }]

@@ -25,7 +25,7 @@ internal static class LiveQuery
         Read level = Read.Linearizable;
         for (byte[] last = []; ;)
         {
-            (ulong applied, long start) = (group.Frontiers.Applied, Ambient.Time.GetTimestamp());
+            (ulong applied, long start) = (group.Frontiers.Applied, MonotonicClock.Now());
             if (await NextAsync(group, method, arguments, level, stop.Token).ConfigureAwait(false) is not { } result)
             {
                 cancellationToken.ThrowIfCancellationRequested();

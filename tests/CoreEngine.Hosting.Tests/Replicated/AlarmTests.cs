@@ -145,6 +145,16 @@ public sealed class AlarmTests
         await all.Within(TimeSpan.FromSeconds(2));
     }
 
+    [SimulatedFact]
+    public async Task An_alarm_that_is_always_due_again_is_paced()
+    {
+        await using var cluster = new HostCluster(1, static it => it.AddGroup<Ticker>("ticker"));
+        await cluster.StartAllAsync();
+        await Ambient.Delay(10_000);
+
+        Assert.InRange((await cluster.Group<Ticker>().TicksAsync()).Value, 100, 500);
+    }
+
     internal static async Task<HostCluster> StartAsync(int replicas)
     {
         var cluster = new HostCluster(replicas, static it => it.AddGroup<Theatre>("theatre"));

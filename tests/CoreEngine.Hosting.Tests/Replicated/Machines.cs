@@ -93,3 +93,27 @@ internal sealed partial class Mailer : ReplicatedOutbox
 
     protected override string? KeyOf(Invocation command) => Methods.Send.TryRead(command, out var it) ? it.To : null;
 }
+
+[Replicated]
+internal sealed partial class Ticker
+{
+    private DateTimeOffset _next;
+    private int _ticks;
+
+    [Query]
+    public int Ticks() => _ticks;
+
+    [Alarm(nameof(_next))]
+    private void Tick(CommandContext context) => (_next, _ticks) = (context.Time, _ticks + 1);
+}
+
+[Replicated]
+internal sealed partial class Viewer
+{
+    private readonly List<int> _items = [];
+
+    internal IReadOnlyList<int> View { get; private set; } = [];
+
+    [Command]
+    public void Look(bool wraps) => View = wraps ? _items.AsReadOnly() : _items;
+}

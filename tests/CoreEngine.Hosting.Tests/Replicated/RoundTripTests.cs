@@ -58,13 +58,14 @@ public sealed class RoundTripTests
         Encoding.UTF8.GetString(Write(Zoo.Methods.Adopt.Arguments, new(new Bird("a", double.NaN, Skills.All)))));
 
     [Fact]
-    public async Task Comparers_survive_a_snapshot()
+    public async Task Comparers_survive_a_snapshot_and_a_query()
     {
         (Zoo zoo, Zoo restored) = (new(), new());
         _ = zoo.Befriend("ann", "b", urgency: 5);
         await RestoreAsync(zoo, restored);
 
         Assert.Equal("C b; next b", restored.Befriend("ANN", "C"));
+        Assert.Equal("C", Zoo.Methods.Friends.Query(restored, default)["Ann"].Min);
     }
 
     [Fact]
@@ -80,6 +81,19 @@ public sealed class RoundTripTests
 
         static async Task<string> FailureAsync(Zoo zoo) =>
             (await Assert.ThrowsAsync<InvalidDataException>(() => RestoreAsync(zoo, new Zoo()))).Message;
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_snapshot_refuses_a_view_of_a_list_that_it_would_separate(bool wraps)
+    {
+        var viewer = new Viewer();
+        await RestoreAsync(viewer, new Viewer());
+        viewer.Look(wraps);
+
+        var error = await Assert.ThrowsAsync<InvalidDataException>(() => RestoreAsync(viewer, new Viewer()));
+        Assert.StartsWith("Viewer.View holds", error.Message, StringComparison.Ordinal);
     }
 
     [Theory]

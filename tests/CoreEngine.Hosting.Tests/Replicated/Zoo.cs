@@ -98,5 +98,8 @@ internal sealed partial class Zoo
     public string Adopt(Animal animal) => animal.Name;
 
     [Query]
+    public Dictionary<string, SortedSet<string>> Friends() => _friends;
+
+    [Query]
     public IEnumerable<Census> History() => _history.Where(static _ => true);
 }

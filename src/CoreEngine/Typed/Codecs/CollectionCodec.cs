@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Collections.ObjectModel;
 using System.Linq;
 using System.Text.Json;
 using CoreEngine.Typed.Json;
@@ -17,6 +18,9 @@ internal sealed class CollectionCodec<T, TItem>(
     bool isOrdered,
     bool isMutable) : Codec<T>
 {
+    private const string Changed = "would be read back as another kind of collection, or with another comparer. "
+        + "Declare its exact type and name the comparer where it is created, or use an array.";
+
     private readonly IEntryCodec? _entry = item as IEntryCodec;
 
     internal override void Write(JsonSink sink, T value)
@@ -27,15 +31,19 @@ internal sealed class CollectionCodec<T, TItem>(
             return;
         }
 
-        // An argument that is declared as an interface promises only its items.
-        bool isChecked = sink.Use == JsonUse.State || (sink.Use != JsonUse.Reply && !typeof(T).IsInterface);
-        if (isChecked && !isRestorable(value))
+        // An argument or result that is declared as an interface promises only its items.
+        if ((sink.Use == JsonUse.State || !typeof(T).IsInterface) && !isRestorable(value))
         {
-            sink.Lose("would be read back as another kind of collection, or with another comparer. Declare its exact "
-                + "type, and name the comparer in the member's initializer.");
+            sink.Lose(Changed);
         }
 
-        if (sink.TryEnter(isMutable && value is not Array { Length: 0 } ? value : null))
+        if (sink.Use == JsonUse.State && value is ReadOnlyCollection<TItem>)
+        {
+            sink.Lose("holds a view of another list, which a snapshot would separate. Store a copy, or compute it.");
+        }
+
+        bool hasIdentity = (isMutable || typeof(T).IsInterface) && value is not Array { Length: 0 };
+        if (sink.TryEnter(hasIdentity ? value : null, isView: !isMutable))
         {
             WriteItems(sink, all);
         }
@@ -61,9 +69,17 @@ internal sealed class CollectionCodec<T, TItem>(
             : throw new JsonException("Two of its items are now equal, so one would be lost.");
     }
 
-    internal override T Copy(T value, int depth) => value is null || items(value) is not { } all
-        ? value
-        : create([.. all.Select(each => item.Copy(each, Deeper(depth)))]);
+    internal override T Copy(T value, int depth)
+    {
+        if (value is null || items(value) is not { } all)
+        {
+            return value;
+        }
+
+        return typeof(T).IsInterface || isRestorable(value)
+            ? create([.. all.Select(each => item.Copy(each, Deeper(depth)))])
+            : throw new InvalidOperationException($"A {typeof(T)} {Changed}");
+    }
 
     internal override Shape Describe(ShapeTable shapes, bool allowsNull)
     {

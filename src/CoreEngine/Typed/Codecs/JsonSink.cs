@@ -20,7 +20,8 @@ internal sealed class JsonSink
     [ThreadStatic]
     private static JsonSink? _unused;
 
-    private HashSet<object>? _seen;
+    /// <summary>The objects of a state, and whether each was held as a read-only view.</summary>
+    private Dictionary<object, bool>? _seen;
     private string? _loss;
 
     internal Utf8JsonWriter Writer { get; } = new(Idle, new JsonWriterOptions { SkipValidation = true });
@@ -54,7 +55,8 @@ internal sealed class JsonSink
 
     /// <summary>Call it before an object or a collection. If it returns false, it has written null instead.</summary>
     /// <param name="identity">The value, if later commands could tell it from a copy.</param>
-    internal bool TryEnter(object? identity)
+    /// <param name="isView">It cannot be changed from here, so only its other holders matter.</param>
+    internal bool TryEnter(object? identity, bool isView = false)
     {
         if (Writer.CurrentDepth >= DepthMaxOf(Use))
         {
@@ -62,7 +64,8 @@ internal sealed class JsonSink
         }
 
         if (Use == JsonUse.State && identity is not null
-            && !(_seen ??= new(ReferenceEqualityComparer.Instance)).Add(identity))
+            && !(_seen ??= new(ReferenceEqualityComparer.Instance)).TryAdd(identity, isView)
+            && !(isView && _seen[identity]))
         {
             Lose("holds an object that the state also has elsewhere, and a snapshot would restore two copies. Keep it "
                 + "in one place and refer to it by its key, or use immutable records and collections.");

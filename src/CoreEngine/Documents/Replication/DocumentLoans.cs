@@ -6,7 +6,6 @@ using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
-using CoreEngine.Histories;
 using CoreEngine.Lifecycle;
 using CoreEngine.Protocol.Wire;
 
@@ -76,7 +75,8 @@ internal sealed class DocumentLoans(IEngineHost host, DocumentOpenings documents
             }
         }
 
-        return documents.Find(id) is { } opening && new DocumentHistory(opening).Fault is null ? opening : null;
+        DocumentOpening? opening = documents.Find(id);
+        return opening is { Started.IsFaulted: true } or { Replication.Log.Fault: not null } ? null : opening;
     }
 
     internal void End(uint replica)
@@ -101,7 +101,7 @@ internal sealed class DocumentLoans(IEngineHost host, DocumentOpenings documents
         }
 
         byte[] reply = new byte[sizeof(ulong)];
-        bool isInUse = !opening.IsBorrowed && new DocumentHistory(opening).IsOpen;
+        bool isInUse = opening is { IsBorrowed: false, Started.IsCompletedSuccessfully: true };
         BinaryPrimitives.WriteUInt64LittleEndian(reply, isInUse ? InUse : opening.Progress);
         return reply;
     }

@@ -69,7 +69,22 @@ internal sealed class DocumentCopies(DocumentReplication document)
         document.Members > 1 && (document.IsBusy || Look(_closing ??= new(isLeaving: true)).IsSpreading);
 
     /// <summary>The log has closed: whether it may have the only copy of a change. Null if that is unknown.</summary>
-    internal bool? HasClosedOnlyCopy() => document.Members == 1 ? false : _closing?.Latest?.IsOnlyCopy;
+    internal bool? HasClosedOnlyCopy()
+    {
+        if (document.Members == 1)
+        {
+            return false;
+        }
+
+        if (_closing?.Latest is { } latest)
+        {
+            return latest.IsOnlyCopy;
+        }
+
+        // The close had no time to ask, but the peers may have confirmed everything before.
+        bool isIntact = document.Log.Fault is { IsOrderly: true } && !document.IsBusy;
+        return isIntact && !Look(new(isLeaving: true) { Round = ulong.MaxValue }).IsOnlyCopy ? false : null;
+    }
 
     /// <summary>A request for the peer's version vector has been sent.</summary>
     internal void RecordRequest(SyncPeer peer)
@@ -142,7 +157,11 @@ internal sealed class DocumentCopies(DocumentReplication document)
             }
         }
 
-        comparison.Round = document.Waits.RepeatRequest(comparison.Round);
+        if (document.Log.Fault is null)
+        {
+            comparison.Round = document.Waits.RepeatRequest(comparison.Round);
+        }
+
         return comparison.Latest = new(own, [.. document.Peers.Select(peer => Compare(comparison, own, peer))]);
     }
 

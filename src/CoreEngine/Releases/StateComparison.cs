@@ -33,6 +33,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
     private readonly ShardContext _shard = group.Shard;
     private StateProbe? _probe;
     private StateProbe? _uncaptured;
+    private bool _isReplayProbe;
     private long _commands;
     private long _lastCommandNs;
     private long _stateBytes;
@@ -58,6 +59,9 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
 
     /// <summary>Any thread.</summary>
     internal bool IsHashing => _probe is { Report: null };
+
+    /// <summary>A worker is hashing the replayed state, so it is not yet known whether it differs.</summary>
+    internal bool IsCheckingReplay => _isReplayProbe && IsHashing;
 
     /// <summary>The group has had a command, or began from a snapshot.</summary>
     internal bool HasData { get; private set; }
@@ -135,6 +139,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox, 
         bool isWanted = (isCurrent && !isTooSoon) || replay.Expects(index, stamp);
         if (isWanted && group.Options.DigestEvery != 0 && !IsHashing)
         {
+            _isReplayProbe = replay.Expects(index, stamp);
             _uncaptured = _probe = new StateProbe(group, index, report => replay.Observe(index, stamp, report));
             (_probedNs, _isUnchecked) = isCurrent ? (_shard.Now, false) : (_probedNs, _isUnchecked);
         }

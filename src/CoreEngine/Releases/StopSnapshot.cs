@@ -21,10 +21,16 @@ internal sealed class StopSnapshot(
         snapshots.Size.Bytes + snapshots.Size.Growth,
         comparison.Measured is { } probe ? probe.Bytes + machine.CommandBytes - probe.CommandBytes : long.MaxValue);
 
-    /// <summary>Decides at the first call. Returns whether the stop must wait for the snapshot.</summary>
+    /// <summary>Decides once. Returns whether the stop must wait for the snapshot.</summary>
     /// <param name="own">The announcement of this start; null if there is none yet.</param>
     internal bool DelaysStop(LedgerMember? own)
     {
+        // A snapshot would make a replay final before anybody has learned that it differs.
+        if (comparison.IsCheckingReplay && snapshots.Size.Growth > 0)
+        {
+            return true;
+        }
+
         _isTaking ??= snapshots.Size.Growth > 0 && TryRequest(own);
         return _isTaking.Value && snapshots.IsRequested;
     }

@@ -7,6 +7,7 @@ using System.Linq;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using Microsoft.Extensions.DependencyInjection;
@@ -86,6 +87,26 @@ public sealed partial class ReplayTests : IAsyncLifetime
         }
 
         await RestartAllAsync(1, _rules with { Places = 2 });
+        await _cluster.UntilAsync(1, "ready", HealthStatus.Degraded);
+    }
+
+    /// <summary>Runs in real time, because it blocks the worker that hashes an immutable state.</summary>
+    [Fact]
+    public async Task A_stop_during_the_check_does_not_make_a_differing_replay_final()
+    {
+        _add = static engine => engine.AddGroup<Hall>("hall");
+        await StartAsync(1);
+        _ = await HostCluster.CommitAsync(_cluster.Group<Hall>(), "open");
+        await UntilAsync(() => Directory.GetFiles(_cluster.DirectoryOf(1), "state-*.hash") is not []);
+
+        _cluster.Settings["CloseTimeout"] = "20s";
+        await RestartAllAsync(1, _rules with { Places = Seats.Blocking });
+        Task stop = _cluster.StopAsync(1);
+        await Ambient.Delay(500);
+        Seats.Released.Set();
+        await stop;
+
+        await _cluster.StartAsync(1);
         await _cluster.UntilAsync(1, "ready", HealthStatus.Degraded);
     }
 
@@ -298,6 +319,24 @@ public sealed partial class ReplayTests : IAsyncLifetime
         }
     }
 
+    private sealed record Seats(int Count)
+    {
+        internal const int Blocking = 99;
+
+        internal static ManualResetEventSlim Released { get; } = new();
+
+        public bool IsWritten => Count != Blocking || Released.Wait(30_000);
+    }
+
+    private sealed class Hall(Rules rules) : StateMachine<Seats, string, string>(new(0), ReplayJson.Default)
+    {
+        protected override string Apply(string command, CommandContext context)
+        {
+            State = new(rules.Places);
+            return "done";
+        }
+    }
+
     private sealed class MigratedCourse(Rules rules) : Course(rules)
     {
         protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [static state => state];
@@ -332,6 +371,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
     }
 
     [JsonSerializable(typeof(List<string>))]
+    [JsonSerializable(typeof(Seats))]
     [JsonSerializable(typeof(Status))]
     [JsonSerializable(typeof(Renumbered))]
     [JsonSerializable(typeof(Named))]

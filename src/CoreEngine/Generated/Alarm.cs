@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Loop;
 
 namespace CoreEngine.Generated;

@@ -1,7 +1,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 
 namespace CoreEngine.Generated;

@@ -4,6 +4,7 @@ using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
+using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 
 namespace CoreEngine.Generated;

@@ -19,7 +19,7 @@ internal sealed class ReleaseNegotiation(
 {
     private readonly ShardContext _shard = group.Shard;
     private readonly Release _own = Describe(group, machine, gate);
-    private readonly Shape? _shape = Shape.Parse(gate.Shape);
+    private readonly Shape? _shape = gate.Structure;
 
     /// <summary>An announcement up to this index is from an earlier start, or precedes a rebuild.</summary>
     private ulong _announceAfter = group.Suffix.LastIndex;

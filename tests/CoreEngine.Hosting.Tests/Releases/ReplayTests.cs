@@ -225,10 +225,7 @@ public sealed partial class ReplayTests : IAsyncLifetime
         Assert.True(!hasSnapshot || (await _cluster.Group<Order<Status>>().Group.SnapshotAsync()).IsTaken);
 
         await ExpectRefusedAsync<Renumbered>();
-        if (hasSnapshot)
-        {
-            await ExpectRefusedAsync<Named>();
-        }
+        await ExpectRefusedAsync<Named>();
 
         _add = static engine => engine.AddGroup<Order<Extended>>("order");
         await RestartAllAsync(1, _rules);
@@ -363,6 +360,10 @@ public sealed partial class ReplayTests : IAsyncLifetime
     private sealed class Order<T>() : StateMachine<T, T, string>(default, ReplayJson.Default)
         where T : struct, Enum
     {
+        /// <summary>One release also brings a migration that converts no number.</summary>
+        protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
+            typeof(T) == typeof(Named) ? [static old => old] : [];
+
         protected override string Apply(T command, CommandContext context)
         {
             State = command;

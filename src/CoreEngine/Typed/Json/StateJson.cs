@@ -151,10 +151,10 @@ internal sealed class StateJson : IStateJson
     internal static ReadOnlySpan<byte> Adapt(
         ReadOnlySpan<byte> json, byte[] shape, Shape own, JsonElement initial, Func<JsonNode?, JsonNode?>[] migrations)
     {
-        if (migrations is [] && EnumNumbers.FindChange(own, shape) is { } change)
+        // A migration is no excuse, because it may be about something else.
+        if (EnumNumbers.FindChange(own, shape) is { } change)
         {
-            throw new InvalidDataException(
-                $"The snapshot cannot be read, because {change}, or add a migration to StateMigrations.");
+            throw new InvalidDataException($"The snapshot cannot be read, because {change}.");
         }
 
         json = Migrate(json, migrations);

@@ -234,5 +234,15 @@ internal sealed class ReleaseLedger
         return equal >= members;
     }
 
-    private int PositionOf(uint replica) => _members.FindIndex(member => member.Replica == replica);
+    /// <remarks>A comparison asks in every turn, so this allocates no closure.</remarks>
+    private int PositionOf(uint replica)
+    {
+        int at = _members.Count - 1;
+        while (at >= 0 && _members[at].Replica != replica)
+        {
+            at--;
+        }
+
+        return at;
+    }
 }

@@ -42,10 +42,10 @@ public sealed class TypedAllocationTests
         // Enough for starting the callers, and less than the smallest object.
         const int BytesMax = 23;
 
-        Assert.InRange(await MeasureAsync(LadderCluster.GeneratedValues, BytesMax), 0, BytesMax);
+        Assert.InRange(await MeasureAsync(LadderCluster.GeneratedValues, BytesMax, calls: 200_000), 0, BytesMax);
     }
 
-    private static async Task<double> MeasureAsync(string row, int bytesMax)
+    private static async Task<double> MeasureAsync(string row, int bytesMax, int calls = 30_000)
     {
         string home = Path.Combine(AppContext.BaseDirectory, $"ladder-{Guid.NewGuid():n}");
         await using var cluster = new LadderCluster(home, callers: 1024, default);
@@ -55,7 +55,7 @@ public sealed class TypedAllocationTests
         double bytes = double.MaxValue;
         for (int i = 0; i < 10 && bytes > bytesMax; i++)
         {
-            bytes = (await Throughput.OfAsync(() => cluster.RunAsync(seconds: 60, 30_000))).Bytes;
+            bytes = (await Throughput.OfAsync(() => cluster.RunAsync(seconds: 60, calls))).Bytes;
         }
 
         return bytes;

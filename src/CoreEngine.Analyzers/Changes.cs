@@ -6,7 +6,8 @@ using Microsoft.CodeAnalysis.Operations;
 namespace CoreEngine.Analyzers;
 
 /// <summary>Finds what an operation changes, as <see cref="Origins"/>. An instance is for one thread.</summary>
-internal sealed class Changes(Project project)
+/// <param name="storesFields">Private fields are state too, so a getter that fills a cache changes it.</param>
+internal sealed class Changes(Project project, bool storesFields = false)
 {
     private const int CallDepthMax = 32;
 
@@ -37,11 +38,12 @@ internal sealed class Changes(Project project)
         IInvocationOperation { TargetMethod: { ContainingType.Name: "Interlocked", Name: not "Read" } } =>
             operation.Parent is IExpressionStatementOperation ? [] : [operation.Argument(0)],
         IInvocationOperation call when IsMutator(call.TargetMethod) => [call.Receiver()],
+        IInvocationOperation call when ChangesArray(call.TargetMethod) => [call.Argument(0)],
         _ => Enumerable.Empty<IOperation?>(),
     }).OfType<IOperation>();
 
     /// <summary>What an operation changes itself, or through the receiver and arguments that it passes.</summary>
-    internal IEnumerable<ISymbol> Own(IOperation operation) => TargetsOf(operation).Select(each => _origins.Of(each))
+    internal IEnumerable<ISymbol> Own(IOperation operation) => Changed(operation).Select(each => _origins.Of(each))
         .Concat(InCallee(operation).Where(static origin => !Origins.IsShared(origin))
             .Select(origin => _origins.AtCall(origin, operation)))
         .OfType<ISymbol>();
@@ -62,9 +64,17 @@ internal sealed class Changes(Project project)
         && (method.IsIn("System.Collections") || method.IsIn("System.Text.StringBuilder"))
         && !method.IsIn("System.Collections.Immutable");
 
+    private static bool ChangesArray(IMethodSymbol method) => method.Name is "Sort" or "Reverse" or "Clear" or "Fill"
+        && method.ContainingType.FullName() is "System.Array" or "System.MemoryExtensions";
+
+    private IEnumerable<IOperation> Changed(IOperation operation) => !storesFields ? TargetsOf(operation)
+        : (operation is ICoalesceAssignmentOperation { Target: var cache } ? [cache] : TargetsOf(operation))
+            .Where(it => (operation is IInvocationOperation || IsStorage(it)) && !it.Symbol().IsMarked("NotStored"));
+
     private ISymbol[] InCallee(IOperation call)
     {
-        if (call is not IInvocationOperation || _callDepth == CallDepthMax || project.CodeOf(call) is not { } code)
+        bool runsCode = call is IInvocationOperation || (storesFields && call is IPropertyReferenceOperation);
+        if (!runsCode || _callDepth == CallDepthMax || project.CodeOf(call) is not { } code)
         {
             return [];
         }

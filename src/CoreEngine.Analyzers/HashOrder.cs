@@ -81,7 +81,8 @@ internal sealed class HashOrder(CommandCode code)
             && MattersInLocal(argument.Parameter!, helper),
         IArgumentOperation { Parent: { } call } => MattersInCall(items, call),
         IForEachLoopOperation loop =>
-            loop.Body.DescendantsAndSelf().Any(each => MattersInLoop(each, loop) || UsesRunningTotal(each, loop)),
+            loop.Body.DescendantsAndSelf().Any(each =>
+                MattersInLoop(each, loop) || UsesRunningTotal(each, loop) || Draws(each, loop)),
         IReturnOperation when !items.Ancestors().Any(Operations.IsFunction) =>
             code.CallersOf(code.OwnerOf(items)).Any(call => IsCopy(call) && Matters(call)),
         _ when items.StoredIn() is { } local => IsCopy(items) && MattersInLocal(local, items),
@@ -162,6 +163,16 @@ internal sealed class HashOrder(CommandCode code)
                 (IExpressionStatementOperation or IBinaryOperation or IArrayElementReferenceOperation)
             : use.Parent is IArgumentOperation or IVariableInitializerOperation or IAssignmentOperation
                 && !use.IsAssigned());
+
+    /// <summary>Whether an item gets the next ID or random value.</summary>
+    private bool Draws(IOperation step, IForEachLoopOperation loop) => !IsFound(step, loop) && step switch
+    {
+        IInvocationOperation { TargetMethod: var method } =>
+            method.IsIn("CoreEngine.CommandRandom") || method.FullName() is "CoreEngine.CommandContext.NewGuid",
+        IIncrementOrDecrementOperation { Parent: not IExpressionStatementOperation, Target: var counter } =>
+            IsState(counter) && !UsesItem(counter, loop),
+        _ => false,
+    };
 
     private static bool IsUpdated(IOperation use) =>
         use.Parent is IIncrementOrDecrementOperation || (use.Parent as ICompoundAssignmentOperation)?.Target == use;

@@ -43,6 +43,8 @@ internal static class LocalInputs
 
         // The text of an exception changes no state.
         return IsRandom(step, code) ? Rules.Randomness
+            : UsesZone(step) ? Rules.Clock
+            : code.Machine.IsGenerated && SortsByCulture(step) ? Rules.Culture
             : IsSetting(member) ? Rules.InputOutput
             : IsUnstableHash(step, code.Project) ? Rules.HashCode
             : UsesCulture(step) && !step.Ancestors().Any(static each => each is IThrowOperation) ? Rules.Culture
@@ -58,6 +60,31 @@ internal static class LocalInputs
             code.Origins.Of(call.Instance) is { } origin && Origins.IsShared(origin) && code.Project.Declares(origin),
         _ => false,
     };
+
+    /// <summary>A DateTime without a kind counts as local when it becomes a DateTimeOffset.</summary>
+    private static bool UsesZone(IOperation step) =>
+        step.Type.WithoutNullable()?.Name is "DateTimeOffset" && step switch
+        {
+            IConversionOperation { OperatorMethod: not null } conversion => HasNoKind(conversion.Operand),
+            IObjectCreationOperation { Arguments.Length: 1 } => HasNoKind(step.Argument(0)),
+            _ => false,
+        };
+
+    private static bool HasNoKind(IOperation? time) => time?.Type?.Name is "DateTime" && time.Symbol().FullName() switch
+    {
+        "System.DateTimeOffset.Date" or "System.DateTimeOffset.DateTime" => true,
+        "System.DateOnly.ToDateTime" or "System.DateTime..ctor" =>
+            !time.Descendants().Any(static it => it.Type?.Name is "DateTimeKind"),
+        _ => time.Symbol() is { IsStatic: false } && HasNoKind(time.Receiver()),
+    };
+
+    /// <summary>With a JSON context, such a collection is refused at run time instead.</summary>
+    private static bool SortsByCulture(IOperation step) =>
+        step.Type is INamedTypeSymbol { Arity: > 0 } type && type.Name.Contains("Sorted")
+        && type.TypeArguments[0].SpecialType is SpecialType.System_String
+        && (step is IObjectCreationOperation or ICollectionExpressionOperation
+            || (step.Symbol()?.Name is "Empty" or "Create" && step.Parent is not IInvocationOperation))
+        && !step.ChildOperations.Any(static it => it is IArgumentOperation { Parameter.Type.Name: "IComparer" });
 
     private static bool IsSetting(ISymbol? member) =>
         member?.Name is "Value" or "CurrentValue" or "Get" or "GetValue" or "this[]"

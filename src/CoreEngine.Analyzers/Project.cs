@@ -24,6 +24,8 @@ internal sealed class Project(Compilation compilation, AnalyzerConfigOptionsProv
 
     internal bool IsAot => IsSet("PublishAot") || IsSet("IsAotCompatible");
 
+    internal bool GeneratesEndpoints => IsSet("EnableRequestDelegateGenerator");
+
     internal bool HasInvariantCulture => IsSet("InvariantGlobalization");
 
     /// <summary>An editor also has the source of other projects, but this compilation cannot bind it.</summary>

@@ -43,13 +43,10 @@ internal sealed class QueryRules
     /// <summary>The caller of a replicated class's query gets a copy, so only changes are mistakes.</summary>
     internal static IEnumerable<Finding> Check(Project project, Machine machine)
     {
-        (Changes changes, Origins origins) = (new(project), new(project));
+        var changes = new Changes(project, storesFields: true);
         return
             from step in machine.Queries.SelectMany(query => project.BodyOf(query).DescendantsAndSelf())
-            let filled = (step as ICoalesceAssignmentOperation)?.Target as IMemberReferenceOperation
-            let changed = changes.All(step)
-                .Append(filled?.Member.IsMarked("NotStored") == false ? origins.Of(filled) : null)
-                .FirstOrDefault(Machine.IsStateProperty)
+            let changed = changes.All(step).FirstOrDefault(Machine.IsStateProperty)
             where changed is not null
             select new Finding(Rules.QueryChanges, step.Syntax.GetLocation(), changed.Label());
     }

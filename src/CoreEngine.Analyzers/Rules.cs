@@ -67,10 +67,20 @@ internal static class Rules
     internal static readonly DiagnosticDescriptor JsonChanges = Rule(
         "CE1013", "JSON can change a value", "JSON can change '{0}': {1}");
 
+    internal static readonly DiagnosticDescriptor Identity = Rule(
+        "CE1014", "A replicated class depends on an object's identity",
+        "'{0}' in '{1}' depends on two references to one object, but a snapshot restores a copy. Compare keys or enum "
+        + "values, store a copy of a static collection, and read a field at each use.");
+
+    internal static readonly DiagnosticDescriptor UntypedEndpoint = Rule(
+        "CE1015", "An endpoint does not declare its return type",
+        "ASP.NET Core's request delegate generator cannot see the generated '{0}', so its code may not compile. "
+        + "Declare the lambda's return type, as in 'async Task<IResult> (...) =>'.");
+
     internal static readonly ImmutableArray<DiagnosticDescriptor> All =
     [
         Failure, Clock, Randomness, HashCode, Concurrency, InputOutput, Culture, OutsideState, HashOrder, LateRejection,
-        QueryChanges, QueryExposes, JsonLoses, JsonChanges,
+        QueryChanges, QueryExposes, JsonLoses, JsonChanges, Identity, UntypedEndpoint,
     ];
 
     private static DiagnosticDescriptor Rule(string id, string title, string message) =>

@@ -42,7 +42,8 @@ public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
             {
                 Report(context.ReportDiagnostic, machine.Type.Name, machine.Type.Locations[0], () =>
                     CommandRules.Check(project.CommandsOf(machine)).Concat(JsonTypes.Check(project, machine))
-                        .Concat(QueryRules.Check(project, machine)),
+                        .Concat(QueryRules.Check(project, machine))
+                        .Concat(IdentityRules.Check(project.CommandsOf(machine))),
                     machine.IsGenerated ? DiagnosticSeverity.Error : DiagnosticSeverity.Warning);
             }
         }
@@ -52,15 +53,10 @@ public sealed class StateMachineAnalyzer : DiagnosticAnalyzer
             ExpressionSyntax callee = ((InvocationExpressionSyntax)context.Node).Expression;
             string? name = ((callee as MemberAccessExpressionSyntax)?.Name ?? callee as SimpleNameSyntax)?
                 .Identifier.Text;
-            if (callee is MemberAccessExpressionSyntax { Expression: MemberAccessExpressionSyntax owner }
-                && owner.Name.Identifier.Text is "Machine"
-                && context.SemanticModel.GetSymbolInfo(callee, context.CancellationToken).Symbol is { } method
-                && method.IsMarked("Command"))
+            if (callee is MemberAccessExpressionSyntax access
+                && CallRules.Check(access, context.SemanticModel, project) is { } misuse)
             {
-                // A command that is called on IGroup.Machine bypasses the log.
-                context.ReportDiagnostic(
-                    new Finding(Rules.QueryChanges, callee.GetLocation(), method.ContainingType.Name)
-                    .ToDiagnostic(DiagnosticSeverity.Error));
+                context.ReportDiagnostic(misuse);
             }
 
             if (name is "QueryAsync" or "Json"

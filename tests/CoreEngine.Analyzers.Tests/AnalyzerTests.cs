@@ -38,6 +38,7 @@ public class AnalyzerTests
     [InlineData("Queries")]
     [InlineData("Json")]
     [InlineData("Json", "PublishAot")]
+    [InlineData("Endpoints", "EnableRequestDelegateGenerator")]
     [InlineData("Replicated")]
     [InlineData("Unstorable")]
     public async Task Only_the_marked_lines_warn(string name, string setting = "")

@@ -30,7 +30,7 @@ internal static class Code
         double.PositiveInfinity => $"({Of(type)})double.PositiveInfinity",
         double.NegativeInfinity => $"({Of(type)})double.NegativeInfinity",
         double number => FormattableString.Invariant($"({Of(type)})({number:G17}d)"),
-        decimal number => FormattableString.Invariant($"{number}m"),
+        decimal number => FormattableString.Invariant($"({Of(type)})({number}m)"),
         _ => $"({Of(type.WithoutNullable()!)})({SymbolDisplay.FormatPrimitive(value, true, false)})",
     };
 

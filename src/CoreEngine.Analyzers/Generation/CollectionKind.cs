@@ -33,6 +33,9 @@ internal sealed class CollectionKind(string create, string? comparer = null, str
     }.SelectMany(static row => row.Names.Split(' '), static (row, name) => (name, row.Kind))
         .ToDictionary(static it => it.name, static it => it.Kind);
 
+    /// <summary>The class that is built for an interface.</summary>
+    internal string Concrete => concrete ?? "List";
+
     internal bool HasComparer => comparer is not null;
 
     internal static CollectionKind? Of(ITypeSymbol type) => type switch

@@ -17,32 +17,42 @@ internal sealed class Initializers(Unit unit)
             ? null
             : "default";
 
-    /// <summary>The field's initializer, or else the first value that a constructor assigns.</summary>
-    internal IOperation? SourceOf(StoredField field) =>
-        (unit.Project.BodyOf(field.Declared) as ISymbolInitializerOperation)?.Value
-        ?? AssignedTo(field.Declared).FirstOrDefault(static it => it.Root() is IConstructorBodyOperation);
+    /// <summary>The field's initializer, and the values that constructors assign.</summary>
+    internal IOperation[] SourcesOf(StoredField field) =>
+    [
+        .. AssignedTo(field.Declared).Where(static it => it.Root() is IConstructorBodyOperation)
+            .Prepend((unit.Project.BodyOf(field.Declared) as ISymbolInitializerOperation)?.Value).OfType<IOperation>(),
+    ];
 
+    /// <param name="owner">The field's class, or the subclass that is being read.</param>
     /// <returns>An expression that is equal in every process, or null if the source has none.</returns>
-    internal string? InitialOf(StoredField field, string codec)
+    internal string? InitialOf(StoredField field, INamedTypeSymbol owner, string codec)
     {
-        ITypeSymbol type = field.Field.Type;
-        IOperation? source = SourceOf(field).WithoutConversions();
-        if ((field.Parameter ?? (source as IParameterReferenceOperation)?.Parameter) is { } parameter)
+        IOperation[] sources = SourcesOf(field);
+        if (sources.Length > 1 || sources.Any(it => !IsCertain(it, field.Field.ContainingType)))
         {
-            return parameter.HasExplicitDefaultValue
-                ? Code.Constant(parameter.ExplicitDefaultValue, type)
-                : DefaultOf(type);
+            return null;
         }
 
-        return source switch
+        IOperation? source = sources.FirstOrDefault().WithoutConversions();
+        IParameterSymbol? parameter = field.Parameter ?? (source as IParameterReferenceOperation)?.Parameter;
+        while (owner.SelfAndBases().FirstOrDefault(it => it.BaseType.Is(parameter?.ContainingType)) is { } subclass)
         {
-            null or IDefaultValueOperation or { ConstantValue: { HasValue: true, Value: null } } => DefaultOf(type),
-            { ConstantValue.HasValue: true } => Code.Constant(source.ConstantValue.Value, type),
-            IFieldReferenceOperation { Field: { IsStatic: true, IsReadOnly: true } known }
-                when known.IsIn("System") => $"{Code.Of(known.ContainingType)}.{known.Name}",
-            _ when IsEmpty(source) => $"{codec}.Deserialize(\"{(CollectionKind.IsArray(type) ? "[]" : "{}")}\"u8)",
-            _ => null,
-        };
+            IArgumentOperation[] passed = [.. unit.Project.BaseArguments(subclass).OfType<IArgumentOperation>()
+                .Where(it => it.Parameter.Is(parameter))];
+            if (passed.Length != 1)
+            {
+                return null;
+            }
+
+            source = passed[0].Value.WithoutConversions();
+            parameter = (source as IParameterReferenceOperation)?.Parameter;
+        }
+
+        ITypeSymbol type = field.Field.Type;
+        return parameter is null ? ValueOf(source, type, codec)
+            : parameter.HasExplicitDefaultValue ? Code.Constant(parameter.ExplicitDefaultValue, type)
+            : DefaultOf(type);
     }
 
     /// <summary>The comparer with which the source creates this collection, or null for the default.</summary>
@@ -69,10 +79,36 @@ internal sealed class Initializers(Unit unit)
         return used.Length == 1 ? used[0] : null;
 
         bool Creates(IOperation step) =>
-            (Symbols.Comparer.Equals(step.Type, type)
-                || step.Type?.AllInterfaces.Contains(type, Symbols.Comparer) == true)
-            && (step is IObjectCreationOperation or ICollectionExpressionOperation || ComparerIn(step) is not null);
+            step.Type is INamedTypeSymbol made && IsCreation(step) && made.AllInterfaces.Add(made).Any(it =>
+                member.ContainingType is { IsGenericType: true } ? it.Is(type) : Symbols.Comparer.Equals(it, type));
     }
+
+    private static bool IsCreation(IOperation step) =>
+        step is IObjectCreationOperation or ICollectionExpressionOperation || ComparerIn(step) is not null
+        || (step is IInvocationOperation { TargetMethod.Name: var name } && name == $"To{step.Type?.Name}");
+
+    /// <summary>Whether every new instance gets this value.</summary>
+    private static bool IsCertain(IOperation source, INamedTypeSymbol type) =>
+        source.Parent is ISymbolInitializerOperation
+        || (source.Parent?.Parent?.Parent?.Parent is IConstructorBodyOperation
+            && type.InstanceConstructors.Count(static it => !it.IsImplicitlyDeclared) == 1);
+
+    private static string? ValueOf(IOperation? source, ITypeSymbol type, string codec) => source switch
+    {
+        null or IDefaultValueOperation or { ConstantValue: { HasValue: true, Value: null } } => DefaultOf(type),
+        { ConstantValue.HasValue: true } => Code.Constant(source.ConstantValue.Value, type),
+        IFieldReferenceOperation { Field: { IsStatic: true, IsReadOnly: true } known }
+            when known.IsIn("System") => $"{Code.Of(known.ContainingType)}.{known.Name}",
+        IInvocationOperation { Instance: null, Arguments.Length: 1, TargetMethod: var factory }
+            when factory.IsIn("System.TimeSpan") && source.Argument(0)?.ConstantValue.Value is { } amount =>
+            $"global::System.TimeSpan.{factory.Name}({Code.Constant(amount, factory.Parameters[0].Type)})",
+        _ => IsEmpty(source) ? EmptyOf(type.WithoutNullable()!, codec) : null,
+    };
+
+    private static string EmptyOf(ITypeSymbol type, string codec) =>
+        Scalars.CodecOf(type) is null ? $"{codec}.Deserialize(\"{(CollectionKind.IsArray(type) ? "[]" : "{}")}\"u8)"
+        : type is IArrayTypeSymbol ? "[]"
+        : $"default({Code.Of(type)})";
 
     /// <summary>Whether a struct's default value has a null that its declaration rules out.</summary>
     private static bool HasReferences(ITypeSymbol type, int depth) => type.Name is "ImmutableArray"

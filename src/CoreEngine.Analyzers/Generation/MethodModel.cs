@@ -45,6 +45,7 @@ internal sealed class MethodModel(IMethodSymbol method)
             (!method.IsAsync && !method.ReturnType.IsIn("System.Threading.Tasks"),
                 "must not be asynchronous. Return the value itself; the generated call is asynchronous."),
             (all.First(it => it.Symbol.Name == method.Name) == this, "is an overload. Give it a name of its own."),
+            (!all.Any(it => it.Reserves(method.Name)), "has a name that another method's generated code needs."),
             (Parameters.All(static it => it.RefKind is RefKind.None or RefKind.In),
                 "must have no ref or out parameter. Return a record instead."),
             (!Parameters.Any(static it => it.Type.Name is "CancellationToken" || it.IsMarked("NotStored")),
@@ -53,7 +54,7 @@ internal sealed class MethodModel(IMethodSymbol method)
             (!isUnwrapped || (Parameters.Length, StoredName, all.Count(static it => !it.IsQuery)) is (1, "", 1),
                 "has a parameter without a stored name. It must then have no other, be the only command, and have "
                 + "[StoredAs(\"\")] itself."),
-            .. IsAlarm ? RulesOfAlarm(unit) : RulesOfCall(),
+            .. IsAlarm ? RulesOfAlarm(unit) : RulesOfCall(unit),
         ];
         return rules.All(it => unit.Require(it.Holds, method, it.Rule));
     }
@@ -64,7 +65,7 @@ internal sealed class MethodModel(IMethodSymbol method)
         string codec = codecs.Objects.DeclareStruct(arguments, out _);
         foreach (IParameterSymbol parameter in Parameters)
         {
-            string name = Code.Capitalized(parameter.Name);
+            string name = PropertyOf(parameter);
             string? initial = parameter.HasExplicitDefaultValue
                 ? Code.Constant(parameter.ExplicitDefaultValue, parameter.Type)
                 : parameter.NullableAnnotation == NullableAnnotation.Annotated ? "default" : null;
@@ -79,7 +80,7 @@ internal sealed class MethodModel(IMethodSymbol method)
         [
             $"/// <summary>The arguments of <c>{method.Name}</c>.</summary>",
             $"{Access} readonly record struct {method.Name}Arguments("
-                + $"{Code.List(Parameters.Select(static it => $"{Code.Of(it.Type)} {Code.Capitalized(it.Name)}"))});",
+                + $"{Code.List(Parameters.Select(static it => $"{Code.Of(it.Type)} {PropertyOf(it)}"))});",
             $"/// <summary>The stored name and the serializers of <c>{method.Name}</c>.</summary>",
             $"{Access} static global::CoreEngine.Generated.ReplicatedMethod<{arguments}, {Result}> @{method.Name} "
                 + $"{{ get; }} = new({Code.Of(StoredName)}, isQuery: {Code.Of(IsQuery)}, {codec}, {result}, "
@@ -93,8 +94,35 @@ internal sealed class MethodModel(IMethodSymbol method)
     private static string StoredNameOf(IParameterSymbol parameter) =>
         Code.GivenName(parameter) ?? Code.Capitalized(parameter.Name);
 
-    private (bool, string)[] RulesOfCall() =>
+    /// <summary>A record has these members itself.</summary>
+    private static string PropertyOf(IParameterSymbol parameter) => Code.Capitalized(parameter.Name) switch
+    {
+        ("Clone" or "Equals" or "ToString" or "GetType" or "GetHashCode" or "Deconstruct") and var taken => $"{taken}_",
+        var free => free,
+    };
+
+    private static bool MayBeLazy(ITypeSymbol type, Project project, List<ITypeSymbol> seen)
+    {
+        bool isNew = project.Declares(type) && !seen.Any(type.Is);
+        seen.Add(type);
+        IEnumerable<ITypeSymbol> parts =
+        [
+            .. type is IArrayTypeSymbol array ? [array.ElementType] : (type as INamedTypeSymbol)?.TypeArguments ?? [],
+            .. from kind in isNew ? project.Types : []
+               where kind.SelfAndBases().Concat(kind.AllInterfaces).Any(type.Is)
+               from stored in StoredField.Of(kind, project)
+               select stored.Field.Type,
+        ];
+        return type.Name is "IEnumerable" || parts.Any(part => MayBeLazy(part, project, seen));
+    }
+
+    private bool Reserves(string name) =>
+        name == $"{method.Name}Arguments" || (IsQuery && name == $"Watch{method.Name}");
+
+    private (bool, string)[] RulesOfCall(Unit unit) =>
     [
+        (IsQuery || !MayBeLazy(method.ReturnType, unit.Project, []),
+            "has an IEnumerable in its result, which only the caller's replica would run. Use an array or a list."),
         (method.DeclaredAccessibility is Accessibility.Public or Accessibility.Internal, "must be public or internal."),
         (!IsQuery || !method.ReturnsVoid, "is a query, and must return a value."),
         (!IsQuery || Parameters.Length == method.Parameters.Length,
@@ -111,13 +139,14 @@ internal sealed class MethodModel(IMethodSymbol method)
                 "is an alarm, which takes only a CommandContext and is void."),
             (due is { IsStatic: false } && type.WithoutNullable().FullName() is "System.DateTimeOffset",
                 "must name an instance property or field of type DateTimeOffset? in [Alarm]."),
+            (unit.CanUse(method) && unit.CanUse(due ?? method), "and its due time must be protected in a base class."),
         ];
     }
 
     private string Body(string machine)
     {
         IEnumerable<string> values =
-            method.Parameters.Select(static it => IsContext(it) ? "context" : $"it.{Code.Capitalized(it.Name)}");
+            method.Parameters.Select(static it => IsContext(it) ? "context" : $"it.{PropertyOf(it)}");
         string call = $"{machine}.@{method.Name}({Code.List(values)})";
         string guard = IsAlarm ? $"if ({machine}.@{Due} <= context.Time) " : "";
         return method.ReturnsVoid ? $"{{ {guard}{call}; return default; }}" : call;

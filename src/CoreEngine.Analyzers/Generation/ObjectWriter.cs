@@ -1,6 +1,7 @@
 using System.Collections.Generic;
 using System.Linq;
 using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.Operations;
 
 namespace CoreEngine.Analyzers.Generation;
 
@@ -42,11 +43,12 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
         }
 
         Check(type, all, isMachine);
+        CheckLosses(type, fields, isMachine);
         foreach (StoredField field in fields)
         {
             string value = codecs.Of(field.Field.Type, field.Declared);
             string access = $"{Accessor(field.Field)}({(type.IsValueType ? "ref " : "")}it)";
-            string? initial = isMachine || value is "null" ? null : codecs.Initializers.InitialOf(field, value);
+            string? initial = isMachine || value is "null" ? null : codecs.Initializers.InitialOf(field, type, value);
             AddField((name, codec), (field.Name, field.Declared), (field.Field.Type, value), access, null, initial);
         }
 
@@ -78,6 +80,9 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
 
     private static bool Inherits(ITypeSymbol type, ITypeSymbol parent) =>
         type.SelfAndBases().Skip(1).Concat(type.AllInterfaces).Contains(parent, Symbols.Comparer);
+
+    private static bool Allows(ITypeParameterSymbol parameter, ITypeSymbol argument) =>
+        argument.IsValueType ? !parameter.HasReferenceTypeConstraint : !parameter.HasValueTypeConstraint;
 
     private static string CaseName(INamedTypeSymbol derived, INamedTypeSymbol parent) => Code.GivenName(derived)
         ?? (from attribute in parent.Attributes("JsonDerivedType")
@@ -152,9 +157,30 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
                 field.Declared,
                 "can have an empty stored name only as the one field of a replicated class.");
             _ = unit.Require(
-                isMachine || field.IsStored || (field.Parameter is null && codecs.Initializers.SourceOf(field) is null),
+                isMachine || field.IsStored
+                    || (field.Parameter is null && codecs.Initializers.SourcesOf(field).Length == 0),
                 field.Declared,
                 "is not stored, and no constructor runs when its object is read. Fill it on first use instead.");
+        }
+    }
+
+    private void CheckLosses(INamedTypeSymbol type, StoredField[] fields, bool isMachine)
+    {
+        foreach (ISymbol handlers in type.SelfAndBases().SelectMany(static it => it.GetMembers())
+            .Where(it => it is IEventSymbol { IsStatic: false, IsAbstract: false } && !isMachine))
+        {
+            _ = unit.CannotStore(handlers, "a copy would lose the event's handlers. Call the other object directly.");
+        }
+
+        foreach (StoredField field in fields.Where(static it => it.Field.Type.TypeKind == TypeKind.Interface))
+        {
+            if (CollectionKind.Of(field.Field.Type) is { } kind
+                && codecs.Initializers.SourcesOf(field).FirstOrDefault().WithoutConversions()
+                    is IObjectCreationOperation { Type.Name: var made } && made != kind.Concrete)
+            {
+                _ = unit.CannotStore(
+                    field.Declared, $"it would come back as a {kind.Concrete}. Declare it as a {made}.");
+            }
         }
     }
 
@@ -184,7 +210,7 @@ internal sealed class ObjectWriter(Unit unit, CodecWriter codecs)
             INamedTypeSymbol derived = declared.Arity > 0 && declared.Arity == type.Arity
                 ? declared.Construct(type.TypeArguments, type.TypeArgumentNullableAnnotations)
                 : declared;
-            if (Inherits(derived, type))
+            if (Inherits(derived, type) && derived.TypeParameters.Zip(derived.TypeArguments, Allows).All(it => it))
             {
                 string name = CaseName(derived, type);
                 cases.Add((name, derived));

@@ -162,6 +162,25 @@ public sealed partial class ReleaseTests
         Assert.Equal(HealthStatus.Unhealthy, (await cluster.CheckAsync(3, "ready")).Status);
     }
 
+    [Fact]
+    public async Task A_new_member_gets_the_value_that_its_constructor_gives_or_is_required()
+    {
+        static Load Read(string type) => Depot.Methods.Put.Arguments
+            .Deserialize(System.Text.Encoding.UTF8.GetBytes($$$"""{"$type":"Put","Load":{"$type":"{{{type}}}"}}"""))
+            .Load;
+        var crate = (Crate)Read("Crate");
+
+        Assert.Equal((5, 0, 300), (crate.Weight, crate.Photo.Length, crate.Life.TotalSeconds));
+        Assert.Same(StringComparer.OrdinalIgnoreCase, crate.Labels.ByName.Comparer);
+        Assert.Matches("Discount is missing", Assert.ThrowsAny<Exception>(() => Read("Sack")).Message);
+
+        // The states are equal, but their JSON is not.
+        (First first, Second second) = (new(), new());
+        await RoundTripTests.RestoreAsync(first, second);
+        Assert.Distinct(new Typed.IReleasedMachine[] { first, second }
+            .Select(static it => it.CaptureComparable()!.Hash(default).Format));
+    }
+
     private static async Task RestartAsync(HostCluster cluster, int replica)
     {
         await cluster.StopAsync(replica);
@@ -264,6 +283,43 @@ public sealed partial class ReleaseTests
 
             public Dictionary<string, int> Tags { get; } = [];
         }
+    }
+
+    internal abstract record Load(int Weight);
+
+    internal sealed record Crate(int Weight = 5) : Load(Weight)
+    {
+        public byte[] Photo { get; } = [];
+
+        public TimeSpan Life { get; } = TimeSpan.FromMinutes(5);
+
+        public Labels<int> Labels { get; } = new();
+    }
+
+    internal sealed record Sack : Load
+    {
+        public Sack(bool isTorn)
+            : base(1)
+        {
+            if (isTorn)
+            {
+                Discount = 20;
+            }
+        }
+
+        public int Discount { get; }
+    }
+
+    internal sealed class Labels<T>
+    {
+        public Dictionary<string, T> ByName { get; } = new(StringComparer.OrdinalIgnoreCase);
+    }
+
+    [Replicated]
+    internal sealed partial class Depot
+    {
+        [Command]
+        public int Put(Load load) => load.Weight;
     }
 
     internal sealed record Setting(bool Migrates = false, int Start = 0);

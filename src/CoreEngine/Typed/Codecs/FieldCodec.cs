@@ -59,7 +59,7 @@ internal sealed class FieldCodec<TOwner, T>(
     internal override TOwner Initialize(TOwner owner) => initial is not null
         ? set(owner, initial())
         : throw new JsonException(
-            $"{label} is missing. Give it a constant default value, or make it nullable.", label, null, null);
+            $"{label} is missing. Give it a default value that is a constant or null.", label, null, null);
 
     internal override TOwner Copy(TOwner source, TOwner target, int depth) =>
         set(target, codec.Copy(get(source), depth));

@@ -1,6 +1,5 @@
 using System;
 using System.Buffers;
-using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Text.Json;
@@ -38,12 +37,16 @@ internal sealed class FieldState<TMachine> : IStateJson
         }
 
         ShapeBytes = _stored.ToBytes();
-        Defaults = MembersOf(_stored).Where(static it => ChangesHash(it.Value)).Select(static it => it.Key).Distinct()
-            .Aggregate(JsonTree.Hash("fields"), static (hash, name) => unchecked(hash + JsonTree.Hash(name)));
 
         // The hash skips no initial value, so that it notices an initializer or a setting that has changed.
         Shape = codec.Describe(new(JsonUse.State));
-        MembersOf(Shape).ToList().ForEach(static it => it.Value.Initial = null);
+        foreach (ShapeMember member in Shape.Reachable().Keys.SelectMany(static it => it.Members.Values))
+        {
+            member.Initial = null;
+        }
+
+        // A new member or enum name can change the JSON of an equal state, so only equal structures are compared.
+        Defaults = JsonTree.Hash(Shape.ToBytes());
     }
 
     public Shape Shape { get; }
@@ -97,12 +100,4 @@ internal sealed class FieldState<TMachine> : IStateJson
             throw StateJson.DoesNotFit(error);
         }
     }
-
-    private static IEnumerable<KeyValuePair<string, ShapeMember>> MembersOf(Shape root) =>
-        root.Reachable().Keys.SelectMany(static it => it.Members);
-
-    /// <summary>Whether a release that adds this member, or gives it this kind, hashes an equal state differently.
-    /// </summary>
-    private static bool ChangesHash(ShapeMember member) =>
-        !JsonTree.IsEmpty(member.Initial) || member.Shape.Kind == Shape.Set || member.Shape.Item.Kind == Shape.Set;
 }

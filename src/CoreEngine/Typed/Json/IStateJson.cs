@@ -13,8 +13,7 @@ internal interface IStateJson
     /// <summary>The structure that a snapshot stores.</summary>
     byte[] ShapeBytes { get; }
 
-    /// <summary>A hash of the initial values that are not empty, or zero. The hash of a state depends on them.
-    /// </summary>
+    /// <summary>A hash of what a state's hash depends on besides its data, such as initial values, or zero.</summary>
     ulong Defaults { get; }
 
     bool KeepsReferences { get; }

@@ -1,10 +1,14 @@
 using System;
+using System.Collections.Generic;
 using System.IO;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
+using CoreEngine.Cli.Tests.Lifecycle;
 using CoreEngine.Model;
 using Microsoft.Data.Sqlite;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Commands;
@@ -30,10 +34,11 @@ public sealed class RepairTests
     }
 
     [Fact]
-    public async Task A_database_of_a_faulty_release_is_rebuilt()
+    public async Task A_lone_replica_keeps_the_schema_of_a_faulty_release_and_migrates_it()
     {
         await using var cluster = new DiskCluster(1);
         Assert.Equal(1, await AddAsync(cluster, "CREATE TABLE t (faulty)"));
+        _ = await cluster.Group(1).SnapshotAsync();
         string[] remedy = ["repair", "discard-database", cluster.Directory(1), DatabaseOf(cluster)];
         Assert.Equal(ExitCode.Fault, await Program.Main(remedy));
         await cluster.StopAsync(1);
@@ -45,7 +50,51 @@ public sealed class RepairTests
         Assert.Equal(ExitCode.BadInput, await Program.Main([.. remedy[..^1], superblock]));
         Assert.Equal(ExitCode.Ok, await Program.Main(remedy));
         Assert.Empty(Directory.GetFiles(cluster.Directory(1), "app.db*"));
-        Assert.Equal(2, await AddAsync(cluster, "CREATE TABLE t (n)"));
+
+        // The snapshot has the faulty schema too.
+        Group group = await StartAsync(cluster, "CREATE TABLE t (n)");
+        Assert.Matches("Undo the edit.*SchemaMigrations", (await group.Stopped.WaitAsync(cluster.Timeout))!.Reason);
+        await cluster.StopAsync(1);
+        group = await StartAsync(cluster, "CREATE TABLE t (faulty)", "ALTER TABLE t RENAME faulty TO n");
+        Assert.Equal(2, (await group.As<Rows>().ProposeAsync(7)).Reply);
+        await UntilAsync(async () => (await group.As<Rows>().QueryAsync(static it => it.Column)).Value == "n");
+    }
+
+    [SimulatedTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_database_of_a_faulty_release_is_rebuilt_from_the_peers(bool forgetsRebuild)
+    {
+        var hosts = new HostedDeployment(Parts.Group);
+        string third = "CREATE TABLE t (faulty)";
+        hosts.Extend = engine => engine.AddGroup<Rows>("rows").Services.AddSingleton(services =>
+        {
+            EngineOptions options = services.GetRequiredService<EngineOptions>();
+            return new Release($"{options.Directory}.db", options.Replica == 3 ? third : "CREATE TABLE t (n)");
+        });
+        await using var site = new Site(hosts) { IsIdle = true };
+        await site.StartAsync(site.Wanted);
+        await UntilAsync(async () => (await hosts.CheckAsync(1)).IsReady);
+        Assert.Equal(1, (await hosts.Hosts.Group<Rows>(1).ProposeAsync(7)).Reply);
+        await Ambient.Delay(5000);
+        await site.KillAsync(3);
+
+        third = "CREATE TABLE t (n)";
+        Exception error = await Assert.ThrowsAnyAsync<Exception>(() => site.StartOnceAsync(3));
+        await hosts.Hosts.DiscardAsync(3);
+        string directory = hosts.DirectoryOf(3);
+        Assert.Equal(ExitCode.Ok, await Program.Main(["repair", "discard-database", directory, $"{directory}.db"]));
+        if (forgetsRebuild)
+        {
+            await site.StartAsync(3);
+            await site.UntilUnreadyAsync(3, "Rebuild");
+            await site.KillAsync(3);
+        }
+
+        hosts.Hosts.Settings["Groups:rows:Rebuild"] = "true";
+        await site.StartAsync(3);
+        await site.ReachAsync(HealthStatus.Healthy);
+        Assert.Equal(2, (await hosts.Hosts.Group<Rows>(3).ProposeAsync(7)).Reply);
     }
 
     [Fact]
@@ -84,17 +133,30 @@ public sealed class RepairTests
     /// <summary>Starts the replica, adds a row and returns the number of rows.</summary>
     private static async Task<int> AddAsync(DiskCluster cluster, string schema)
     {
-        _ = await cluster.StartEngineAsync(1);
-        Group group = await cluster.StartGroupAsync(1, new Rows(DatabaseOf(cluster), schema), GroupOptions.Raft());
+        Group group = await StartAsync(cluster, schema);
         CommandResult<int> result = await group.As<Rows>().ProposeAsync(7);
-        Assert.Equal(Outcome.Committed, result.Receipt.Outcome);
+        Assert.True(result.Receipt.Outcome == Outcome.Committed, $"{result.Receipt} {group.Fault?.Reason}");
         return result.Reply;
     }
 
-    private sealed class Rows(string path, string schema) : SqliteStateMachine<int, int>(
-        () => new SqliteConnection($"Data Source={path};Pooling=False"), RepairJson.Default)
+    private static async Task<Group> StartAsync(DiskCluster cluster, string schema, string? migration = null)
     {
-        protected override string Schema => schema;
+        _ = await cluster.StartEngineAsync(1);
+        Release release = new(DatabaseOf(cluster), schema, migration);
+        return await cluster.StartGroupAsync(1, new Rows(release), GroupOptions.Raft());
+    }
+
+    private sealed record Release(string Path, string Schema, string? Migration = null);
+
+    private sealed class Rows(Release release) : SqliteStateMachine<int, int>(
+        () => new SqliteConnection($"Data Source={release.Path};Pooling=False"), RepairJson.Default)
+    {
+        internal string Column => Query("SELECT * FROM t", static row => row.GetName(0))[0];
+
+        protected override string Schema => release.Schema;
+
+        protected override IReadOnlyDictionary<int, string> SchemaMigrations =>
+            release.Migration is { } sql ? new Dictionary<int, string> { [1] = sql } : [];
 
         protected override int Apply(int command, CommandContext context)
         {

@@ -274,8 +274,9 @@ public abstract class SqliteStateMachine<TCommand, TReply>
         if (connection.Column<long>("SELECT 1 FROM coreengine_progress WHERE idx = $1", Unused) is [])
         {
             throw new InvalidOperationException(
-                $"{difference}. If this release is right and a faulty one wrote {connection.DataSource}, stop the "
-                + "replica and run 'coreengine repair discard-database', so that it is rebuilt");
+                $"{difference}. Only if the other replicas serve with this release and a faulty one wrote "
+                + $"{connection.DataSource}, stop the replica and run 'coreengine repair discard-database'. Then "
+                + "start it once with the group's Rebuild option, because its snapshot has the same schema");
         }
 
         return true;

@@ -81,6 +81,7 @@ public sealed class RepairTests
 
         third = "CREATE TABLE t (n)";
         Exception error = await Assert.ThrowsAnyAsync<Exception>(() => site.StartOnceAsync(3));
+        Assert.Matches("other replicas.*repair discard-database.*Rebuild", error.Message);
         await hosts.Hosts.DiscardAsync(3);
         string directory = hosts.DirectoryOf(3);
         Assert.Equal(ExitCode.Ok, await Program.Main(["repair", "discard-database", directory, $"{directory}.db"]));
